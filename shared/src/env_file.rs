@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_read_as_they_are_meant() {
+    fn parses_quotes_comments_and_export() {
         let text = concat!(
             "\u{feff}# a comment\n\n",
             "PORT=8080\r\n",
@@ -139,19 +139,19 @@ mod tests {
     }
 
     #[test]
-    fn lines_may_end_as_on_old_macs() {
+    fn carriage_return_alone_ends_a_line() {
         assert_eq!(parse("# x\rA=1\rB=2\r"), Ok(vec![("A", "1"), ("B", "2")]));
     }
 
     #[test]
-    fn of_equal_names_the_last_one_counts_that_says_anything() {
+    fn last_non_empty_duplicate_wins() {
         let text = "KEY=first\nPORT=1\nKEY=second\nPORT=\nHOST=\nHOST=::1\n";
         let pairs = [("KEY", "second"), ("PORT", "1"), ("HOST", "::1")];
         assert_eq!(parse(text).unwrap(), pairs);
     }
 
     #[test]
-    fn files_of_windows_are_read() {
+    fn utf16_and_latin1_files_are_decoded() {
         let lines = "# f\u{fc}r uns\r\nPORT=8080\r\n";
         let units = || lines.encode_utf16();
         let little: Vec<u8> = [0xfe_ff_u16]
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_that_came_along_are_no_part_of_a_value() {
+    fn surrounding_quotes_are_stripped() {
         for (given, meant) in [
             ("\"a b\"", "a b"),
             (" 'x' ", "x"),
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_mistyped_is_known_by_its_likeness() {
+    fn mistyped_name_gets_a_suggestion() {
         let known = ["PORT", "CLIENT_API_KEY", "TRUST_PROXY", "LOG_LEVEL"];
         for (name, meant) in [
             ("CLIENT_APIKEY", Some("CLIENT_API_KEY")),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_are_no_pairs_are_named_by_number() {
+    fn malformed_line_is_reported_by_number() {
         for line in ["PORT", "=8080", "A B=1", "A='x", "A=\"x\" y"] {
             assert_eq!(
                 parse(&format!("\n{line}\n")),

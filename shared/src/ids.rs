@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_round_trip() {
+    fn ids_round_trip_as_strings() {
         let nonce = Nonce::from_bytes([0xab; 16]);
         assert_eq!(nonce.to_string().parse(), Ok(nonce));
         let job = JobId::from_random([7; 16]);
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_texts_are_refused() {
+    fn invalid_id_strings_are_rejected() {
         assert!("abc".parse::<Nonce>().is_err());
         assert!("+a".repeat(16).parse::<Nonce>().is_err());
         assert!("é".repeat(16).parse::<Nonce>().is_err());
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn byte_ids_take_one_byte_more_than_their_bytes() {
+    fn byte_ids_encode_with_one_byte_length_prefix() {
         let bytes = postcard::to_stdvec(&Nonce::from_bytes([9; 16])).unwrap();
         assert_eq!(bytes.len(), 17);
         assert_eq!(
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_not_shown() {
+    fn worker_secret_debug_output_is_redacted() {
         assert_eq!(
             format!("{:?}", WorkerSecret::from_bytes([5; 16])),
             "WorkerSecret([redacted])"

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn every_path_leads_to_the_root_and_no_other_place_does() {
+    fn inclusion_path_verifies_only_at_its_index() {
         for size in 1..40 {
             let (leaves, tree) = tree(size);
             for (index, leaf) in leaves.iter().enumerate() {
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_of_wrong_length_are_refused() {
+    fn paths_of_wrong_length_are_rejected() {
         let (leaves, tree) = tree(5);
         let path = tree.path(2);
         assert_eq!(root_from_path(leaves[2], 2, 5, &path[1..]), None);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn trees_have_bounds() {
+    fn empty_and_oversized_trees_are_rejected() {
         assert_eq!(Tree::build(vec![]).unwrap_err(), TreeError::Empty);
         let many = vec![leaf_hash(b""); MAX_LEAVES_PER_TREE + 1];
         assert_eq!(

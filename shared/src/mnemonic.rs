@@ -223,7 +223,7 @@ mod tests {
         "abandon amount liar amount expire adjust cage candy arch gather drum buyer";
 
     #[test]
-    fn words_and_bytes_are_those_of_bip_39() {
+    fn mnemonic_conversion_matches_bip_39() {
         assert_eq!(to_words(HEX).unwrap(), WORDS);
         assert_eq!(to_words("AAECAwQFBgcICQoLDA0ODw").unwrap(), WORDS);
         assert_eq!(from_words(WORDS).unwrap(), (0..16).collect::<Vec<u8>>());
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_words_are_named() {
+    fn invalid_mnemonics_get_specific_errors() {
         assert_eq!(from_words("one two"), Err(MnemonicError::WordCount(2)));
         assert_eq!(
             from_words(&WORDS.replace("liar", "liarr")),
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_in_words_is_told_from_another_key() {
+    fn mistyped_mnemonic_is_distinguished_from_literal_key() {
         assert_eq!(slip(WORDS), None);
         assert!(matches!(
             slip(&WORDS.replace("liar", "liarr")),
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_plain_text_is_accepted_as_that_text_alone() {
+    fn plain_text_key_requires_exact_match() {
         let key = ClientKey::new("correct horse!");
         assert!(key.accepts("correct horse!"));
         assert!(!key.accepts(""));
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_recognised_by_its_digests() {
+    fn client_key_round_trips_through_digests() {
         for key in [HEX, "correct horse!"] {
             let digests = ClientKey::new(key).to_digests();
             assert!(!digests.contains(key));
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_wrong_word_costs_no_more_than_a_short_one() {
+    fn suggestion_compares_only_prefix_of_long_word() {
         let suggestion = |word: String| match from_words(&WORDS.replace("liar", &word)) {
             Err(MnemonicError::UnknownWord { suggestion, .. }) => suggestion,
             other => panic!("{other:?}"),
@@ -320,14 +320,14 @@ mod tests {
     }
 
     #[test]
-    fn an_endless_phrase_is_no_key() {
+    fn oversized_mnemonic_is_rejected() {
         let phrase = WORDS.replace(' ', &" ".repeat(1_000_000));
         assert!(from_words(&phrase).is_ok());
         assert!(!ClientKey::new(HEX).accepts(&phrase));
     }
 
     #[test]
-    fn white_space_and_case_of_words_do_not_matter_to_a_key() {
+    fn mnemonic_ignores_whitespace_and_case() {
         let spread = format!("\t{}  ", WORDS.to_uppercase().replace(' ', "   "));
         assert!(ClientKey::new(HEX).accepts(&spread));
     }
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_is_not_shown() {
+    fn client_key_debug_output_is_redacted() {
         assert_eq!(
             format!("{:?}", ClientKey::new(HEX)),
             "ClientKey([redacted])"

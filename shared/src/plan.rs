@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_larger_than_the_work_is_one_shard() {
+    fn shard_size_above_total_gives_one_shard() {
         let plan = Sharding::new(5, MAX_SAFE_INTEGER).unwrap();
         assert_eq!(plan.total_shards(), 1);
         assert_eq!(

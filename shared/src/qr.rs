@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_holds_the_text_at_the_width_that_was_promised() {
+    fn png_is_320_pixels_wide_and_scannable() {
         let full = format!("https://grid.example/worker?invite=v1.{}", "t".repeat(500));
         for text in ["x", LINK, &full] {
             let (width, height, pixels) = decoded(&png(text).unwrap());
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn four_light_modules_are_around_the_code() {
+    fn png_has_quiet_zone_of_four_modules() {
         let full = format!("https://grid.example/worker?invite=v1.{}", "t".repeat(500));
         for text in ["x", LINK, &full] {
             let (width, _, pixels) = decoded(&png(text).unwrap());
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn the_terminal_shows_the_text() {
+    fn terminal_qr_code_is_scannable() {
         let shown = terminal(LINK).unwrap();
         let rows: Vec<Vec<char>> = shown
             .lines()
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fits_into_no_code_is_refused() {
+    fn oversized_text_is_rejected() {
         assert_eq!(png(&"x".repeat(3000)), Err(TooLong { bytes: 3000 }));
         assert!(
             data_url("x")

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn golden_vectors_hold() {
+    fn rng_matches_golden_vectors() {
         let made: Vec<Value> = [(0, 0), (1, 0), (0, 1), (u64::MAX, 1 << 40)]
             .map(|(s, i)| vector(s, i))
             .into();

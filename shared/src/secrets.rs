@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_found_in_what_was_copied_with_it() {
+    fn key_is_extracted_from_pasted_text() {
         for typed in [
             "k3y",
             " k3y\r\n",
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_env_file_gives_fresh_secrets_back() {
+    fn generated_secrets_round_trip_through_env_file() {
         let secrets = generate(1);
         let lines = secrets.to_lines();
         let words = mnemonic::to_words(&secrets.client_api_key).unwrap();
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_pair_signs_what_workers_verify() {
+    fn generated_key_pair_signs_verifiable_envelopes() {
         let secrets = generate(2);
         let private = BASE64.decode(&secrets.private_key_b64).unwrap();
         let private = SigningKey::<Sha256>::new(PrivateKey::from_pkcs8_der(&private).unwrap());
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_but_the_random_bytes_decides() {
+    fn secrets_depend_only_on_random_bytes() {
         assert_eq!(generate(3), generate(3));
         let (one, other) = (generate(3), generate(4));
         assert_ne!(one.client_api_key, other.client_api_key);

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_end_with_any_of_the_three_line_ends() {
+    fn lf_cr_and_crlf_end_lines() {
         for end in ["\n", "\r", "\r\n"] {
             let stream = ["event:x", "data:1", "data:2", "", "data:3", "", ""].join(end);
             check(&stream, &[("x", "1\n2"), ("message", "3")]);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_and_unknown_fields_are_passed_over() {
+    fn comments_and_unknown_fields_are_ignored() {
         check(
             ": keep-alive\n\n:\nid: 7\nretry: 10\nother\ndata: x\n\n:\n\n",
             &[("message", "x")],
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_without_data_is_none_and_leaves_no_name_behind() {
+    fn event_without_data_is_dropped_with_its_name() {
         check(
             "event: x\n\ndata: 1\n\nevent: y\ndata\n\n",
             &[("message", "1")],
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unfinished_event_is_kept_until_it_is_whole() {
+    fn partial_event_is_buffered_until_complete() {
         let mut parser = Parser::default();
         assert_eq!(parser.push(b"data: 1\n"), []);
         assert_eq!(parser.push(b"data: 2"), []);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_stands_only_at_the_start() {
+    fn byte_order_mark_is_stripped_only_at_start() {
         check(
             "\u{feff}data: 1\n\n\u{feff}data: 2\n\n",
             &[("message", "1")],
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_utf_8_is_replaced() {
+    fn invalid_utf8_is_replaced() {
         assert_eq!(
             read(&[b"data: \xff\n\n"]),
             [("message".to_owned(), "\u{fffd}".to_owned())]
@@ -175,7 +175,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn where_chunks_are_cut_does_not_matter(
+        fn chunk_boundaries_do_not_affect_events(
             lines in prop::collection::vec("(event: |data: |: |)[aé🦀:]{0,4}", 0..12),
             ends in prop::collection::vec(prop::sample::select(vec!["\n", "\r", "\r\n"]), 12),
             cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..6),

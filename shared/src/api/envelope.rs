@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_returned_value_is_shown_as_documented() {
+    fn returned_value_serialises_as_documented() {
         let mut returned = result(
             ResultStatus::Returned,
             Some(r#"{"hits":785,"samples":1000}"#),
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn previews_are_told_from_values_that_look_like_them() {
+    fn preview_detection_requires_a_device_note() {
         let notes = ["The return value was too large".to_owned()];
         for (value, is_one) in [
             (
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn types_follow_from_the_text_unless_they_cannot() {
+    fn return_type_is_inferred_unless_reported() {
         for (value, kind) in [
             (Some("null"), "null"),
             (Some("[1]"), "array"),
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn the_message_of_an_error_is_bare_and_its_name_stands_beside_it() {
+    fn error_name_is_split_from_message() {
         let error = |message: &str, stack: Option<&str>| {
             let text = ErrorText {
                 message: message.into(),
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn output_is_cut_between_characters() {
+    fn output_is_truncated_at_character_boundary() {
         let lines = vec!["a".repeat(MAX_OUTPUT_CHARS - 1), "é".into()];
         let output = Output::of(&lines);
         assert!(output.truncated);
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn envelopes_are_read_back() {
+    fn run_envelope_round_trips() {
         let text = serde_json::to_string(&RunEnvelope::new(
             &result(ResultStatus::Returned, Some("[1]")),
             "null",

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_returns_nothing_is_told_what_is_missing() {
+    fn missing_return_gets_a_hint() {
         let told = |code| nothing_returned(code, false).unwrap_or_default();
         for code in [
             "const k = 2;\nfunction main(args) { return k }",
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_word_processors_left_is_named() {
+    fn word_processor_characters_get_a_hint() {
         for (code, place, words) in [
             (
                 "return “hello”",

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invite_is_as_documented() {
+    fn invite_serialises_as_documented() {
         assert_eq!(
             serde_json::to_string(&invite()).unwrap(),
             concat!(
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn links_for_the_network_are_an_addition() {
+    fn network_links_are_serialised_but_not_logged() {
         let links = NetworkLinks {
             invite_url: "http://192.168.1.5/worker?invite=v1.secret.secret".into(),
             short_invite_url: None,
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_of_an_invite_is_said_only_where_there_is_one() {
+    fn limited_invite_includes_max_uses() {
         let mut limited = invite();
         limited.max_uses = Some(2);
         let json = serde_json::to_string(&limited).unwrap();
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invite_is_not_shown_in_logs() {
+    fn invite_debug_output_hides_credentials() {
         let shown = format!("{:?} {:?}", invite(), row());
         assert!(
             !shown.contains("secret") && !shown.contains("k7m2xqa"),

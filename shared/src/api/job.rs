@@ -472,7 +472,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sharded_job_is_shown_as_documented() {
+    fn sharded_job_serialises_as_documented() {
         let spec = spec(json!({
             "code": "return 1", "executionModel": "sharded",
             "shardConfig": {"totalUnits": 95, "unitsPerShard": 10},
@@ -518,7 +518,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_to_submissions_are_as_documented() {
+    fn submission_responses_serialise_as_documented() {
         let created = JobCreated {
             job_id: job_id(),
             status: JobStatus::Queued,
@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn states_are_read_back_with_their_result_verbatim() {
+    fn job_state_round_trips_with_verbatim_result() {
         let spec = spec(json!({"code": "return 1"}));
         let mut done = state(&spec, JobStatus::Done);
         done.result = Some(RawValue::from_string(r#"{"a": 1.0}"#.into()).unwrap());

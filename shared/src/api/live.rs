@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_told_and_whole() {
+    fn diff_contains_only_changed_fields_in_full() {
         let before = Members::of(&json!({"a": 1, "task": {"shards": 1, "op": "x"}, "partial": {}}));
         let after = Members::of(&json!({"a": 1, "task": {"shards": 2, "op": "x"}, "new": [null]}));
         let changes = after.since(&before).unwrap();
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_stay_as_they_were_printed() {
+    fn number_formatting_is_preserved() {
         let number: Box<RawValue> = RawValue::from_string("1e+21".into()).unwrap();
         let members = Members::of(&BTreeMap::from([("n", number)]));
         assert_eq!(text(&members), r#"{"n":1e+21}"#);
@@ -91,7 +91,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn who_applies_every_change_sees_what_a_new_reader_sees(
+        fn applying_all_changes_equals_latest_snapshot(
             states in prop::collection::vec(object(), 1..6)
         ) {
             let mut seen = Members::of(&states[0]);

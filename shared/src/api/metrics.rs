@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_shows_what_its_kind_has_and_is_read_back() {
+    fn job_metrics_round_trip_for_each_kind() {
         let shards = ShardProgress {
             total_shards: 10,
             completed_shards: 4,
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_of_which_nothing_is_known_has_no_capabilities() {
+    fn empty_device_report_has_no_capabilities() {
         let silent = DeviceFacts {
             secure_context: true,
             ..DeviceFacts::default()

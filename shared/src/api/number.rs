@@ -75,7 +75,7 @@ mod tests {
     use super::{JsNumber, long_integer};
 
     #[test]
-    fn only_whole_numbers_beyond_those_of_javascript_are_long() {
+    fn long_integer_finds_only_integers_above_2_pow_53() {
         let short = r#"[9007199254740992, "\"12345678901234567", 0.12345678901234567, 12345678901234567e3]"#;
         assert_eq!(long_integer(short.as_bytes()), None);
         let long = br#"{"a\\": 1, "id": -9007199254740993}"#;
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn printed_numbers_are_read_back() {
+    fn js_numbers_round_trip() {
         for value in [0.0, 0.1, 1e21, f64::MAX, -5e-324] {
             let text = serde_json::to_string(&JsNumber(value)).unwrap();
             assert_eq!(serde_json::from_str::<JsNumber>(&text).unwrap().0, value);

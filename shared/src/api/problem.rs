@@ -25,7 +25,7 @@ mod tests {
     use super::Problem;
 
     #[test]
-    fn problems_have_the_members_of_both_worlds() {
+    fn problem_has_error_and_rfc_9457_fields() {
         let problem = Problem {
             error: "Job not found.".into(),
             kind: "about:blank".into(),

@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sum_is_shown_as_documented() {
+    fn sum_serialises_as_documented() {
         assert_eq!(
             text_of(
                 &sum(&["hits", "samples"], false),
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn exact_texts_come_only_where_they_are_needed() {
+    fn aggregate_exact_lists_only_rounded_fields() {
         assert_eq!(
             text_of(
                 &sum(&["b"], true),
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn extremes_are_null_until_there_is_a_value() {
+    fn min_and_max_are_null_without_a_value() {
         let min = Reducer::Min(Min {
             field: "score".into(),
         });
@@ -466,7 +466,7 @@ mod tests {
     }
 
     #[test]
-    fn results_are_read_back() {
+    fn reduced_result_round_trips() {
         let text = text_of(
             &sum(&["samples", "hits"], false),
             &[r#"{"hits":0.1,"samples":1}"#, r#"{"hits":0.2,"samples":1}"#],
@@ -478,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn collected_rows_are_read_back_verbatim() {
+    fn collected_rows_round_trip_verbatim() {
         let reducer = Reducer::Collect(Collect { max_bytes: 1000 });
         let empty = text_of(&reducer, &["1"]);
         assert_eq!(

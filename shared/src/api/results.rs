@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn class_and_place_are_read_from_stacks_of_chromium_and_firefox() {
+    fn parses_chromium_and_firefox_stacks() {
         let chromium = threw(
             "TypeError: no job.js:9:9 here",
             Some(concat!(
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn code_that_nobody_can_compile_is_told_apart() {
+    fn compile_errors_are_recognised() {
         let error = threw("SyntaxError: Unexpected token ')'", Some("job.js:2:8"));
         assert!(error.is_of_compiler());
         assert_eq!(error.kind, "SyntaxError");
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn runtimes_tell_the_place_behind_the_stack() {
+    fn runtime_stack_ends_with_source_position() {
         let stack = "Traceback (most recent call last):\n  File \"job.py\", line 5, in run\n    \
                      1 / x\nZeroDivisionError: division by zero\njob.py:5:3";
         let error = threw("ZeroDivisionError: division by zero", Some(stack));
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_error_has_neither_class_nor_place() {
+    fn thrown_strings_and_aborted_runs_have_no_position() {
         let text = threw("note: job.js:1:1", None);
         assert_eq!(
             shown(&text),

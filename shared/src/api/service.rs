@@ -124,7 +124,7 @@ mod tests {
     use crate::time::UnixMillis;
 
     #[test]
-    fn answers_are_as_documented() {
+    fn service_responses_serialise_as_documented() {
         let health = Health {
             ok: true,
             now: IsoTime(UnixMillis(1_767_225_600_000)),

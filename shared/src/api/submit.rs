@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_out_is_not_sent() {
+    fn unset_fields_are_omitted() {
         let request = serde_json::to_string(&RunJsRequest::new("return 1")).unwrap();
         assert_eq!(request, r#"{"code":"return 1"}"#);
     }

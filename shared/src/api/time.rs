@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_times_have_their_text() {
+    fn known_timestamps_format_and_parse() {
         for (ms, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_399_999, "2000-02-28T23:59:59.999Z"),
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_times() {
+    fn invalid_timestamps_are_rejected() {
         for text in [
             "",
             "2026-01-01",
@@ -138,7 +138,7 @@ mod tests {
         }
 
         #[test]
-        fn any_time_has_a_text(ms in proptest::prelude::any::<u64>()) {
+        fn formatting_any_timestamp_never_panics(ms in proptest::prelude::any::<u64>()) {
             proptest::prop_assert!(IsoTime(UnixMillis(ms)).to_string().ends_with('Z'));
         }
     }

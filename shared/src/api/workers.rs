@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_order_is_answered_as_documented() {
+    fn admin_action_response_serialises_as_documented() {
         let ordered = WorkerOrdered {
             ok: true,
             worker_id: "worker-ab12cd".parse().unwrap(),
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_as_documented() {
+    fn worker_list_serialises_as_documented() {
         assert_eq!(
             serde_json::to_string(&WorkerList::from(vec![row(0)])).unwrap(),
             concat!(
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_there_is_to_say_of_a_worker_is_said_in_its_row() {
+    fn worker_row_includes_status_and_reputation() {
         let mut row = row(0);
         row.standing = WorkerStanding {
             draining: true,
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_is_null() {
+    fn unknown_device_properties_are_null() {
         let unknown = WorkerRow::new("w".parse().unwrap(), 0, 1, 0, 1.0, &DeviceFacts::default());
         let text = serde_json::to_string(&unknown).unwrap();
         assert!(text.ends_with(concat!(

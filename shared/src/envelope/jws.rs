@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn any_other_spelling_is_rejected() {
+    fn non_canonical_claims_are_rejected() {
         assert!(parse_claims::<Claims>(GOOD.as_bytes()).is_some());
         let numbers = [
             "01",

@@ -186,7 +186,7 @@ mod tests {
     proptest! {
         /// The bytes are biased towards 0 and 0xff, to exercise carries.
         #[test]
-        fn powers_are_those_of_another_library(
+        fn modular_exponentiation_matches_num_bigint(
             mut modulus in prop::collection::vec(prop_oneof![Just(0_u8), Just(0xff), any::<u8>()], 12..80),
             number_of in prop::collection::vec(prop_oneof![Just(0_u8), Just(0xff), any::<u8>()], 0..100),
             exponent in prop_oneof![Just(3_u64), Just(65537), (1..=MAX_EXPONENT / 2).prop_map(|half| 2 * half + 1)],
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_key_is_none() {
+    fn invalid_modulus_or_exponent_is_rejected() {
         let modulus = [0xff; 256];
         assert!(PublicKey::new(&modulus, &[1, 0, 1]).is_some());
         for exponent in [&[][..], &[1], &[2], &[1, 0, 0], &[2, 0, 0, 0, 1], &[1; 9]] {

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_read_as_the_library_reads_them() {
+    fn spki_parsing_matches_rsa_crate() {
         for spki in keys() {
             let key = read(&spki);
             assert!(key.is_some());
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_a_key_that_is_none_to_the_library() {
+    fn mutated_spki_is_accepted_only_if_rsa_crate_agrees() {
         for spki in keys() {
             let longer = [&spki[..], &[0]].concat();
             let cut = (0..spki.len()).map(|end| spki[..end].to_vec());

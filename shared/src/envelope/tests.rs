@@ -81,12 +81,12 @@ fn assignment(leaf: AssignLeaf) -> Assignment {
 }
 
 #[test]
-fn golden_vectors_come_out_as_they_say() {
+fn golden_vectors_have_expected_outcomes() {
     assert!(vectors::check(vectors::ENVELOPE_JSON).unwrap() > 30);
 }
 
 #[test]
-fn golden_vectors_are_what_this_code_signs() {
+fn golden_vectors_match_generator_output() {
     let made = test_signers::with(|signers| vectors::generate(signers).to_json());
     assert!(
         made == vectors::ENVELOPE_JSON,
@@ -106,7 +106,7 @@ fn the_vector_check_notices_a_wrong_outcome() {
 }
 
 #[test]
-fn an_envelope_is_fresh_once() {
+fn replayed_envelope_is_rejected() {
     test_signers::with(|signers| {
         let signed = sealed(signers, &[Leaf::Assign(add_leaf(1, 1))]).remove(0);
         let mut seen = NonceCache::new(10);
@@ -122,7 +122,7 @@ fn an_envelope_is_fresh_once() {
 }
 
 #[test]
-fn a_time_leaf_is_no_assignment_and_no_assignment_is_a_time() {
+fn time_and_assignment_leaves_are_not_interchangeable() {
     test_signers::with(|signers| {
         let time = Leaf::Time(TimeLeaf {
             challenge: Nonce::from_bytes([3; 16]),
@@ -145,7 +145,7 @@ fn a_time_leaf_is_no_assignment_and_no_assignment_is_a_time() {
 }
 
 #[test]
-fn nonce_cache_refuses_when_full_and_forgets_only_the_expired() {
+fn full_nonce_cache_evicts_only_expired_nonces() {
     let nonce = |byte| Nonce::from_bytes([byte; 16]);
     let mut seen = NonceCache::new(2);
     seen.remember(nonce(1), NOW.plus(10), NOW).unwrap();
@@ -163,7 +163,7 @@ fn nonce_cache_refuses_when_full_and_forgets_only_the_expired() {
 }
 
 #[test]
-fn nonce_cache_grows_with_what_is_alive_only() {
+fn nonce_cache_size_is_bounded_by_unexpired_nonces() {
     let mut seen = NonceCache::new(100_000);
     let mut most = 0;
     for n in 0..50_000_u32 {
@@ -180,7 +180,7 @@ fn nonce_cache_grows_with_what_is_alive_only() {
 }
 
 #[test]
-fn a_clock_set_back_does_not_bring_a_forgotten_nonce_back() {
+fn clock_rollback_cannot_replay_evicted_nonce() {
     let nonce = Nonce::from_bytes([1; 16]);
     let mut seen = NonceCache::new(1);
     seen.remember(nonce, NOW.plus(10), NOW).unwrap();
@@ -193,7 +193,7 @@ fn a_clock_set_back_does_not_bring_a_forgotten_nonce_back() {
 }
 
 #[test]
-fn keys_that_are_no_rsa_keys_of_the_right_size_are_refused() {
+fn malformed_or_short_public_keys_are_rejected() {
     assert_eq!(
         VerifyingKey::from_spki_b64("!").unwrap_err(),
         KeyError::Base64
@@ -210,7 +210,7 @@ fn keys_that_are_no_rsa_keys_of_the_right_size_are_refused() {
 }
 
 #[test]
-fn a_key_is_trusted_when_a_trusted_key_vouches_for_it() {
+fn key_rotation_requires_signature_of_trusted_key() {
     test_signers::with(|signers| {
         let vouch = |kid, sign: &dyn Fn(&[u8]) -> Vec<u8>| {
             announce_key(&signers.other, kid, |message| {
@@ -258,7 +258,7 @@ fn an_attempt_starts_once() {
 }
 
 #[test]
-fn first_attempts_start_apart_from_later_ones() {
+fn first_attempts_and_retries_start_in_separate_runs() {
     let mut leaf = script_leaf("code", "{}", 5);
     for (place, number) in [(0, 2), (1, 3), (4, 2)] {
         leaf.jobs[0].shards[place].1 = number;
@@ -285,7 +285,7 @@ fn first_attempts_start_apart_from_later_ones() {
 }
 
 #[test]
-fn nothing_starts_late_or_with_other_contents() {
+fn start_rejects_expired_assignment_and_unsigned_code() {
     let mut work = assignment(script_leaf("code", "{}", 1));
     let mut contents = Contents::default();
     contents.insert("{}");
@@ -336,7 +336,7 @@ fn answer(clock: &mut TrustedClock, challenge: Nonce, at: Reading) -> Result<(),
 }
 
 #[test]
-fn time_is_the_servers_whatever_the_device_believes() {
+fn trusted_clock_follows_server_not_wall_clock() {
     let challenge = Nonce::from_bytes([4; 16]);
     let mut clock = TrustedClock::default();
     assert!(clock.wants_answer(reading(5, 1_000)));
@@ -353,7 +353,7 @@ fn time_is_the_servers_whatever_the_device_believes() {
 }
 
 #[test]
-fn a_slow_answer_is_void() {
+fn slow_time_response_is_rejected() {
     let challenge = Nonce::from_bytes([4; 16]);
     let mut clock = TrustedClock::default();
     clock.ask(challenge, reading(0, 0));
@@ -366,7 +366,7 @@ fn a_slow_answer_is_void() {
 }
 
 #[test]
-fn an_answer_to_another_question_is_void() {
+fn time_response_with_wrong_challenge_is_rejected() {
     let mut clock = TrustedClock::default();
     clock.ask(Nonce::from_bytes([4; 16]), reading(0, 0));
     let other = Nonce::from_bytes([5; 16]);
@@ -377,7 +377,7 @@ fn an_answer_to_another_question_is_void() {
 }
 
 #[test]
-fn sleep_and_set_clocks_make_the_time_unknown() {
+fn sleep_or_clock_change_forces_resync() {
     let challenge = Nonce::from_bytes([4; 16]);
     let mut clock = TrustedClock::default();
     clock.ask(challenge, reading(100_000, 0));
@@ -406,7 +406,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn any_flipped_bit_is_refused(
+    fn any_flipped_bit_fails_verification(
         part in 0..4,
         at in any::<prop::sample::Index>(),
         bit in 0..8_u8,
@@ -438,7 +438,7 @@ proptest! {
     }
 
     #[test]
-    fn no_input_panics(
+    fn arbitrary_envelope_is_rejected_without_panic(
         leaf in prop::collection::vec(any::<u8>(), 0..200),
         index in any::<u32>(),
         path in prop::collection::vec(any::<[u8; 32]>(), 0..14),
@@ -452,7 +452,7 @@ proptest! {
     }
 
     #[test]
-    fn mutated_leaves_never_panic_and_decode_to_what_they_encode(
+    fn mutated_leaf_is_rejected_or_round_trips(
         at in any::<prop::sample::Index>(),
         byte in any::<u8>(),
         cut in any::<prop::sample::Index>(),

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_survive_in_the_code() {
+    fn command_fields_round_trip_through_code() {
         let program = Digest32::of(b"program");
         for fields in [
             json!({}),
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_fields_are_named() {
+    fn invalid_command_fields_get_specific_errors() {
         let too_long = CommandError::TooLong {
             bytes: 213,
             max: 200,

@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn requirements_that_no_device_can_meet_are_refused() {
+    fn invalid_requirements_are_rejected() {
         let error = |requires| read(Some(&requires), Language::Python).unwrap_err();
         assert_eq!(error(json!({"memoryMb": 0})), RequiresError::Memory);
         assert_eq!(error(json!({"memoryMb": 100_000})), RequiresError::Memory);

@@ -125,7 +125,7 @@ fn talkative() -> RunJsRequest {
 }
 
 #[test]
-fn requests_are_sent_as_documented_and_read_to_the_last_member() {
+fn every_request_field_is_serialised_and_parsed() {
     let sent = serde_json::to_value(talkative()).unwrap();
     assert_eq!(
         sent,
@@ -179,14 +179,14 @@ fn null_is_absent_except_as_args() {
 }
 
 #[test]
-fn bodies_that_are_no_objects_are_refused() {
+fn non_object_bodies_are_rejected() {
     for body in [json!([]), json!(1), json!("code"), json!(null)] {
         assert_eq!(refused(body), "Body must be a JSON object.");
     }
 }
 
 #[test]
-fn code_is_text_of_bounded_bytes() {
+fn code_must_be_non_empty_string_within_limit() {
     for code in [json!(null), json!(""), json!(5), json!(["return 1"])] {
         assert_eq!(
             refused(json!({"code": code})),
@@ -225,7 +225,7 @@ fn args_are_kept_as_compact_text_in_their_order() {
 }
 
 #[test]
-fn timeouts_are_safe_integers_in_either_form() {
+fn timeout_accepts_safe_integer_as_number_or_string() {
     for (timeout, ms) in [
         (json!(0), 0),
         (json!(250.0), 250),
@@ -261,7 +261,7 @@ fn timeouts_are_safe_integers_in_either_form() {
 const MAX_SAFE: u64 = crate::limits::MAX_SAFE_INTEGER;
 
 #[test]
-fn execution_models_are_two_words_in_any_case() {
+fn execution_model_is_single_or_sharded_ignoring_case() {
     let model = |model| sharded(json!({"executionModel": model}));
     assert_eq!(run(model(json!("SINGLE"))).plan, Plan::Single);
     let sharding = Sharding::new(95, 10).unwrap();
@@ -356,7 +356,7 @@ fn reducers_are_normalised() {
 }
 
 #[test]
-fn reducers_that_are_none_are_refused() {
+fn invalid_reducers_are_rejected() {
     for (reducer, text) in [
         (
             json!({"type": "avg"}),
@@ -404,7 +404,7 @@ fn reducers_that_are_none_are_refused() {
 }
 
 #[test]
-fn a_single_run_ignores_what_is_for_shards() {
+fn single_run_ignores_shard_config_and_reducer() {
     let body = script(json!({"shardConfig": "nonsense", "reducer": {"type": "avg"}}));
     assert_eq!(run(body).reducer, None);
 }
@@ -456,7 +456,7 @@ fn random_and_downgrade_can_be_chosen() {
 }
 
 #[test]
-fn how_shards_are_treated_can_be_chosen() {
+fn scheduling_policy_is_parsed_and_validated() {
     let chosen = run(script(json!({
         "priority": 7, "onShardError": "Skip", "speculation": false,
     })));
@@ -483,7 +483,7 @@ fn how_shards_are_treated_can_be_chosen() {
 }
 
 #[test]
-fn additions_that_are_not_built_are_refused_unless_they_ask_for_nothing() {
+fn unsupported_fields_are_rejected_unless_default() {
     for (name, default, asked) in [
         ("redundancy", json!("none"), json!({"quorum": 2})),
         ("tolerance", json!(0), json!(1e-9)),
@@ -497,7 +497,7 @@ fn additions_that_are_not_built_are_refused_unless_they_ask_for_nothing() {
 }
 
 #[test]
-fn specs_survive_storing_and_do_not_show_the_script() {
+fn spec_round_trips_and_debug_output_hides_code() {
     let specs = [
         parse_add(&json!({"a": -5, "b": 7})).unwrap(),
         parse_run_js(
@@ -545,7 +545,7 @@ fn too_few_slots_turn_shards_into_one_run() {
 }
 
 #[test]
-fn jobs_that_can_run_as_asked_are_not_downgraded() {
+fn no_downgrade_if_unneeded_or_disallowed() {
     for (body, capacity) in [
         (sharded(json!({})), capacity(1, 2)),
         (sharded(json!({"allowDowngrade": false})), capacity(0, 0)),

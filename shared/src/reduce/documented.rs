@@ -34,7 +34,7 @@ fn aggregate(reducer: &Reducer, values: &[&str]) -> Value {
 }
 
 #[test]
-fn each_reducer_has_an_example_that_holds() {
+fn each_reducer_has_correct_documented_example() {
     let rows = DOCUMENTED.lines().filter(|line| line.starts_with("| `{"));
     let mut documented = Vec::new();
     for row in rows {

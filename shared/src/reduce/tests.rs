@@ -119,7 +119,7 @@ fn each_row_of_a_generator_is_folded_like_a_result() {
 }
 
 #[test]
-fn aggregate_of_nothing_is_zero_for_sums_and_no_value_for_extremes() {
+fn empty_sum_is_zero_and_empty_min_is_none() {
     assert_eq!(shown(&sum(&["hits"]), &[]), named(&[("hits", 0.0)]));
     assert_eq!(shown(&sum_all(&[]), &[]), named(&[]));
     assert_eq!(shown(&min("n"), &[]), [("value".to_owned(), None)]);
@@ -151,7 +151,7 @@ fn finite_numbers_and_booleans_are_numeric_and_nothing_else_is() {
 }
 
 #[test]
-fn a_shard_that_found_nothing_leaves_the_extreme_to_the_others() {
+fn min_and_max_skip_null_results() {
     let noted = |note: &str| ShardResult {
         details: Some(Box::new(ResultDetails {
             notes: vec![format!(
@@ -227,7 +227,7 @@ fn fields_of_the_envelope_win_over_those_of_the_return_value() {
 }
 
 #[test]
-fn star_adds_what_is_numeric_and_skips_the_rest() {
+fn wildcard_sums_only_numeric_fields() {
     let values = [
         r#"{"b":1,"text":"5","hits":2,"ok":10}"#,
         r#"{"a":true,"b":0.5,"nothing":null,"nested":{"b":9}}"#,
@@ -245,7 +245,7 @@ fn star_adds_what_is_numeric_and_skips_the_rest() {
 }
 
 #[test]
-fn star_takes_the_envelope_where_the_return_value_is_no_object() {
+fn wildcard_sums_envelope_fields_for_non_objects() {
     let mut state = sum_all(&[]).initial();
     for result in [
         returned("5"),
@@ -273,7 +273,7 @@ fn star_takes_the_envelope_where_the_return_value_is_no_object() {
 }
 
 #[test]
-fn of_equal_names_the_last_counts() {
+fn last_duplicate_json_key_wins() {
     let value = r#"{"x":1,"\u0078":2,"x":3,"y":1,"y":"no"}"#;
     assert_eq!(shown(&sum(&["x"]), &[value]), named(&[("x", 3.0)]));
     assert_eq!(shown(&sum_all(&[]), &[value]), named(&[("x", 3.0)]));
@@ -284,7 +284,7 @@ fn of_equal_names_the_last_counts() {
 }
 
 #[test]
-fn half_a_surrogate_pair_as_a_name_harms_nothing() {
+fn lone_surrogate_in_key_is_tolerated() {
     let value = r#"{"\ud800":1,"hits":2}"#;
     assert_eq!(shown(&sum(&["hits"]), &[value]), named(&[("hits", 2.0)]));
     assert_eq!(
@@ -294,7 +294,7 @@ fn half_a_surrogate_pair_as_a_name_harms_nothing() {
 }
 
 #[test]
-fn values_that_are_not_json_are_refused() {
+fn invalid_json_values_are_rejected() {
     for text in ["", "{", r#"{"x":1}}"#, r#"{"x":01}"#, "{x:1}", "nul", "1 2"] {
         assert_eq!(check_value(text), Err(ValueError::NotJson), "{text}");
         assert_eq!(
@@ -328,14 +328,14 @@ fn depth_is_bounded_without_recursion() {
 }
 
 #[test]
-fn extremes_keep_one_value() {
+fn min_and_max_find_smallest_and_largest() {
     let values = [r#"{"n":3}"#, r#"{"n":-1.5}"#, r#"{"n":true}"#];
     assert_eq!(shown(&min("n"), &values), named(&[("value", -1.5)]));
     assert_eq!(shown(&max("n"), &values), named(&[("value", 3.0)]));
 }
 
 #[test]
-fn cancelling_floats_leave_no_trace() {
+fn cancelling_floats_sum_to_exact_zero() {
     let values = [
         r#"{"x":1e300}"#,
         r#"{"x":0.1}"#,
@@ -349,7 +349,7 @@ fn cancelling_floats_leave_no_trace() {
 }
 
 #[test]
-fn exact_text_stands_where_the_nearest_number_is_not_exact() {
+fn inexact_sum_includes_exact_decimal() {
     let check = |values: &[&str], nearest: f64, exact: Option<&str>| {
         let objects: Vec<String> = values.iter().map(|x| format!(r#"{{"x":{x}}}"#)).collect();
         let objects: Vec<&str> = objects.iter().map(String::as_str).collect();
@@ -379,7 +379,7 @@ fn exact_text_stands_where_the_nearest_number_is_not_exact() {
 }
 
 #[test]
-fn a_sum_beyond_f64_has_only_its_exact_text() {
+fn sum_overflowing_f64_has_only_exact_decimal() {
     let largest = r#"{"x":1.7976931348623157e308}"#;
     let state = folded(&sum(&["x"]), &[largest, largest]);
     let field = &sum(&["x"]).aggregate(&state).fields[0];
@@ -411,7 +411,7 @@ fn derived_ratios_need_samples() {
 }
 
 #[test]
-fn more_names_than_the_bound_are_refused() {
+fn too_many_reducer_keys_are_rejected() {
     let object = |names: std::ops::Range<usize>| {
         let pairs: Vec<String> = names.map(|n| format!(r#""k{n}":1"#)).collect();
         format!("{{{}}}", pairs.join(","))
@@ -436,7 +436,7 @@ fn more_names_than_the_bound_are_refused() {
 }
 
 #[test]
-fn a_state_never_encodes_to_more_than_the_bound() {
+fn encoded_state_stays_within_size_limit() {
     let reducer = sum_all(&[]);
     let mut state = reducer.initial();
     let mut refused = 0;
@@ -461,7 +461,7 @@ fn a_state_never_encodes_to_more_than_the_bound() {
 }
 
 #[test]
-fn the_state_of_another_reducer_is_refused() {
+fn state_of_another_reducer_is_rejected() {
     let sums = folded(&sum(&["a"]), &[r#"{"a":1}"#]);
     let extreme = folded(&min("a"), &[r#"{"a":1}"#]);
     for (reducer, state) in [
@@ -648,7 +648,7 @@ proptest! {
     }
 
     #[test]
-    fn a_value_is_counted_in_the_last_bin_that_begins_before_it(
+    fn histogram_binning_matches_linear_search(
         from in -1000_i32..1000, width in 1_i32..5000, bins in 1_u32..100, value in -300_i32..700,
     ) {
         let (from, to) = (f64::from(from) / 10.0, f64::from(from + width) / 10.0);
@@ -666,7 +666,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_a_state_or_an_error(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_state_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         if let Ok(state) = postcard::from_bytes::<ReducerState>(&bytes) {
             let histogram = json!({"type": "histogram", "field": "a", "from": 0, "to": 1, "bins": 2});
             let mean = json!({"type": "mean", "fields": ["a"]});
@@ -678,7 +678,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_folded_or_refused(text in r#"[\[\]{}":,0-9eE.+\\u\-truefalsn ]{0,60}"#) {
+    fn fold_accepts_exactly_the_valid_json_values(text in r#"[\[\]{}":,0-9eE.+\\u\-truefalsn ]{0,60}"#) {
         let result = returned(&text);
         let folded = sum_all(&[]).fold(&mut ReducerState::default(), &result);
         prop_assert_eq!(folded.is_ok(), check_value(&text).is_ok());
@@ -686,7 +686,7 @@ proptest! {
 }
 
 #[test]
-fn collecting_counts_bytes_up_to_its_bound_in_any_order() {
+fn collect_enforces_byte_limit_in_any_order() {
     let rows = [returned("\"abc\""), returned("1"), returned("[]")];
     let bytes: u64 = rows.iter().map(ShardResult::row_bytes).sum();
     let collect = |max_bytes, order: [usize; 3]| {
@@ -712,7 +712,7 @@ fn collecting_counts_bytes_up_to_its_bound_in_any_order() {
 }
 
 #[test]
-fn a_mean_is_that_of_the_numbers_and_none_without_any() {
+fn mean_averages_fields_and_is_none_when_empty() {
     let mean = asked(json!({"type": "mean", "fields": ["x", "y"]}));
     let values = [
         r#"{"x":0.1,"y":1}"#,
@@ -744,7 +744,7 @@ fn a_mean_is_that_of_the_numbers_and_none_without_any() {
 }
 
 #[test]
-fn whatever_is_folded_is_counted() {
+fn count_includes_null_and_failed_results() {
     let count = asked(json!({"type": "Count", "field": "ignored"}));
     assert_eq!(shown(&count, &[]), named(&[("count", 0.0)]));
     let mut state = folded(&count, &["null", "{}"]);
@@ -755,7 +755,7 @@ fn whatever_is_folded_is_counted() {
 }
 
 #[test]
-fn bins_are_those_of_numpy() {
+fn histogram_bins_match_numpy() {
     let histogram = asked(json!({"type": "histogram", "from": 0, "to": 3, "bins": 3}));
     let values = ["-1", "0", "0.999", "1", "2", "3", "3.001", "1e300"];
     let values = values.map(|value| format!(r#"{{"value":{value}}}"#));
@@ -775,7 +775,7 @@ fn bins_are_those_of_numpy() {
 }
 
 #[test]
-fn a_histogram_needs_a_range_and_bins_that_numbers_can_fill() {
+fn invalid_histogram_parameters_are_rejected() {
     let range = "histogram reducer requires the numbers reducer.from and reducer.to, the first below \
                  the second.";
     let bins = "histogram reducer requires reducer.bins, an integer from 1 to 4096.";
@@ -807,7 +807,7 @@ fn a_histogram_needs_a_range_and_bins_that_numbers_can_fill() {
 }
 
 #[test]
-fn what_is_stored_of_reducers_and_states_does_not_change() {
+fn reducer_and_state_encodings_are_stable() {
     let read = |request| Reducer::read(Some(&request), 300).unwrap();
     let histogram = json!({"type": "histogram", "field": "x", "from": 0, "to": 2, "bins": 2});
     let returned = returned(r#"{"x":1}"#);

@@ -309,7 +309,7 @@ fn the_first_results_wait_ten_milliseconds_at_most() {
 }
 
 #[test]
-fn a_tab_with_much_to_do_sends_ten_frames_a_second_and_more_before_it_runs_dry() {
+fn result_frames_are_throttled_until_queue_runs_low() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 400);
     tab.assign(leaf);
@@ -346,7 +346,7 @@ fn nothing_starts_until_the_time_is_known() {
 }
 
 #[test]
-fn after_sleep_nothing_starts_until_the_server_told_the_time_again() {
+fn nothing_starts_after_sleep_until_clock_resync() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -359,7 +359,7 @@ fn after_sleep_nothing_starts_until_the_server_told_the_time_again() {
 }
 
 #[test]
-fn from_the_future_means_to_ask_for_the_time_and_only_then_refusal() {
+fn future_dated_assignment_triggers_resync_before_rejection() {
     let mut tab = Tab::joined();
     let mut leaf = tab.leaf(50, 1);
     leaf.issued_at = tab.server_now().plus(60_000);
@@ -379,7 +379,7 @@ fn from_the_future_means_to_ask_for_the_time_and_only_then_refusal() {
 }
 
 #[test]
-fn a_tampered_assignment_is_refused_shown_and_reported() {
+fn tampered_assignment_is_rejected_and_reported() {
     let mut tab = Tab::joined();
     let mut signed = sealed(Leaf::Assign(tab.leaf(50, 4)));
     let last = signed.leaf.len() - 1;
@@ -393,7 +393,7 @@ fn a_tampered_assignment_is_refused_shown_and_reported() {
 }
 
 #[test]
-fn a_replayed_assignment_is_refused_and_the_first_goes_on() {
+fn replayed_assignment_is_rejected_and_original_runs() {
     let mut tab = Tab::joined();
     let signed = sealed(Leaf::Assign(tab.leaf(50, 1)));
     for _ in 0..2 {
@@ -406,7 +406,7 @@ fn a_replayed_assignment_is_refused_and_the_first_goes_on() {
 }
 
 #[test]
-fn what_expires_in_the_queue_is_handed_back() {
+fn attempts_expired_in_queue_are_returned() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
@@ -426,7 +426,7 @@ fn what_expires_in_the_queue_is_handed_back() {
 }
 
 #[test]
-fn a_resumed_session_sends_its_results_again_and_tickets_for_what_is_unknown() {
+fn resumed_session_sends_tickets_then_resends_results() {
     let mut tab = Tab::joined();
     for byte in [50, 51] {
         let leaf = tab.leaf(byte, 2);
@@ -482,7 +482,7 @@ fn a_resumed_session_sends_its_results_again_and_tickets_for_what_is_unknown() {
 }
 
 #[test]
-fn another_session_voids_everything_held() {
+fn new_session_drops_held_attempts() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -498,7 +498,7 @@ fn another_session_voids_everything_held() {
 }
 
 #[test]
-fn a_token_that_does_not_hold_falls_back_to_the_invite() {
+fn invalid_session_token_falls_back_to_invite() {
     let credential = Credential::Session {
         token: "old".into(),
         resume: false,
@@ -526,7 +526,7 @@ fn a_token_that_does_not_hold_falls_back_to_the_invite() {
 }
 
 #[test]
-fn a_renewed_token_opens_the_session_from_then_on() {
+fn renewed_token_is_used_on_reconnect() {
     let mut tab = Tab::joined();
     let token = "renewed".to_owned();
     tab.frame(&ToWorker::Renewed(Renewed {
@@ -549,7 +549,7 @@ fn a_renewed_token_opens_the_session_from_then_on() {
 }
 
 #[test]
-fn a_server_that_stops_is_tried_again_when_it_said() {
+fn reconnect_honours_retry_after() {
     let mut tab = Tab::joined();
     tab.frame(&ToWorker::Bye {
         reason: ByeReason::ShuttingDown,
@@ -565,7 +565,7 @@ fn a_server_that_stops_is_tried_again_when_it_said() {
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_given_up() {
+fn hello_timeout_disconnects() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     tab.wait(15_000);
@@ -597,7 +597,7 @@ fn long_contents_are_fetched_and_checked() {
 }
 
 #[test]
-fn other_contents_than_signed_are_refused() {
+fn content_with_wrong_hash_is_rejected() {
     let mut tab = Tab::joined();
     let signed = sealed(Leaf::Assign(tab.leaf(50, 2)));
     tab.assign_signed(signed, vec!["{}".into(), "return 'evil'".into()]);
@@ -620,7 +620,7 @@ fn other_contents_than_signed_are_refused() {
 }
 
 #[test]
-fn contents_that_cannot_be_had_hand_the_work_back() {
+fn unavailable_content_returns_attempts() {
     let mut tab = Tab::joined();
     let signed = sealed(Leaf::Assign(tab.leaf(50, 2)));
     tab.assign_signed(signed, vec!["{}".into()]);
@@ -634,7 +634,7 @@ fn contents_that_cannot_be_had_hand_the_work_back() {
 }
 
 #[test]
-fn pause_hands_the_queue_back_and_takes_no_credit() {
+fn pause_returns_queued_attempts_and_zeroes_credit() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
@@ -659,7 +659,7 @@ fn pause_hands_the_queue_back_and_takes_no_credit() {
 }
 
 #[test]
-fn a_change_of_slots_is_told_at_once_and_once() {
+fn slot_change_is_sent_immediately_and_once() {
     let mut tab = Tab::joined();
     tab.sent.clear();
     for slots in [2, 1, 1] {
@@ -677,7 +677,7 @@ fn seen(visibility: &str, battery_level: f64) -> DeviceFacts {
 }
 
 #[test]
-fn the_server_is_told_when_a_page_goes_out_of_view_and_comes_back() {
+fn visibility_changes_are_sent_to_server() {
     let mut tab = Tab::joined();
     tab.sent.clear();
     let hidden = seen("hidden", 0.8);
@@ -703,7 +703,7 @@ fn the_server_is_told_when_a_page_goes_out_of_view_and_comes_back() {
 }
 
 #[test]
-fn the_server_hears_of_a_pause_before_it_gets_work_back_that_it_could_give_again() {
+fn pause_sends_zero_credit_before_returning_attempts() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
@@ -716,7 +716,7 @@ fn the_server_hears_of_a_pause_before_it_gets_work_back_that_it_could_give_again
 }
 
 #[test]
-fn work_that_was_under_way_when_a_pause_began_goes_back_at_once() {
+fn assignment_received_while_paused_is_returned() {
     let mut tab = Tab::joined();
     tab.input(Input::Pause);
     let leaf = tab.leaf(50, 3);
@@ -735,7 +735,7 @@ fn work_that_was_under_way_when_a_pause_began_goes_back_at_once() {
 }
 
 #[test]
-fn a_pause_outlives_the_connection() {
+fn pause_survives_reconnect() {
     let mut tab = Tab::joined();
     tab.input(Input::Pause);
     tab.input(Input::Closed);
@@ -751,7 +751,7 @@ fn a_pause_outlives_the_connection() {
 }
 
 #[test]
-fn what_runs_is_handed_back_on_request_and_its_result_is_not_taken() {
+fn stop_running_returns_attempts_and_drops_late_results() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -773,7 +773,7 @@ fn what_runs_is_handed_back_on_request_and_its_result_is_not_taken() {
 }
 
 #[test]
-fn leaving_gives_everything_back_and_stays_away() {
+fn leave_stops_attempts_and_never_reconnects() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -811,7 +811,7 @@ fn revoked_attempts_stop_and_are_not_reported() {
 }
 
 #[test]
-fn a_refused_job_is_never_run_again() {
+fn attempts_of_blocked_job_are_returned() {
     let mut tab = Tab::joined();
     tab.input(Input::RefuseJob(JobId::from_random([9; 16])));
     let leaf = tab.leaf(50, 3);
@@ -828,7 +828,7 @@ fn a_refused_job_is_never_run_again() {
 }
 
 #[test]
-fn refusing_a_job_stops_what_runs_of_it_and_of_nothing_else() {
+fn blocking_a_job_stops_only_its_attempts() {
     let mut tab = Tab::joined();
     let other = tab.leaf(50, 1);
     let mut refused = tab.leaf(51, 3);
@@ -854,7 +854,7 @@ fn refusing_a_job_stops_what_runs_of_it_and_of_nothing_else() {
 }
 
 #[test]
-fn attempts_whose_executor_was_stopped_go_back_without_a_result() {
+fn interrupted_attempts_are_returned() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
@@ -872,7 +872,7 @@ fn attempts_whose_executor_was_stopped_go_back_without_a_result() {
 }
 
 #[test]
-fn beats_list_running_attempts_only_while_the_sandbox_lives() {
+fn heartbeat_omits_running_attempts_if_sandbox_is_unresponsive() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -892,7 +892,7 @@ fn beats_list_running_attempts_only_while_the_sandbox_lives() {
 }
 
 #[test]
-fn a_heap_of_undisposed_results_takes_no_credit() {
+fn too_many_undisposed_results_zero_the_credit() {
     let mut tab = Tab::joined();
     for byte in 50..54 {
         let leaf = tab.leaf(byte, 1024);
@@ -914,7 +914,7 @@ fn a_heap_of_undisposed_results_takes_no_credit() {
 }
 
 #[test]
-fn credit_never_exceeds_what_starts_within_half_of_the_lifetime() {
+fn credit_is_limited_to_half_the_assignment_lifetime() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 10);
     tab.assign(leaf);
@@ -946,7 +946,7 @@ fn large_results_go_in_several_frames() {
 }
 
 #[test]
-fn a_frame_of_another_protocol_closes_the_socket() {
+fn malformed_frame_closes_the_socket() {
     let mut tab = Tab::joined();
     tab.input(Input::Frame(vec![250, 1, 2]));
     assert_eq!(tab.other.last(), Some(&Action::Disconnect));
@@ -955,7 +955,7 @@ fn a_frame_of_another_protocol_closes_the_socket() {
 }
 
 #[test]
-fn a_time_that_came_too_late_is_asked_for_again() {
+fn time_request_is_retried_after_timeout() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     tab.welcome(SessionId::from_bytes([1; 16]), &[]);

@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_name_files_by_a_member_and_not_by_what_they_say() {
+    fn file_references_are_keys_not_string_contents() {
         let (a, b) = (Digest32::of(b"a"), Digest32::of(b"b"));
         let item = format!(
             r#"{{"p":{{"$file":"{a}"}},"q":[{{ "$file" : "{b}" }}],"r":"\\"$file\\":\\"{a}\\"","s":["$file","{a}"]}}"#

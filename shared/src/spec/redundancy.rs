@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_equal_that_agree_in_the_digits_that_count() {
+    fn numbers_are_compared_by_significant_digits() {
         let (a, b) = (
             r#"{"x 1.25\"7":[1.557407724654902,-2e-7],"y":100000}"#,
             r#"{"x 1.25\"7":[1.5574077246549023,-0.0000002],"y":1e5}"#,
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_result_is_the_same_whoever_wrote_it() {
+    fn digest_ignores_field_order_and_number_format() {
         let digest = |digits, text: &str| {
             let rule = CheckRule::Quorum(2);
             let result = serde_json::from_str(text).unwrap();
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_stay_as_they_are() {
+    fn digits_inside_strings_are_not_rounded() {
         assert_eq!(comparable(2, r#""7.123 \\""#), r#""7.123 \\""#);
         assert_ne!(
             comparable(2, r#"{"1.01":1}"#),

@@ -15,7 +15,7 @@ fn read(body: Value) -> Result<ProgramRequest, String> {
 }
 
 #[test]
-fn answers_are_compared_as_the_request_says() {
+fn redundancy_options_are_parsed_and_validated() {
     let rule = |more: Value| {
         let mut body = json!({"code": "return 1", "units": 3});
         body.as_object_mut()
@@ -56,7 +56,7 @@ fn answers_are_compared_as_the_request_says() {
 }
 
 #[test]
-fn known_results_are_of_shards_that_there_are() {
+fn known_results_must_name_distinct_existing_shards() {
     let body = |known: Value| json!({"code": "return 1", "units": 3, "unitsPerShard": 1, "knownResults": known});
     let understood = |known: Value| {
         let request = read(body(known))?;
@@ -85,7 +85,7 @@ fn known_results_are_of_shards_that_there_are() {
 }
 
 #[test]
-fn items_become_shards_whose_failures_are_kept() {
+fn dataset_job_has_shard_per_item_and_records_errors() {
     let dataset = "000102030405060708090a0b0c0d0e0f";
     let body = json!({"code": "return item", "items": dataset, "files": {"m/a.json": HASH}, "name": "a\nb"});
     let request = read(body).unwrap();
@@ -109,7 +109,7 @@ fn items_become_shards_whose_failures_are_kept() {
 }
 
 #[test]
-fn units_are_cut_into_about_a_thousand_shards() {
+fn units_default_to_about_1000_shards() {
     let request = read(json!({"code": "return 1", "units": 1_000_001})).unwrap();
     let run = request
         .understood(Found::default(), &LIMITS, 7)
@@ -125,7 +125,7 @@ fn units_are_cut_into_about_a_thousand_shards() {
 }
 
 #[test]
-fn a_compiled_program_is_a_file_of_its_job_behind_what_runs_it() {
+fn file_list_has_runtime_before_wasm_program() {
     let request = read(json!({"program": HASH, "language": "wasm"})).unwrap();
     let program = request.understood(Found::default(), &LIMITS, 7).unwrap();
     let runtime = JobFile {
@@ -145,7 +145,7 @@ fn a_compiled_program_is_a_file_of_its_job_behind_what_runs_it() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_requests_get_specific_messages() {
     for (body, words) in [
         (
             json!({"code": "1", "unitPerShard": 1}),

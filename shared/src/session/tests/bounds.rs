@@ -18,7 +18,7 @@ fn without_time() -> Tab {
 }
 
 #[test]
-fn few_assignments_wait_for_the_time_and_the_others_go_back() {
+fn assignments_deferred_for_clock_sync_are_bounded() {
     let mut tab = without_time();
     for number in 0..=MAX_PARKED as u8 {
         let leaf = tab.leaf(50 + number, 1);
@@ -34,7 +34,7 @@ fn few_assignments_wait_for_the_time_and_the_others_go_back() {
 }
 
 #[test]
-fn revocations_that_wait_with_assignments_are_bounded() {
+fn deferred_revocations_are_bounded() {
     let mut tab = without_time();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -52,7 +52,7 @@ fn revocations_that_wait_with_assignments_are_bounded() {
 }
 
 #[test]
-fn of_many_refused_jobs_the_first_is_forgotten() {
+fn full_job_blocklist_drops_oldest_entry() {
     let mut tab = Tab::joined();
     let first = tab.leaf(50, 1);
     let refused = first.jobs[0].job;
@@ -70,7 +70,7 @@ fn of_many_refused_jobs_the_first_is_forgotten() {
 }
 
 #[test]
-fn a_few_results_of_very_many_bytes_take_no_credit() {
+fn large_undisposed_results_zero_the_credit() {
     const LARGE: usize = 1 << 20;
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 20);
@@ -94,7 +94,7 @@ fn a_few_results_of_very_many_bytes_take_no_credit() {
 }
 
 #[test]
-fn contents_that_nothing_needs_are_kept_up_to_a_bound() {
+fn unneeded_contents_are_evicted_above_cache_limit() {
     let mut contents = ContentCache::default();
     let half = "x".repeat(contents::KEEP_BYTES / 2);
     contents.offer(&[half.clone(), half.replace('x', "y")]);
@@ -107,7 +107,7 @@ fn contents_that_nothing_needs_are_kept_up_to_a_bound() {
 }
 
 #[test]
-fn a_frame_that_no_server_of_ours_sends_closes_the_socket_unread() {
+fn oversized_frame_closes_the_socket() {
     let mut tab = Tab::joined();
     let (got, max) = (MAX_FRAME_BYTES + 1, MAX_FRAME_BYTES);
     tab.input(Input::Frame(vec![0; got]));

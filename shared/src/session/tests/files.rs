@@ -61,7 +61,7 @@ fn each_item_waits_for_its_own_files_and_those_of_the_job() {
 }
 
 #[test]
-fn items_whose_file_cannot_be_had_go_back_alone() {
+fn unavailable_file_returns_only_its_item() {
     let mut tab = Tab::joined();
     assign(&mut tab, &[item("a"), "7".into()], "");
     for _ in 0..4 {
@@ -78,7 +78,7 @@ fn items_whose_file_cannot_be_had_go_back_alone() {
 }
 
 #[test]
-fn files_are_fetched_for_the_next_items_only_and_forgotten_after_them() {
+fn files_are_prefetched_for_next_items_then_evicted() {
     let mut tab = Tab::joined();
     let names: Vec<String> = (0..20).map(|n| n.to_string()).collect();
     let items: Vec<String> = names.iter().map(|name| item(name)).collect();

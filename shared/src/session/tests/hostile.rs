@@ -34,7 +34,7 @@ const fn limits(max_result_bytes: u32, max_frame_bytes: u32) -> WorkerLimits {
 }
 
 #[test]
-fn an_assignment_does_not_run_again_after_a_detour_through_another_session() {
+fn replay_is_rejected_after_switching_sessions() {
     let mut tab = Tab::joined();
     let signed = sealed(Leaf::Assign(tab.leaf(50, 1)));
     let contents = vec![CODE.to_owned(), "{}".to_owned()];
@@ -51,7 +51,7 @@ fn an_assignment_does_not_run_again_after_a_detour_through_another_session() {
 }
 
 #[test]
-fn a_welcome_that_answers_no_hello_closes_the_socket_and_changes_nothing() {
+fn unsolicited_welcome_disconnects_and_keeps_attempts() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -63,7 +63,7 @@ fn a_welcome_that_answers_no_hello_closes_the_socket_and_changes_nothing() {
 }
 
 #[test]
-fn nothing_is_taken_before_the_welcome() {
+fn messages_before_welcome_close_the_socket() {
     let mut tab = Tab::joined();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
@@ -90,7 +90,7 @@ fn nothing_is_taken_before_the_welcome() {
 }
 
 #[test]
-fn limits_of_nothing_do_not_lock_a_worker_out() {
+fn zero_size_limits_do_not_lock_out_worker() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     tab.welcome_with(FIRST, limits(0, 0));
@@ -107,7 +107,7 @@ fn limits_of_nothing_do_not_lock_a_worker_out() {
 }
 
 #[test]
-fn a_result_that_no_frame_holds_is_sent_as_one_that_says_so() {
+fn oversized_result_is_sent_as_executor_failure() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     let max_bytes = MIN_FRAME_BYTES as u32;
@@ -155,7 +155,7 @@ fn everything_but_results_fits_into_the_smallest_frame() {
 }
 
 #[test]
-fn what_is_revoked_while_the_time_is_unknown_does_not_run() {
+fn attempts_revoked_before_clock_sync_do_not_run() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     tab.welcome(FIRST, &[]);
@@ -318,7 +318,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn whatever_happens_nothing_panics_and_nothing_runs_twice(
+    fn arbitrary_events_never_panic_or_run_attempt_twice(
         happenings in proptest::collection::vec(happening(), 0..60),
     ) {
         let mut victim = Victim { tab: Tab::joined(), ran: Vec::new() };

@@ -12,7 +12,7 @@ fn questions(tab: &Tab) -> usize {
 }
 
 #[test]
-fn a_connection_that_fell_silent_is_opened_anew() {
+fn silent_connection_is_probed_then_reopened() {
     let mut tab = Tab::joined();
     tab.wait(59_999);
     assert_eq!(questions(&tab), 0);
@@ -28,7 +28,7 @@ fn a_connection_that_fell_silent_is_opened_anew() {
 }
 
 #[test]
-fn a_connection_without_work_is_kept_while_the_server_answers() {
+fn idle_connection_stays_open_while_server_responds() {
     let mut tab = Tab::joined();
     for asked in 1..=9 {
         tab.wait(60_000);
@@ -39,7 +39,7 @@ fn a_connection_without_work_is_kept_while_the_server_answers() {
 }
 
 #[test]
-fn a_device_that_slept_long_connects_anew_at_once() {
+fn long_sleep_drops_connection_immediately() {
     let mut tab = Tab::joined();
     tab.wall += 3_600_000;
     tab.input(Input::Tick);
