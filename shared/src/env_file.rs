@@ -43,11 +43,11 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
         .map(|(text, line)| (text.trim(), line))
         .filter(|(text, _)| !text.is_empty() && !text.starts_with('#'));
     let mut pairs: Vec<(&str, &str)> = Vec::new();
-    let mut places = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     for (text, line) in lines {
         let (name, value) = pair(text).ok_or(Malformed { line })?;
-        let place = *places.entry(name).or_insert(pairs.len());
-        match pairs.get_mut(place) {
+        let position = *positions.entry(name).or_insert(pairs.len());
+        match pairs.get_mut(position) {
             Some(_) if value.is_empty() => {}
             Some(known) => known.1 = value,
             None => pairs.push((name, value)),
@@ -57,22 +57,22 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
 }
 
 /// Similarity from which a name counts as a typo of another; 1 is identical.
-const ALIKE: f64 = 0.76;
+const MIN_SIMILARITY: f64 = 0.76;
 
 /// Returns the known name of which `name` is probably a typo.
 pub fn probably_meant<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let name = name.to_ascii_uppercase();
-    let likeness = |known: &str| strsim::normalized_damerau_levenshtein(&name, known);
+    let similarity = |known: &str| strsim::normalized_damerau_levenshtein(&name, known);
     // Skip names whose length alone rules out a match: edit distance costs the product of both lengths.
     let length = name.chars().count();
-    let may_be_alike = |known: &&str| {
+    let has_similar_length = |known: &&str| {
         let other = known.chars().count();
-        length.min(other) as f64 >= ALIKE * length.max(other) as f64
+        length.min(other) as f64 >= MIN_SIMILARITY * length.max(other) as f64
     };
-    let known = known.into_iter().filter(may_be_alike);
-    let scored = known.map(|known| (likeness(known), known));
+    let known = known.into_iter().filter(has_similar_length);
+    let scored = known.map(|known| (similarity(known), known));
     let best = scored.max_by(|(one, _), (other, _)| one.total_cmp(other));
-    best.filter(|(score, _)| *score >= ALIKE)
+    best.filter(|(score, _)| *score >= MIN_SIMILARITY)
         .map(|(_, known)| known)
 }
 

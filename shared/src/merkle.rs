@@ -93,15 +93,15 @@ pub fn root_from_path(leaf: Hash, index: u32, size: u32, path: &[Hash]) -> Optio
     if index >= size {
         return None;
     }
-    let (mut place, mut width, mut hash) = (index, size, leaf);
+    let (mut position, mut width, mut hash) = (index, size, leaf);
     let mut siblings = path.iter();
     while width > 1 {
-        if place % 2 == 1 {
+        if position % 2 == 1 {
             hash = node_hash(*siblings.next()?, hash);
-        } else if place + 1 < width {
+        } else if position + 1 < width {
             hash = node_hash(hash, *siblings.next()?);
         }
-        place /= 2;
+        position /= 2;
         width = width.div_ceil(2);
     }
     siblings.next().is_none().then_some(hash)
@@ -144,12 +144,12 @@ mod tests {
             let (leaves, tree) = tree(size);
             for (index, leaf) in leaves.iter().enumerate() {
                 let path = tree.path(index);
-                for place in 0..size {
-                    let root = root_from_path(*leaf, place as u32, size as u32, &path);
+                for position in 0..size {
+                    let root = root_from_path(*leaf, position as u32, size as u32, &path);
                     assert_eq!(
                         root == Some(tree.root()),
-                        place == index,
-                        "{index} as {place} of {size}"
+                        position == index,
+                        "{index} as {position} of {size}"
                     );
                 }
             }

@@ -90,11 +90,11 @@ pub fn from_words(phrase: &str) -> Result<Vec<u8>, MnemonicError> {
 
 /// Returns the error in a phrase that is nearly a valid mnemonic. Other phrases are treated as literal keys.
 pub fn slip(phrase: &str) -> Option<MnemonicError> {
-    const MOST_SLIPS: usize = 2;
+    const MAX_TYPOS: usize = 2;
     let error = from_words(phrase).err()?;
     let words = phrase.split_whitespace().map(str::to_lowercase);
     let is_unknown = |word: &String| word_list().binary_search(&word.as_str()).is_err();
-    let is_near = words.filter(is_unknown).count() <= MOST_SLIPS;
+    let is_near = words.filter(is_unknown).count() <= MAX_TYPOS;
     let has_length = !matches!(error, MnemonicError::WordCount(count) if count + 1 < FEWEST_WORDS);
     (is_near && has_length).then_some(error)
 }

@@ -63,12 +63,12 @@ fn pixels(code: &QrCode) -> Vec<u8> {
     let scale = PICTURE_WIDTH / (modules + 2 * MARGIN);
     let before = (PICTURE_WIDTH - modules * scale) / 2;
     let module = |pixel: usize| {
-        let place = pixel.checked_sub(before)? / scale;
-        (place < modules).then_some(place)
+        let position = pixel.checked_sub(before)? / scale;
+        (position < modules).then_some(position)
     };
     let is_dark = |x, y| {
-        let place = module(x).zip(module(y));
-        place.is_some_and(|place| code[place] == Color::Dark)
+        let position = module(x).zip(module(y));
+        position.is_some_and(|position| code[position] == Color::Dark)
     };
     let mut bits = vec![0xff; PICTURE_WIDTH / 8 * PICTURE_WIDTH];
     for y in 0..PICTURE_WIDTH {
@@ -125,7 +125,7 @@ mod tests {
         let full = format!("https://grid.example/worker?invite=v1.{}", "t".repeat(500));
         for text in ["x", LINK, &full] {
             let (width, _, pixels) = decoded(&png(text).unwrap());
-            let is_dark = |place: &usize| pixels[*place] < 128;
+            let is_dark = |position: &usize| pixels[*position] < 128;
             let first = (0..pixels.len()).find(is_dark).unwrap();
             let (margin, row) = (first / width, &pixels[first..]);
             // The corner of a code is a line of seven dark modules.

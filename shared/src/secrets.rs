@@ -25,7 +25,7 @@ pub const PRIVATE_KEY: &str = "JOB_SIGNING_PRIVATE_KEY_B64";
 pub const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
 
 /// Prefixes that people paste along with a client key, in lower case.
-const AROUND_KEYS: [&str; 7] = [
+const KEY_PREFIXES: [&str; 7] = [
     "export ",
     "client_api_key=",
     "client_api_key_mnemonic=",
@@ -39,18 +39,18 @@ const AROUND_KEYS: [&str; 7] = [
 /// separated by commas.
 pub fn typed_key(text: &str) -> String {
     let mut key = env_file::without_quotes(text);
-    while let Some(around) = AROUND_KEYS.iter().find(|around| {
-        let start = key.get(..around.len());
-        start.is_some_and(|start| start.eq_ignore_ascii_case(around))
+    while let Some(prefix) = KEY_PREFIXES.iter().find(|prefix| {
+        let start = key.get(..prefix.len());
+        start.is_some_and(|start| start.eq_ignore_ascii_case(prefix))
     }) {
-        key = env_file::without_quotes(&key[around.len()..]);
+        key = env_file::without_quotes(&key[prefix.len()..]);
     }
     let words = key.replace(',', " ");
-    let is_of_words = words.split_whitespace().count() >= mnemonic::FEWEST_WORDS
+    let is_mnemonic = words.split_whitespace().count() >= mnemonic::FEWEST_WORDS
         && words
             .chars()
             .all(|c| c.is_ascii_alphabetic() || c.is_whitespace());
-    if is_of_words { words } else { key.to_owned() }
+    if is_mnemonic { words } else { key.to_owned() }
 }
 
 /// Size of a generated signing key.

@@ -125,7 +125,7 @@ impl Session {
 
     pub fn handle(&mut self, now: Reading, input: Input, entropy: &mut dyn Entropy) {
         match input {
-            Input::Opened => self.say_hello(now, entropy),
+            Input::Opened => self.send_hello(now, entropy),
             Input::Closed => self.disconnected(now, entropy),
             Input::Frame(frame) => self.received(now, &frame, entropy),
             Input::Finished(results) => self.finished(now, results),
@@ -135,8 +135,8 @@ impl Session {
             Input::Fetched { hash, text } => self.fetched(now, hash, text.as_deref()),
             Input::FetchedFile { hash, bytes } => {
                 if let Some(reason) = self.contents.fetched_file(hash, bytes, now.mono) {
-                    let hopeless = self.batches.withdraw_reading(hash);
-                    self.refuse(&wire::to_ranges(hopeless), reason);
+                    let withdrawn = self.batches.withdraw_reading(hash);
+                    self.refuse(&wire::to_ranges(withdrawn), reason);
                 }
             }
             Input::FileOverLimit(hash) => {
@@ -251,8 +251,8 @@ impl Session {
         }
     }
 
-    fn say_hello(&mut self, now: Reading, entropy: &mut dyn Entropy) {
-        let challenge = self.ask_time(now, entropy);
+    fn send_hello(&mut self, now: Reading, entropy: &mut dyn Entropy) {
+        let challenge = self.request_time(now, entropy);
         self.link.opened(now.mono.plus(HELLO_TIMEOUT_MS));
         // Credit follows the status, or the server would assign work before it knows the device's limits.
         self.credit_sent = if self.worker_status.is_some() {
@@ -279,11 +279,11 @@ impl Session {
         if self.config.arithmetic != 0 {
             self.send(&ToServer::Arithmetic(self.config.arithmetic));
         }
-        self.tell_status();
-        self.tell_credit();
+        self.send_status();
+        self.send_credit();
     }
 
-    fn ask_time(&mut self, now: Reading, entropy: &mut dyn Entropy) -> Nonce {
+    fn request_time(&mut self, now: Reading, entropy: &mut dyn Entropy) -> Nonce {
         let challenge = Nonce::from_bytes(entropy.bytes16());
         self.clock.ask(challenge, now);
         challenge
@@ -304,7 +304,7 @@ impl Session {
         let message = wire::decode(frame, MAX_FRAME_BYTES);
         match message.and_then(|message| self.check_order(message)) {
             Ok(ToWorker::Welcome(welcome)) => self.welcomed(now, *welcome),
-            Ok(ToWorker::Time(signed)) => self.time_answered(now, *signed, entropy),
+            Ok(ToWorker::Time(signed)) => self.time_received(now, *signed, entropy),
             Ok(ToWorker::Assign(assign)) => self.assigned(now, *assign, false, entropy),
             Ok(ToWorker::Disposed(disposed)) => {
                 for entry in disposed {
@@ -440,15 +440,15 @@ impl Session {
             let detail = format!("fetched content does not match its hash {hash}");
             self.notice(Notice::Refused { reason, detail });
         }
-        let hopeless = self.batches.withdraw_needing(hash);
-        self.refuse(&wire::to_ranges(hopeless), reason);
+        let withdrawn = self.batches.withdraw_needing(hash);
+        self.refuse(&wire::to_ranges(withdrawn), reason);
     }
 
     /// Sends zero credit first, so that the server does not reassign the returned attempts to this worker.
     fn pause(&mut self) {
         self.is_paused = true;
         if self.link.is_joined() {
-            self.tell_credit();
+            self.send_credit();
         }
         let waiting = self.batches.withdraw_all_waiting();
         self.refuse(&wire::to_ranges(waiting), RefusalReason::Stopped);
@@ -513,14 +513,14 @@ impl Session {
         if ranges.is_empty() {
             return;
         }
-        let refusals = ranges
+        let rejections = ranges
             .iter()
             .map(|range| Refused {
                 range: Some(*range),
                 reason,
             })
             .collect();
-        self.send_joined(&ToServer::Refused(refusals));
+        self.send_joined(&ToServer::Refused(rejections));
     }
 
     fn notice(&mut self, notice: Notice) {

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::results::{OF_COMPILER, place_of_compiler};
+use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
 use crate::limits::MAX_OUTPUT_CHARS;
 use crate::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
@@ -56,20 +56,20 @@ pub struct ScriptError {
 /// The stack of a compile error is its source position, which is appended to the message.
 impl From<ErrorText> for ScriptError {
     fn from(ErrorText { message, stack }: ErrorText) -> Self {
-        let is_of_names = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
+        let is_identifier_char = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
         let named = message
             .split_once(": ")
             .filter(|(name, _)| {
-                stack.is_some() && !name.is_empty() && name.chars().all(is_of_names)
+                stack.is_some() && !name.is_empty() && name.chars().all(is_identifier_char)
             })
-            .filter(|_| !message.starts_with(OF_COMPILER))
+            .filter(|_| !message.starts_with(COMPILE_ERROR_PREFIX))
             .map(|(name, message)| (name.to_owned(), message.to_owned()));
         let (name, mut message) = match named {
             Some((name, message)) => (Some(name), message),
             None => (None, message),
         };
-        if let Some(place) = stack.as_deref().and_then(place_of_compiler) {
-            message = format!("{message} ({place})");
+        if let Some(position) = stack.as_deref().and_then(compile_error_position) {
+            message = format!("{message} ({position})");
         }
         Self {
             name,
@@ -369,9 +369,9 @@ mod tests {
             (nested.name.as_deref(), &*nested.message),
             (Some("MyError"), "a: b")
         );
-        let of_compiler = error("compile: SyntaxError: missing )", Some("job.js:12:5"));
+        let compile_error = error("compile: SyntaxError: missing )", Some("job.js:12:5"));
         assert_eq!(
-            serde_json::to_value(&of_compiler).unwrap(),
+            serde_json::to_value(&compile_error).unwrap(),
             json!({"message": "compile: SyntaxError: missing ) (line 12, column 5)", "stack": "job.js:12:5"})
         );
         for (text, stack) in [("Error: a text was thrown", None), ("no name: x", Some(""))] {

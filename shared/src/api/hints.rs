@@ -41,8 +41,8 @@ pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {
 
 /// Returns whether an error comes from the missing `__BRAIN__`. Some engines' messages do not name the variable.
 fn lacks_brain(code: &str, message: &str) -> bool {
-    let takes_it_for_granted = code.contains("__BRAIN__") && !code.contains("__BRAIN__ ?");
-    message.contains("__BRAIN__") || (takes_it_for_granted && message.contains("undefined"))
+    let is_unguarded = code.contains("__BRAIN__") && !code.contains("__BRAIN__ ?");
+    message.contains("__BRAIN__") || (is_unguarded && message.contains("undefined"))
 }
 
 fn nothing_returned(code: &str, has_printed: bool) -> Option<String> {
@@ -68,8 +68,11 @@ fn words(code: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the name of the function that an unindented line defines.
 fn defined_function(line: &str) -> Option<&str> {
-    let is_of_names = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
-    let name_of = |text: &'_ str| text.find(|it| !is_of_names(it)).filter(|end| *end > 0);
+    let is_identifier_char = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
+    let name_of = |text: &'_ str| {
+        text.find(|it| !is_identifier_char(it))
+            .filter(|end| *end > 0)
+    };
     let line = line.strip_prefix("async ").unwrap_or(line);
     if let Some(rest) = line.strip_prefix("function") {
         let rest = rest.trim_start_matches([' ', '*']);
@@ -85,7 +88,7 @@ fn defined_function(line: &str) -> Option<&str> {
     let is_function = value.starts_with("function")
         || parameters.map(str::trim).is_some_and(|it| {
             (it.starts_with('(') && it.ends_with(')'))
-                || (!it.is_empty() && it.chars().all(is_of_names))
+                || (!it.is_empty() && it.chars().all(is_identifier_char))
         });
     is_function.then_some(name)
 }
@@ -122,7 +125,7 @@ mod tests {
 
     #[test]
     fn missing_return_gets_a_hint() {
-        let told = |code| nothing_returned(code, false).unwrap_or_default();
+        let hint_text = |code| nothing_returned(code, false).unwrap_or_default();
         for code in [
             "const k = 2;\nfunction main(args) { return k }",
             "const main = async () => 5\n",
@@ -131,9 +134,9 @@ mod tests {
             "async function main() {}\n",
         ] {
             assert!(
-                told(code).starts_with("main is defined, but never called"),
+                hint_text(code).starts_with("main is defined, but never called"),
                 "{code}: {}",
-                told(code)
+                hint_text(code)
             );
         }
         for code in [
@@ -143,13 +146,13 @@ mod tests {
             "const y = a.map(x => 1)",
         ] {
             assert!(
-                told(code).starts_with("Nothing was returned"),
+                hint_text(code).starts_with("Nothing was returned"),
                 "{code}: {}",
-                told(code)
+                hint_text(code)
             );
         }
-        assert_eq!(told("args.seen = true"), "");
-        assert_eq!(told("console.log(1)"), "");
+        assert_eq!(hint_text("args.seen = true"), "");
+        assert_eq!(hint_text("console.log(1)"), "");
         assert_eq!(nothing_returned("const x = 1; console.log(x)", true), None);
         assert_eq!(nothing_returned("function f() {}\nf()", true), None);
     }
@@ -173,8 +176,8 @@ mod tests {
                 "Line 1 has an invisible character (U+200B)",
             ),
         ] {
-            let told = foreign_character(code, place).unwrap();
-            assert!(told.starts_with(words), "{told}");
+            let hint_text = foreign_character(code, place).unwrap();
+            assert!(hint_text.starts_with(words), "{hint_text}");
         }
         assert_eq!(foreign_character("return ]", "job.js:1:8"), None);
         assert_eq!(

@@ -230,20 +230,20 @@ pub enum TaskView {
 /// needs a second deserialiser that adds kilobytes to a page's WebAssembly.
 impl<'de> Deserialize<'de> for TaskView {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(TaskMembers)
+        deserializer.deserialize_map(TaskVisitor)
     }
 }
 
-struct TaskMembers;
+struct TaskVisitor;
 
-impl<'de> Visitor<'de> for TaskMembers {
+impl<'de> Visitor<'de> for TaskVisitor {
     type Value = TaskView;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a task, its op first")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<TaskView, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<TaskView, A::Error> {
         #[derive(Deserialize)]
         #[serde(rename_all = "snake_case")]
         enum Tag {
@@ -260,9 +260,9 @@ impl<'de> Visitor<'de> for TaskMembers {
             a: i64,
             b: i64,
         }
-        let op: Option<(Tag, Op)> = members.next_entry()?;
+        let op: Option<(Tag, Op)> = fields.next_entry()?;
         let (Tag::Op, op) = op.ok_or_else(|| A::Error::missing_field("op"))?;
-        let others = MapAccessDeserializer::new(members);
+        let others = MapAccessDeserializer::new(fields);
         Ok(match op {
             Op::Add => {
                 let Add { a, b } = Add::deserialize(others)?;
@@ -400,7 +400,7 @@ impl RunJsTask {
             on_shard_error,
             speculation,
         } = run.policy;
-        let usual = Policy::default();
+        let defaults = Policy::default();
         let (random, deterministic) = run.random.told();
         Self {
             execution_model: run.plan.into(),
@@ -418,9 +418,9 @@ impl RunJsTask {
             seed: run.seed,
             random,
             deterministic,
-            priority: (priority != usual.priority).then(|| priority.weight()),
-            on_shard_error: (on_shard_error != usual.on_shard_error).then_some(on_shard_error),
-            speculation: (speculation != usual.speculation).then_some(speculation),
+            priority: (priority != defaults.priority).then(|| priority.weight()),
+            on_shard_error: (on_shard_error != defaults.on_shard_error).then_some(on_shard_error),
+            speculation: (speculation != defaults.speculation).then_some(speculation),
             language: None,
             name: None,
             items: None,

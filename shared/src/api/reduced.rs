@@ -62,24 +62,24 @@ impl From<&Reducer> for ReducerView {
 
 impl Serialize for ReducerView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut members = serializer.serialize_map(None)?;
-        members.serialize_entry("type", &self.name)?;
+        let mut fields = serializer.serialize_map(None)?;
+        fields.serialize_entry("type", &self.name)?;
         for (name, parameter) in &self.parameters.0 {
-            members.serialize_entry(name, parameter)?;
+            fields.serialize_entry(name, parameter)?;
         }
-        members.end()
+        fields.end()
     }
 }
 
 /// Hand-written, because `#[serde(flatten)]` needs a second deserialiser that adds kilobytes to a page's WebAssembly.
 impl<'de> Deserialize<'de> for ReducerView {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let AggregateObject(mut members) = AggregateObject::deserialize(deserializer)?;
-        let place = members.iter().position(|(name, _)| name == "type");
-        match place.map(|place| members.remove(place)) {
+        let AggregateObject(mut fields) = AggregateObject::deserialize(deserializer)?;
+        let position = fields.iter().position(|(name, _)| name == "type");
+        match position.map(|position| fields.remove(position)) {
             Some((_, Parameter::Text(name))) => Ok(Self {
                 name,
-                parameters: AggregateObject(members),
+                parameters: AggregateObject(fields),
             }),
             Some(_) | None => Err(D::Error::custom("a reducer without a type")),
         }
@@ -330,7 +330,7 @@ impl<'de> Visitor<'de> for AnyAggregate {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, numbers: A) -> Result<AggregateView, A::Error> {
-        let numbers = Members(PhantomData).visit_map(numbers);
+        let numbers = ObjectVisitor(PhantomData).visit_map(numbers);
         numbers.map(AggregateView::Numbers)
     }
 
@@ -370,13 +370,13 @@ impl<T: Serialize> Serialize for AggregateObject<T> {
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for AggregateObject<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Members(PhantomData))
+        deserializer.deserialize_map(ObjectVisitor(PhantomData))
     }
 }
 
-struct Members<T>(PhantomData<T>);
+struct ObjectVisitor<T>(PhantomData<T>);
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for Members<T> {
+impl<'de, T: Deserialize<'de>> Visitor<'de> for ObjectVisitor<T> {
     type Value = AggregateObject<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -384,11 +384,11 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Members<T> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut members = Vec::new();
-        while let Some(member) = map.next_entry()? {
-            members.push(member);
+        let mut fields = Vec::new();
+        while let Some(field) = map.next_entry()? {
+            fields.push(field);
         }
-        Ok(AggregateObject(members))
+        Ok(AggregateObject(fields))
     }
 }
 

@@ -83,14 +83,14 @@ impl ItemError {
 
     /// Returns whether the code failed to compile, in which case a retry on another device would fail too.
     pub fn is_of_compiler(&self) -> bool {
-        self.stack.as_deref().and_then(behind_file).is_some()
+        self.stack.as_deref().and_then(after_file_name).is_some()
     }
 
     /// Returns a one-line description, with the source position.
     pub fn in_a_line(&self) -> String {
-        let place = place(self.line, self.column);
-        let place = place.map_or_else(String::new, |place| format!(" in {place}"));
-        format!("{}{place}: {}", self.kind, self.message)
+        let position = position(self.line, self.column);
+        let position = position.map_or_else(String::new, |position| format!(" in {position}"));
+        format!("{}{position}: {}", self.kind, self.message)
     }
 
     fn plain(kind: &str, message: &str) -> Self {
@@ -111,20 +111,29 @@ impl ItemError {
             return Self::plain("Error", message);
         };
         // Scripts' compile errors keep this prefix for compatibility; item errors omit it.
-        let message = match behind_file(stack) {
-            Some(_) => message.strip_prefix(OF_COMPILER).unwrap_or(message),
+        let message = match after_file_name(stack) {
+            Some(_) => message
+                .strip_prefix(COMPILE_ERROR_PREFIX)
+                .unwrap_or(message),
             None => message,
         };
-        let is_of_names = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
+        let is_identifier_char = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
         let named = message.split_once(": ");
-        let named = named.filter(|(name, _)| !name.is_empty() && name.chars().all(is_of_names));
+        let named =
+            named.filter(|(name, _)| !name.is_empty() && name.chars().all(is_identifier_char));
         let (kind, text) = named.unwrap_or(("Error", message));
         // Chromium starts a stack with the message, which may itself contain source positions.
         let frames = stack.strip_prefix(message).unwrap_or(stack);
-        let places = JOB_FILES.iter().filter_map(|file| frames.split_once(file));
-        let place = places.map(|(_, place)| place).next().unwrap_or_default();
-        let (line, column) = numbers(place);
-        let mut own: Vec<&str> = stack.lines().filter(|line| !is_of_sandbox(line)).collect();
+        let positions = JOB_FILES.iter().filter_map(|file| frames.split_once(file));
+        let position = positions
+            .map(|(_, position)| position)
+            .next()
+            .unwrap_or_default();
+        let (line, column) = numbers(position);
+        let mut own: Vec<&str> = stack
+            .lines()
+            .filter(|line| !is_sandbox_frame(line))
+            .collect();
         // The Python and WASI runtimes append the source position as a last line, which is not a frame.
         if own.len() > 1
             && JOB_FILES[1..]
@@ -143,20 +152,20 @@ impl ItemError {
 }
 
 /// The prefix of a script's compile error message.
-pub(super) const OF_COMPILER: &str = "compile: ";
+pub(super) const COMPILE_ERROR_PREFIX: &str = "compile: ";
 
 /// Returns the rest of a stack that starts with the user's file name. Only the stack of a compile error does.
-fn behind_file(stack: &str) -> Option<&str> {
+fn after_file_name(stack: &str) -> Option<&str> {
     JOB_FILES.iter().find_map(|file| stack.strip_prefix(file))
 }
 
 /// Formats the source position of a compile error, such as `line 2, column 8`.
-pub(super) fn place_of_compiler(stack: &str) -> Option<String> {
-    let (line, column) = numbers(behind_file(stack)?);
-    place(line, column)
+pub(super) fn compile_error_position(stack: &str) -> Option<String> {
+    let (line, column) = numbers(after_file_name(stack)?);
+    position(line, column)
 }
 
-fn place(line: Option<u32>, column: Option<u32>) -> Option<String> {
+fn position(line: Option<u32>, column: Option<u32>) -> Option<String> {
     let line = line?;
     Some(match column {
         Some(column) => format!("line {line}, column {column}"),
@@ -173,9 +182,9 @@ fn numbers(text: &str) -> (Option<u32>, Option<u32>) {
 }
 
 /// Returns whether a stack frame belongs to the sandbox rather than the user's code.
-fn is_of_sandbox(line: &str) -> bool {
-    let is_of_place = |it: char| it.is_ascii_digit() || matches!(it, ':' | ')');
-    line.trim_end_matches(is_of_place).ends_with("sandbox")
+fn is_sandbox_frame(line: &str) -> bool {
+    let is_position_char = |it: char| it.is_ascii_digit() || matches!(it, ':' | ')');
+    line.trim_end_matches(is_position_char).ends_with("sandbox")
 }
 
 /// The final status of a job whose results were followed.

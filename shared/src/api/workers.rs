@@ -263,11 +263,11 @@ mod tests {
             confirmed: 30,
         };
         let text = serde_json::to_string(&row).unwrap();
-        let said = concat!(
+        let expected = concat!(
             r#""draining":true,"currentJobId":"01010101-0101-4101-8101-010101010101","#,
             r#""roundTripMs":12,"refuted":1,"confirmed":30,"#
         );
-        assert!(text.contains(said), "{text}");
+        assert!(text.contains(expected), "{text}");
         assert_eq!(serde_json::from_str::<WorkerRow>(&text).unwrap(), row);
     }
 

@@ -89,18 +89,18 @@ pub struct Assignment {
     leaf: AssignLeaf,
     ticket: SignedLeaf,
     /// For each attempt, whether it is still waiting: neither started nor withdrawn.
-    here: Vec<bool>,
+    is_waiting: Vec<bool>,
     /// Index of the first waiting attempt.
     front: usize,
 }
 
 impl Assignment {
     pub(super) fn new(leaf: AssignLeaf, ticket: SignedLeaf) -> Self {
-        let here = vec![true; leaf.attempts()];
+        let is_waiting = vec![true; leaf.attempts()];
         Self {
             leaf,
             ticket,
-            here,
+            is_waiting,
             front: 0,
         }
     }
@@ -148,8 +148,8 @@ impl Assignment {
             files.extend(listed.map(|(_, file)| (attempts.clone(), file.hash)));
             let items = data.items.as_deref().unwrap_or_default();
             if names_files(items) {
-                for (place, item) in attempts.zip(items.split('\n')) {
-                    files.extend(files_of_items(item).map(|hash| (place..place + 1, hash)));
+                for (position, item) in attempts.zip(items.split('\n')) {
+                    files.extend(files_of_items(item).map(|hash| (position..position + 1, hash)));
                 }
             }
         }
@@ -159,11 +159,11 @@ impl Assignment {
     /// Returns the attempts that were neither started nor withdrawn, in order.
     pub fn waiting(&self) -> impl Iterator<Item = AttemptId> {
         let nonce = self.leaf.nonce;
-        (self.front..self.here.len())
-            .filter(|&place| self.here[place])
-            .map(move |place| AttemptId {
+        (self.front..self.is_waiting.len())
+            .filter(|&position| self.is_waiting[position])
+            .map(move |position| AttemptId {
                 nonce,
-                index: place as u32,
+                index: position as u32,
             })
     }
 
@@ -174,7 +174,7 @@ impl Assignment {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.front == self.here.len()
+        self.front == self.is_waiting.len()
     }
 
     /// Returns the job of the next attempt, and whether that is the first of its shard.
@@ -191,12 +191,12 @@ impl Assignment {
 
     /// Removes an attempt without running it. Returns whether it was present.
     pub fn withdraw(&mut self, index: u32) -> bool {
-        let was_here = self
-            .here
+        let was_waiting = self
+            .is_waiting
             .get_mut(index as usize)
             .is_some_and(std::mem::take);
         self.advance();
-        was_here
+        was_waiting
     }
 
     /// Removes and starts up to `most` (at least 1) attempts of one job, never mixing first attempts with
@@ -214,19 +214,19 @@ impl Assignment {
         let kind = job.task.run_kind(|hash| contents.get(hash));
         let kind = kind.map_err(StartError::Missing)?;
         let end = first + job.shards.len();
-        let tries = |place: usize| Tries::of(job.shards[place - first].1);
-        let places: Vec<usize> = (self.front..end)
-            .filter(|&place| self.here[place])
-            .take_while(|&place| tries(place) == tries(self.front))
+        let tries = |position: usize| Tries::of(job.shards[position - first].1);
+        let positions: Vec<usize> = (self.front..end)
+            .filter(|&position| self.is_waiting[position])
+            .take_while(|&position| tries(position) == tries(self.front))
             .take(most.max(1))
             .collect();
-        let shards = places
+        let shards = positions
             .iter()
-            .map(|&place| {
-                let (shard, number) = job.shards[place - first];
+            .map(|&position| {
+                let (shard, number) = job.shards[position - first];
                 let attempt = AttemptId {
                     nonce: self.leaf.nonce,
-                    index: place as u32,
+                    index: position as u32,
                 };
                 ShardRun {
                     attempt,
@@ -237,18 +237,18 @@ impl Assignment {
             .collect();
         let items = kind.data().and_then(|data| data.items.as_ref());
         let items = items.map(|items| {
-            if places.len() == job.shards.len() {
+            if positions.len() == job.shards.len() {
                 return Arc::clone(items);
             }
             let mut lines = items.split('\n');
             let mut next = first;
             let mut taken = String::new();
-            for &place in &places {
+            for &position in &positions {
                 if !taken.is_empty() {
                     taken.push('\n');
                 }
-                taken.push_str(lines.nth(place - next).unwrap_or_default());
-                next = place + 1;
+                taken.push_str(lines.nth(position - next).unwrap_or_default());
+                next = position + 1;
             }
             taken.into()
         });
@@ -257,27 +257,27 @@ impl Assignment {
             kind,
             shards,
             items,
-            is_alone: self.here.len() == 1,
+            is_alone: self.is_waiting.len() == 1,
         };
-        for place in places {
-            self.here[place] = false;
+        for position in positions {
+            self.is_waiting[position] = false;
         }
         self.advance();
         Ok(run)
     }
 
     /// Returns the job of the attempt at index `place`, and the index of that job's first attempt.
-    fn job_at(&self, place: usize) -> Option<(&LeafJob, usize)> {
+    fn job_at(&self, position: usize) -> Option<(&LeafJob, usize)> {
         let mut first = 0;
         self.leaf.jobs.iter().find_map(|job| {
             let start = first;
             first += job.shards.len();
-            (place < first).then_some((job, start))
+            (position < first).then_some((job, start))
         })
     }
 
     fn advance(&mut self) {
-        while self.here.get(self.front) == Some(&false) {
+        while self.is_waiting.get(self.front) == Some(&false) {
             self.front += 1;
         }
     }

@@ -25,20 +25,20 @@ struct Anchor {
     server: UnixMillis,
     /// The time of the request. The response cannot be older, so time advanced from here never lags the
     /// server's and nothing expired passes as fresh.
-    asked: Reading,
+    requested_at: Reading,
 }
 
 /// The server's time on a device.
 #[derive(Debug, Clone, Default)]
 pub struct TrustedClock {
     anchor: Option<Anchor>,
-    question: Option<(Nonce, Reading)>,
+    pending_request: Option<(Nonce, Reading)>,
 }
 
 impl TrustedClock {
     /// Records that `challenge` was sent. The time is unknown until the response arrives.
     pub const fn ask(&mut self, challenge: Nonce, reading: Reading) {
-        self.question = Some((challenge, reading));
+        self.pending_request = Some((challenge, reading));
     }
 
     /// Accepts the server's response.
@@ -50,37 +50,41 @@ impl TrustedClock {
         reading: Reading,
     ) -> Result<(), TimeError> {
         let time = envelope.time()?;
-        let (challenge, asked) = self.question.ok_or(TimeError::Unsolicited)?;
+        let (challenge, requested_at) = self.pending_request.ok_or(TimeError::Unsolicited)?;
         if challenge != time.challenge {
             return Err(TimeError::Unsolicited);
         }
-        let took = reading.since(asked);
+        let took = reading.since(requested_at);
         if took > MAX_TIME_ROUND_TRIP_MS {
             return Err(TimeError::TooSlow(took));
         }
-        self.question = None;
+        self.pending_request = None;
         self.anchor = Some(Anchor {
             server: time.now,
-            asked,
+            requested_at,
         });
         Ok(())
     }
 
     /// Returns the server's time; `None` while it is unknown.
     pub fn now(&self, reading: Reading) -> Option<UnixMillis> {
-        let anchor = self.anchor.filter(|_| self.question.is_none())?;
-        let steady = drift(anchor.asked, reading) <= MAX_CLOCK_DRIFT_MS;
-        steady.then(|| anchor.server.plus(reading.mono.since(anchor.asked.mono)))
+        let anchor = self.anchor.filter(|_| self.pending_request.is_none())?;
+        let steady = drift(anchor.requested_at, reading) <= MAX_CLOCK_DRIFT_MS;
+        steady.then(|| {
+            anchor
+                .server
+                .plus(reading.mono.since(anchor.requested_at.mono))
+        })
     }
 
     /// Returns whether to request the time: it is unknown or stale, and no request is pending within its timeout.
     pub fn wants_answer(&self, reading: Reading) -> bool {
-        match (self.question, self.anchor) {
-            (Some((_, asked)), _) => reading.since(asked) > MAX_TIME_ROUND_TRIP_MS,
+        match (self.pending_request, self.anchor) {
+            (Some((_, requested_at)), _) => reading.since(requested_at) > MAX_TIME_ROUND_TRIP_MS,
             (None, None) => true,
             (None, Some(anchor)) => {
                 self.now(reading).is_none()
-                    || reading.mono.since(anchor.asked.mono) >= TIME_RESYNC_MS
+                    || reading.mono.since(anchor.requested_at.mono) >= TIME_RESYNC_MS
             }
         }
     }

@@ -64,7 +64,7 @@ pub struct NonceCache {
     sweep_at: usize,
     /// The latest expiry among evicted nonces. A leaf that expires no later counts as expired, so setting the clock
     /// back cannot enable a replay.
-    forgotten_until: UnixMillis,
+    evicted_until: UnixMillis,
 }
 
 impl NonceCache {
@@ -73,7 +73,7 @@ impl NonceCache {
             capacity,
             expiry_of: BTreeMap::new(),
             sweep_at: capacity.min(FIRST_SWEEP),
-            forgotten_until: UnixMillis(0),
+            evicted_until: UnixMillis(0),
         }
     }
 
@@ -95,14 +95,14 @@ impl NonceCache {
         now: UnixMillis,
     ) -> Result<(), EnvelopeError> {
         if self.len() >= self.sweep_at {
-            self.forget_expired(now);
+            self.evict_expired(now);
         }
         if self.expiry_of.contains_key(&nonce) {
             return Err(EnvelopeError::Replayed);
         }
-        if expires_at <= self.forgotten_until {
+        if expires_at <= self.evicted_until {
             return Err(EnvelopeError::Expired {
-                late_ms: self.forgotten_until.since(expires_at),
+                late_ms: self.evicted_until.since(expires_at),
             });
         }
         if self.len() >= self.capacity {
@@ -112,12 +112,12 @@ impl NonceCache {
         Ok(())
     }
 
-    fn forget_expired(&mut self, now: UnixMillis) {
-        let forgotten_until = &mut self.forgotten_until;
+    fn evict_expired(&mut self, now: UnixMillis) {
+        let evicted_until = &mut self.evicted_until;
         self.expiry_of.retain(|_, expires_at| {
             let is_alive = *expires_at > now;
             if !is_alive {
-                *forgotten_until = (*forgotten_until).max(*expires_at);
+                *evicted_until = (*evicted_until).max(*expires_at);
             }
             is_alive
         });

@@ -20,11 +20,11 @@ fn me() -> Identity {
 }
 
 fn add_leaf(nonce: u8, shards: u32) -> AssignLeaf {
-    let job = |place: u32| LeafJob {
-        job: JobId::from_random([place as u8; 16]),
+    let job = |position: u32| LeafJob {
+        job: JobId::from_random([position as u8; 16]),
         task: Task::Add {
             a: 1,
-            b: i64::from(place),
+            b: i64::from(position),
         },
         shards: vec![(ShardIndex(0), 1)],
     };
@@ -260,8 +260,8 @@ fn an_attempt_starts_once() {
 #[test]
 fn first_attempts_and_retries_start_in_separate_runs() {
     let mut leaf = script_leaf("code", "{}", 5);
-    for (place, number) in [(0, 2), (1, 3), (4, 2)] {
-        leaf.jobs[0].shards[place].1 = number;
+    for (position, number) in [(0, 2), (1, 3), (4, 2)] {
+        leaf.jobs[0].shards[position].1 = number;
     }
     let mut work = assignment(leaf);
     let mut contents = Contents::default();
@@ -411,12 +411,12 @@ proptest! {
         at in any::<prop::sample::Index>(),
         bit in 0..8_u8,
         leaves in 1..6_u8,
-        place in any::<prop::sample::Index>(),
+        position in any::<prop::sample::Index>(),
     ) {
         test_signers::with(|signers| {
             let leaves: Vec<Leaf> = (0..leaves).map(|n| Leaf::Assign(add_leaf(n, 2))).collect();
             let all = sealed(signers, &leaves);
-            let mut signed = all[place.index(all.len())].clone();
+            let mut signed = all[position.index(all.len())].clone();
             match part {
                 0 => flip(&mut signed.leaf, at, bit),
                 1 if !signed.path.is_empty() => {
@@ -447,8 +447,8 @@ proptest! {
         let path = path.into_iter().map(merkle::Hash).collect();
         let envelope = Envelope::new(SignedLeaf { leaf, index, path, root });
         let _ = envelope.claimed_attempts();
-        let is_refused = test_signers::with(|signers| envelope.verify(&keys(signers)).is_err());
-        prop_assert!(is_refused);
+        let is_rejected = test_signers::with(|signers| envelope.verify(&keys(signers)).is_err());
+        prop_assert!(is_rejected);
     }
 
     #[test]

@@ -114,7 +114,7 @@ fn changed(nonce: u8, change: impl FnOnce(&mut AssignLeaf)) -> Leaf {
 pub fn generate(signers: &TestSigners<'_>) -> Vectors {
     let mut cases = Vec::new();
     honest_cases(signers, &mut cases);
-    refused_leaves(signers, &mut cases);
+    rejected_leaves(signers, &mut cases);
     forged_cases(signers, &mut cases);
     Vectors {
         spki: signers.trusted.to_spki_b64(),
@@ -149,7 +149,7 @@ fn honest_cases(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
     ));
 }
 
-fn refused_leaves(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
+fn rejected_leaves(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
     let mut add = |name: &str, expect: &str, leaf: Leaf| {
         cases.push(Case::new(name, expect, &sealed(signers, &[leaf])[0]));
     };

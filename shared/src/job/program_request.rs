@@ -63,9 +63,9 @@ const FIELDS: [&str; 33] = [
 ];
 
 /// Default number of matching results for a quorum.
-const USUAL_QUORUM: f64 = 2.0;
+const DEFAULT_QUORUM: f64 = 2.0;
 /// Default number of shards for a job that gives only its units.
-const USUAL_SHARDS: u64 = 1000;
+const DEFAULT_SHARDS: u64 = 1000;
 /// Maximum files, and maximum packages, in a request.
 const MAX_FILES: usize = 1000;
 /// Maximum known-answer results in a request.
@@ -192,7 +192,7 @@ pub struct ProgramRequest {
     memory_mb: Option<u32>,
     features: FeatureSet,
     inline_items: Option<InlineItems>,
-    said: RunJsRequest<Reducer>,
+    parsed: RunJsRequest<Reducer>,
 }
 
 /// The objects that a request references, as looked up by the server.
@@ -221,7 +221,7 @@ impl ProgramRequest {
         limits: &JobLimits,
     ) -> Result<Self, ProgramRequestError> {
         let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
-        refuse_unknown(fields)?;
+        reject_unknown(fields)?;
         let language = request::choice(fields, "language", ProgramRequestError::Language)?;
         let language = language.unwrap_or_default();
         let packages = read_packages(fields)?;
@@ -238,7 +238,7 @@ impl ProgramRequest {
         let on_shard_error =
             request::choice(fields, "onShardError", ProgramRequestError::OnShardError)?;
         let reducer = given(fields, "reducer");
-        let mut said = request::read_with(String::new(), fields, limits, |plan| {
+        let mut parsed = request::read_with(String::new(), fields, limits, |plan| {
             let collect = Value::from_iter([("type", "collect")]);
             let (reducer, max_bytes) = match (has_items, units.map(Plan::Sharded).or(plan)) {
                 // The storage quota limits these results, so there is no limit per job.
@@ -248,23 +248,23 @@ impl ProgramRequest {
             };
             Ok(Some(Reducer::read(reducer, max_bytes)?))
         })?;
-        let is_sharded = matches!(said.plan, Some(Plan::Sharded(_)));
+        let is_sharded = matches!(parsed.plan, Some(Plan::Sharded(_)));
         if u8::from(has_items) + u8::from(units.is_some()) + u8::from(is_sharded) > 1 {
             return Err(ProgramRequestError::OnePlan);
         }
-        said.plan = units.map(Plan::Sharded).or(said.plan);
-        said.on_shard_error = on_shard_error.or(has_items.then_some(OnShardError::Record));
+        parsed.plan = units.map(Plan::Sharded).or(parsed.plan);
+        parsed.on_shard_error = on_shard_error.or(has_items.then_some(OnShardError::Record));
         // This route never downgrades a sharded job to a single run.
-        said.allow_downgrade = Some(false);
+        parsed.allow_downgrade = Some(false);
         if request::flag(fields, "deterministic", ProgramRequestError::Deterministic)? == Some(true)
         {
-            if said.random == Some(RandomMode::System) {
+            if parsed.random == Some(RandomMode::System) {
                 return Err(ProgramRequestError::Deterministic);
             }
-            said.random = Some(RandomMode::Deterministic);
+            parsed.random = Some(RandomMode::Deterministic);
         }
         let redundancy = read_redundancy(fields)?;
-        if redundancy.rule != CheckRule::None && said.random == Some(RandomMode::System) {
+        if redundancy.rule != CheckRule::None && parsed.random == Some(RandomMode::System) {
             return Err(ProgramRequestError::Unrepeatable);
         }
         let (memory_mb, features) = requires::read(given(fields, "requires"), language)?;
@@ -282,7 +282,7 @@ impl ProgramRequest {
             memory_mb,
             features,
             inline_items,
-            said,
+            parsed,
         })
     }
 
@@ -311,9 +311,9 @@ impl ProgramRequest {
         limits: &JobLimits,
         seed: u64,
     ) -> Result<Program, ProgramRequestError> {
-        let mut said = self.said;
+        let mut parsed = self.parsed;
         let mut files = self.files;
-        said.code = match self.source {
+        parsed.code = match self.source {
             Source::Code(code) => code,
             Source::File(hash) if self.language == Language::Wasm => {
                 files.insert(PROGRAM_FILE.into(), hash);
@@ -332,13 +332,13 @@ impl ProgramRequest {
         let inline_count = self.inline_items.as_ref().map(InlineItems::count);
         if let Some(count) = data.map(|data| data.items).or(inline_count) {
             let sharding = Sharding::new(count, 1).expect("there are items, fewer than 2^53");
-            said.plan = Some(Plan::Sharded(sharding));
+            parsed.plan = Some(Plan::Sharded(sharding));
         }
         let file = |(name, hash): (String, Digest32)| {
             let bytes = found.files.get(&hash).copied().unwrap_or_default();
             (name, JobFile { hash, bytes })
         };
-        let run = request::understood(said, limits, seed);
+        let run = request::understood(parsed, limits, seed);
         let total = run.plan.total_shards();
         if let Some(beyond) = self.known.iter().find(|it| it.shard >= total) {
             let index = beyond.shard;
@@ -360,7 +360,7 @@ impl ProgramRequest {
     }
 }
 
-fn refuse_unknown(fields: &Fields) -> Result<(), ProgramRequestError> {
+fn reject_unknown(fields: &Fields) -> Result<(), ProgramRequestError> {
     let Some(name) = fields.keys().find(|name| !FIELDS.contains(&name.as_str())) else {
         return Ok(());
     };
@@ -471,7 +471,7 @@ fn read_units(fields: &Fields) -> Result<Option<Sharding>, ProgramRequestError> 
             None => Ok(None),
         };
     };
-    let per_shard = per_shard.unwrap_or_else(|| units.div_ceil(USUAL_SHARDS));
+    let per_shard = per_shard.unwrap_or_else(|| units.div_ceil(DEFAULT_SHARDS));
     Ok(Some(
         Sharding::new(units, per_shard).expect("both are positive safe integers"),
     ))
@@ -488,7 +488,7 @@ fn read_redundancy(fields: &Fields) -> Result<Redundancy, ProgramRequestError> {
     let rate = number("checkRate", ProgramRequestError::CheckRate)?;
     let rule = match (name, quorum, rate) {
         (RedundancyName::None, None, None) => CheckRule::None,
-        (RedundancyName::Quorum, equal, None) => match equal.unwrap_or(USUAL_QUORUM) {
+        (RedundancyName::Quorum, equal, None) => match equal.unwrap_or(DEFAULT_QUORUM) {
             equal if (2.0..=5.0).contains(&equal) && equal.fract() == 0.0 => {
                 CheckRule::Quorum(equal as u8)
             }

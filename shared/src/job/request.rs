@@ -55,8 +55,8 @@ pub fn parse_run_js(
     seed: u64,
 ) -> Result<JobSpec, JobRequestError> {
     let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
-    let said = read(fields, limits)?;
-    Ok(JobSpec::RunJs(Box::new(understood(said, limits, seed))))
+    let parsed = read(fields, limits)?;
+    Ok(JobSpec::RunJs(Box::new(understood(parsed, limits, seed))))
 }
 
 /// Parses the request's fields.
@@ -70,7 +70,7 @@ fn read(fields: &Fields, limits: &JobLimits) -> Result<RunJsRequest<Reducer>, Jo
                 Some(Reducer::read(reducer, limits.max_collect_bytes)?)
             }
         };
-        refuse_unsupported(fields)?;
+        reject_unsupported(fields)?;
         Ok(reducer)
     })
 }
@@ -104,9 +104,9 @@ pub(super) fn read_with(
 
 /// Applies defaults to a parsed request.
 pub(super) fn understood(
-    said: RunJsRequest<Reducer>,
+    parsed: RunJsRequest<Reducer>,
     limits: &JobLimits,
-    drawn_seed: u64,
+    default_seed: u64,
 ) -> RunJs {
     let RunJsRequest {
         code,
@@ -120,8 +120,8 @@ pub(super) fn understood(
         priority,
         on_shard_error,
         speculation,
-    } = said;
-    let usual = Policy::default();
+    } = parsed;
+    let defaults = Policy::default();
     let plan = plan.unwrap_or(Plan::Single);
     RunJs {
         code: code.into(),
@@ -129,13 +129,13 @@ pub(super) fn understood(
         timeout_ms: timeout_ms.unwrap_or(limits.default_timeout_ms),
         plan,
         reducer,
-        seed: seed.unwrap_or(drawn_seed),
+        seed: seed.unwrap_or(default_seed),
         random: random.unwrap_or_default(),
         allow_downgrade: plan == Plan::Single || allow_downgrade.unwrap_or(true),
         policy: Policy {
-            priority: priority.unwrap_or(usual.priority),
-            on_shard_error: on_shard_error.unwrap_or(usual.on_shard_error),
-            speculation: speculation.unwrap_or(usual.speculation),
+            priority: priority.unwrap_or(defaults.priority),
+            on_shard_error: on_shard_error.unwrap_or(defaults.on_shard_error),
+            speculation: speculation.unwrap_or(defaults.speculation),
         },
     }
 }
@@ -278,20 +278,24 @@ fn is_text(value: &Value, text: &str) -> bool {
 }
 
 /// Returns the field most similar to `name`, if its similarity is at least `likeness`; 1 is identical.
-pub(super) fn nearest(name: &str, fields: &[&'static str], likeness: f64) -> Option<&'static str> {
+pub(super) fn nearest(
+    name: &str,
+    fields: &[&'static str],
+    min_similarity: f64,
+) -> Option<&'static str> {
     let scored = fields
         .iter()
         .map(|field| (strsim::jaro_winkler(field, name), *field));
     let best = scored.max_by(|(one, _), (other, _)| one.total_cmp(other));
-    best.filter(|(score, _)| *score > likeness)
+    best.filter(|(score, _)| *score > min_similarity)
         .map(|(_, field)| field)
 }
 
-fn refuse_unsupported(fields: &Fields) -> Result<(), JobRequestError> {
-    let refused = UNSUPPORTED
+fn reject_unsupported(fields: &Fields) -> Result<(), JobRequestError> {
+    let unsupported = UNSUPPORTED
         .iter()
         .find(|(name, is_default)| given(fields, name).is_some_and(|value| !is_default(value)));
-    match refused {
+    match unsupported {
         Some((name, _)) => Err(JobRequestError::NotSupported(name)),
         None => Ok(()),
     }

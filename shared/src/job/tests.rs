@@ -22,7 +22,7 @@ fn run(body: Value) -> RunJs {
     }
 }
 
-fn refused(body: Value) -> String {
+fn error_message(body: Value) -> String {
     parse_run_js(&body, &LIMITS, SEED).unwrap_err().to_string()
 }
 
@@ -108,7 +108,7 @@ fn code_alone_is_a_single_run_with_the_defaults() {
 }
 
 /// Returns a request that sets every field to a non-default value.
-fn talkative() -> RunJsRequest {
+fn full_request() -> RunJsRequest {
     RunJsRequest {
         code: "return 1".into(),
         args: Some(json!({"x": [1, null]}).into()),
@@ -126,7 +126,7 @@ fn talkative() -> RunJsRequest {
 
 #[test]
 fn every_request_field_is_serialised_and_parsed() {
-    let sent = serde_json::to_value(talkative()).unwrap();
+    let sent = serde_json::to_value(full_request()).unwrap();
     assert_eq!(
         sent,
         json!({
@@ -181,7 +181,7 @@ fn null_is_absent_except_as_args() {
 #[test]
 fn non_object_bodies_are_rejected() {
     for body in [json!([]), json!(1), json!("code"), json!(null)] {
-        assert_eq!(refused(body), "Body must be a JSON object.");
+        assert_eq!(error_message(body), "Body must be a JSON object.");
     }
 }
 
@@ -189,14 +189,14 @@ fn non_object_bodies_are_rejected() {
 fn code_must_be_non_empty_string_within_limit() {
     for code in [json!(null), json!(""), json!(5), json!(["return 1"])] {
         assert_eq!(
-            refused(json!({"code": code})),
+            error_message(json!({"code": code})),
             "code must be a non-empty string."
         );
     }
-    assert_eq!(refused(json!({})), "code must be a non-empty string.");
+    assert_eq!(error_message(json!({})), "code must be a non-empty string.");
     assert_eq!(run(json!({"code": "é".repeat(10)})).code.len(), 20);
     assert_eq!(
-        refused(json!({"code": "é".repeat(11)})),
+        error_message(json!({"code": "é".repeat(11)})),
         "code exceeds max size (20 bytes)."
     );
 }
@@ -219,7 +219,7 @@ fn args_are_kept_as_compact_text_in_their_order() {
     let fits = "x".repeat(28);
     assert_eq!(run(script(json!({"args": fits}))).args.len(), 30);
     assert_eq!(
-        refused(script(json!({"args": "x".repeat(29)}))),
+        error_message(script(json!({"args": "x".repeat(29)}))),
         "args exceeds max size (30 bytes)."
     );
 }
@@ -246,13 +246,13 @@ fn timeout_accepts_safe_integer_as_number_or_string() {
         json!({}),
     ] {
         assert_eq!(
-            refused(script(json!({"timeoutMs": timeout}))),
+            error_message(script(json!({"timeoutMs": timeout}))),
             "timeoutMs must be a safe integer."
         );
     }
     for timeout in [json!(-1), json!("-5")] {
         assert_eq!(
-            refused(script(json!({"timeoutMs": timeout}))),
+            error_message(script(json!({"timeoutMs": timeout}))),
             "timeoutMs must be >= 0."
         );
     }
@@ -268,7 +268,7 @@ fn execution_model_is_single_or_sharded_ignoring_case() {
     assert_eq!(run(model(json!("Sharded"))).plan, Plan::Sharded(sharding));
     for bad in [json!("auto"), json!(""), json!(1), json!(["single"])] {
         assert_eq!(
-            refused(model(bad)),
+            error_message(model(bad)),
             "executionModel must be 'single' or 'sharded'."
         );
     }
@@ -293,7 +293,7 @@ fn shard_config_needs_two_positive_integers() {
     }
     for missing in [json!(null), json!(5), json!([95, 10]), json!("95/10")] {
         assert_eq!(
-            refused(config(missing)),
+            error_message(config(missing)),
             "shardConfig is required for executionModel='sharded'."
         );
     }
@@ -306,11 +306,11 @@ fn shard_config_needs_two_positive_integers() {
         json!("x"),
     ] {
         assert_eq!(
-            refused(config(json!({"totalUnits": bad, "unitsPerShard": 1}))),
+            error_message(config(json!({"totalUnits": bad, "unitsPerShard": 1}))),
             "shardConfig.totalUnits must be a positive integer."
         );
         assert_eq!(
-            refused(config(json!({"totalUnits": 1, "unitsPerShard": bad}))),
+            error_message(config(json!({"totalUnits": 1, "unitsPerShard": bad}))),
             "shardConfig.unitsPerShard must be a positive integer."
         );
     }
@@ -399,7 +399,7 @@ fn invalid_reducers_are_rejected() {
             "max reducer requires reducer.field.",
         ),
     ] {
-        assert_eq!(refused(sharded(json!({"reducer": reducer}))), text);
+        assert_eq!(error_message(sharded(json!({"reducer": reducer}))), text);
     }
 }
 
@@ -430,7 +430,7 @@ fn seeds_are_64_bit_numbers() {
         json!(true),
     ] {
         assert_eq!(
-            refused(script(json!({"seed": seed}))),
+            error_message(script(json!({"seed": seed}))),
             "seed must be a safe integer >= 0 or a decimal string up to 18446744073709551615."
         );
     }
@@ -446,11 +446,11 @@ fn random_and_downgrade_can_be_chosen() {
         (RandomMode::System, false)
     );
     assert_eq!(
-        refused(script(json!({"random": "maybe"}))),
+        error_message(script(json!({"random": "maybe"}))),
         "random must be 'seeded' or 'system'."
     );
     assert_eq!(
-        refused(script(json!({"allowDowngrade": "no"}))),
+        error_message(script(json!({"allowDowngrade": "no"}))),
         "allowDowngrade must be true or false."
     );
 }
@@ -468,16 +468,16 @@ fn scheduling_policy_is_parsed_and_validated() {
     assert_eq!(chosen.policy, expected);
     for priority in [json!(0), json!(101), json!(1.5), json!(-1), json!("7")] {
         assert_eq!(
-            refused(script(json!({"priority": priority}))),
+            error_message(script(json!({"priority": priority}))),
             "priority must be an integer from 1 to 100."
         );
     }
     assert_eq!(
-        refused(script(json!({"onShardError": "ignore"}))),
+        error_message(script(json!({"onShardError": "ignore"}))),
         "onShardError must be 'fold', 'fail' or 'skip'."
     );
     assert_eq!(
-        refused(script(json!({"speculation": 1}))),
+        error_message(script(json!({"speculation": 1}))),
         "speculation must be true or false."
     );
 }
@@ -490,7 +490,7 @@ fn unsupported_fields_are_rejected_unless_default() {
     ] {
         run(script(json!({name: default})));
         assert_eq!(
-            refused(script(json!({name: asked}))),
+            error_message(script(json!({name: asked}))),
             format!("{name} is not supported by this server.")
         );
     }
@@ -567,21 +567,22 @@ fn advice_names_the_soft_cap() {
         max_per_worker: 200,
         absolute_max: 1000,
     };
-    let said = |shards, capacity| advice(Sharding::new(shards, 1).unwrap(), capacity, fan_out);
-    assert_eq!(said(400, capacity(0, 0)), None);
+    let advice_for =
+        |shards, capacity| advice(Sharding::new(shards, 1).unwrap(), capacity, fan_out);
+    assert_eq!(advice_for(400, capacity(0, 0)), None);
     assert!(
-        said(401, capacity(0, 0))
+        advice_for(401, capacity(0, 0))
             .unwrap()
             .contains("soft cap of 400")
     );
-    assert_eq!(said(800, capacity(1, 4)), None);
+    assert_eq!(advice_for(800, capacity(1, 4)), None);
     assert!(
-        said(801, capacity(4, 1))
+        advice_for(801, capacity(4, 1))
             .unwrap()
             .contains("soft cap of 800")
     );
     assert!(
-        said(1001, capacity(9, 9))
+        advice_for(1001, capacity(9, 9))
             .unwrap()
             .contains("soft cap of 1000")
     );
@@ -601,9 +602,9 @@ proptest::proptest! {
     #[test]
     fn any_json_is_a_job_or_an_error(text in r#"[\[\]{}":,0-9eE.\-a-z ]{0,80}"#) {
         if let Ok(value) = serde_json::from_str::<Value>(&text) {
-            let members = ["args", "timeoutMs", "executionModel", "shardConfig", "reducer", "seed"];
-            for member in members {
-                let _ = parse_run_js(&sharded(json!({member: value})), &LIMITS, 0);
+            let fields = ["args", "timeoutMs", "executionModel", "shardConfig", "reducer", "seed"];
+            for field in fields {
+                let _ = parse_run_js(&sharded(json!({field: value})), &LIMITS, 0);
             }
             let _ = parse_add(&json!({"a": value, "b": 1}));
         }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::aggregate::Aggregate;
 use super::error::ReduceError;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -24,9 +24,9 @@ impl Reduce for Collect {
     const KEEPS_ROWS: bool = true;
     type State = Collected;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
         Ok(Self {
-            max_bytes: asked.max_collect_bytes,
+            max_bytes: request.max_collect_bytes,
         })
     }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::aggregate::{Aggregate, AggregateField};
 use super::error::ReduceError;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -19,7 +19,7 @@ impl Reduce for Count {
     const NAME: &'static str = "count";
     type State = Counted;
 
-    fn read(_asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
+    fn read(_request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
         Ok(Self)
     }
 

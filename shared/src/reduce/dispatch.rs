@@ -23,7 +23,7 @@ macro_rules! reducers {
         }
 
         $($(
-            impl Kept for $state {
+            impl StateVariant for $state {
                 fn of(folded: &Folded) -> Option<&Self> {
                     if let Folded::$state(state) = folded { Some(state) } else { None }
                 }
@@ -42,9 +42,9 @@ macro_rules! reducers {
             const NAMES: &[&str] = &[$($name::NAME),*];
 
             /// Parses the parameters of the reducer called `name`. Returns `None` for an unknown name.
-            fn named(name: &str, asked: &Asked<'_>) -> Option<Result<Self, ReducerRequestError>> {
+            fn named(name: &str, request: &ReducerRequest<'_>) -> Option<Result<Self, ReducerRequestError>> {
                 match name {
-                    $(<$name as Reduce>::NAME => Some($name::read(asked).map(Self::$name)),)*
+                    $(<$name as Reduce>::NAME => Some($name::read(request).map(Self::$name)),)*
                     _ => None,
                 }
             }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::aggregate::AggregateField;
 use super::error::ReduceError;
 use super::reader::{self, Properties};
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::totals::{Total, Totals};
 use crate::limits::MAX_REDUCER_KEYS;
 use crate::wire::ShardResult;
@@ -41,8 +41,11 @@ impl Fields {
         }
     }
 
-    pub(super) fn read(asked: &Asked<'_>, reducer: &str) -> Result<Self, ReducerRequestError> {
-        let Some(names) = asked.get("fields") else {
+    pub(super) fn read(
+        request: &ReducerRequest<'_>,
+        reducer: &str,
+    ) -> Result<Self, ReducerRequestError> {
+        let Some(names) = request.get("fields") else {
             return Ok(Self::of(["hits", "samples"]));
         };
         let none = || {

@@ -9,7 +9,7 @@ use super::aggregate::{Aggregate, AggregateField};
 use super::error::ReduceError;
 use super::number::Number;
 use super::reader::Properties;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -48,7 +48,7 @@ impl Histogram {
     }
 
     /// Returns the counter for `value`: a bin, `below` or `above`.
-    fn place<'a>(&self, bins: &'a mut Bins, value: f64) -> &'a mut u64 {
+    fn counter<'a>(&self, bins: &'a mut Bins, value: f64) -> &'a mut u64 {
         if value < self.from.get() {
             return &mut bins.below;
         }
@@ -72,24 +72,24 @@ impl Reduce for Histogram {
     const NAME: &'static str = "histogram";
     type State = Bins;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
-        let refused = |why: &str| ReducerRequestError(format!("{} reducer {why}", Self::NAME));
-        let range = asked.number("from").zip(asked.number("to"));
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
+        let invalid = |why: &str| ReducerRequestError(format!("{} reducer {why}", Self::NAME));
+        let range = request.number("from").zip(request.number("to"));
         let (from, to) = range.filter(|(from, to)| from < to).ok_or_else(|| {
-            refused("requires the numbers reducer.from and reducer.to, the first below the second.")
+            invalid("requires the numbers reducer.from and reducer.to, the first below the second.")
         })?;
-        let bins = asked
+        let bins = request
             .number("bins")
             .and_then(Number::as_safe_integer)
             .and_then(|bins| u32::try_from(bins).ok())
             .filter(|bins| (1..=MAX_BINS).contains(bins))
             .ok_or_else(|| {
-                refused(&format!(
+                invalid(&format!(
                     "requires reducer.bins, an integer from 1 to {MAX_BINS}."
                 ))
             })?;
         let histogram = Self {
-            field: asked.field(Self::NAME)?,
+            field: request.field(Self::NAME)?,
             from,
             to,
             bins,
@@ -97,7 +97,7 @@ impl Reduce for Histogram {
         if histogram.has_distinct_edges() {
             Ok(histogram)
         } else {
-            Err(refused(
+            Err(invalid(
                 "has bins too narrow to distinguish; use fewer bins or a wider range.",
             ))
         }
@@ -134,7 +134,7 @@ impl Reduce for Histogram {
 
     fn fold(&self, bins: &mut Bins, result: &ShardResult) -> Result<(), ReduceError> {
         let value = Properties::of(result)?.required(&self.field, Self::NAME)?;
-        let count = self.place(bins, value.get());
+        let count = self.counter(bins, value.get());
         *count = count.saturating_add(1);
         Ok(())
     }

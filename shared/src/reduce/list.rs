@@ -13,7 +13,7 @@ use super::histogram::{Bins, Histogram};
 use super::max::Max;
 use super::mean::{Mean, Means};
 use super::min::Min;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use super::sum::{Sum, Sums};
 use crate::limits::MAX_REDUCER_STATE_BYTES;
@@ -38,7 +38,7 @@ reducers! {
 pub struct ReducerState(Folded);
 
 /// Conversion between one reducer's state type and its variant of `Folded`.
-trait Kept: Sized {
+trait StateVariant: Sized {
     fn of(folded: &Folded) -> Option<&Self>;
     fn of_mut(folded: &mut Folded) -> Option<&mut Self>;
     fn kept(self) -> Folded;
@@ -65,19 +65,19 @@ impl Reducer {
             ))
         };
         let nothing = serde_json::Map::new();
-        let members = match value {
+        let fields = match value {
             None => &nothing,
             Some(value) => value.as_object().ok_or_else(no_type)?,
         };
-        let asked = Asked {
-            members,
+        let request = ReducerRequest {
+            fields,
             max_collect_bytes,
         };
-        let name = match asked.get("type") {
+        let name = match request.get("type") {
             None => Sum::NAME.to_owned(),
             Some(name) => name.as_str().ok_or_else(no_type)?.to_ascii_lowercase(),
         };
-        Self::named(&name, &asked).ok_or_else(no_type)?
+        Self::named(&name, &request).ok_or_else(no_type)?
     }
 
     /// Returns an upper bound on the encoded size of the parameters and a state.
@@ -92,7 +92,7 @@ impl Reducer {
 }
 
 /// Applies `change` to the state, which starts as `neutral`. On an error the state is unchanged.
-fn change<R: Reduce<State: Kept>>(
+fn change<R: Reduce<State: StateVariant>>(
     reducer: &R,
     ReducerState(folded): &mut ReducerState,
     change: impl FnOnce(&mut R::State) -> Result<(), ReduceError>,
@@ -131,7 +131,7 @@ fn fold<R: Reduce>(
     reducer.merge(state, &of_rows)
 }
 
-fn merge<R: Reduce<State: Kept>>(
+fn merge<R: Reduce<State: StateVariant>>(
     reducer: &R,
     into: &mut ReducerState,
     ReducerState(other): &ReducerState,
@@ -143,6 +143,9 @@ fn merge<R: Reduce<State: Kept>>(
     change(reducer, into, |state| reducer.merge(state, other))
 }
 
-fn state<'a, R: Reduce<State: Kept>>(reducer: &R, folded: &'a Folded) -> Option<&'a R::State> {
+fn state<'a, R: Reduce<State: StateVariant>>(
+    reducer: &R,
+    folded: &'a Folded,
+) -> Option<&'a R::State> {
     R::State::of(folded).filter(|state| reducer.fits(state))
 }

@@ -10,7 +10,7 @@ use super::error::ReduceError;
 use super::exact_sum::ExactSum;
 use super::fields::Fields;
 use super::number::Number;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use super::totals::{Total, Totals};
 use crate::wire::ShardResult;
@@ -32,8 +32,8 @@ impl Reduce for Mean {
     const NAME: &'static str = "mean";
     type State = Means;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
-        Fields::read(asked, Self::NAME).map(Self)
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
+        Fields::read(request, Self::NAME).map(Self)
     }
 
     fn parameters(&self) -> Vec<(&'static str, Parameter)> {

@@ -6,7 +6,7 @@ use super::aggregate::Aggregate;
 use super::error::ReduceError;
 use super::extreme::{self, Extreme};
 use super::number::Number;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use crate::wire::ShardResult;
 
@@ -20,8 +20,8 @@ impl Reduce for Min {
     const NAME: &'static str = "min";
     type State = Extreme;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
-        asked.field(Self::NAME).map(|field| Self { field })
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
+        request.field(Self::NAME).map(|field| Self { field })
     }
 
     fn parameters(&self) -> Vec<(&'static str, Parameter)> {

@@ -10,8 +10,8 @@ use super::number::Number;
 pub struct ReducerRequestError(pub(super) String);
 
 /// The fields of a request's `reducer`. A `null` field counts as absent.
-pub(super) struct Asked<'a> {
-    pub(super) members: &'a Map<String, Value>,
+pub(super) struct ReducerRequest<'a> {
+    pub(super) fields: &'a Map<String, Value>,
     /// `JOB_MAX_COLLECT_BYTES`.
     pub(super) max_collect_bytes: u64,
 }
@@ -24,9 +24,9 @@ pub enum Parameter {
     Texts(Vec<String>),
 }
 
-impl<'a> Asked<'a> {
+impl<'a> ReducerRequest<'a> {
     pub(super) fn get(&self, name: &str) -> Option<&'a Value> {
-        self.members.get(name).filter(|value| !value.is_null())
+        self.fields.get(name).filter(|value| !value.is_null())
     }
 
     /// Returns the `field` parameter, which defaults to `value`. Errors name `reducer`.

@@ -2,7 +2,7 @@
 
 use super::aggregate::Aggregate;
 use super::error::ReduceError;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use crate::wire::ShardResult;
 
 /// A reducer, which combines many results into one.
@@ -18,7 +18,7 @@ pub(super) trait Reduce: Sized {
     type State;
 
     /// Reads the parameters of a request.
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError>;
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError>;
 
     /// Returns the normalised parameters, which recreate the same reducer.
     fn parameters(&self) -> Vec<(&'static str, Parameter)>;

@@ -6,7 +6,7 @@ use super::aggregate::{Aggregate, AggregateField, Derived};
 use super::error::ReduceError;
 use super::exact_sum::ExactSum;
 use super::fields::Fields;
-use super::request::{Asked, Parameter, ReducerRequestError};
+use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
 use super::totals::Totals;
 use crate::wire::ShardResult;
@@ -28,8 +28,8 @@ impl Reduce for Sum {
     const NAME: &'static str = "sum";
     type State = Sums;
 
-    fn read(asked: &Asked<'_>) -> Result<Self, ReducerRequestError> {
-        Fields::read(asked, Self::NAME).map(Self)
+    fn read(request: &ReducerRequest<'_>) -> Result<Self, ReducerRequestError> {
+        Fields::read(request, Self::NAME).map(Self)
     }
 
     fn parameters(&self) -> Vec<(&'static str, Parameter)> {

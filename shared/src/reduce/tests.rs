@@ -50,7 +50,7 @@ fn max(field: &str) -> Reducer {
     })
 }
 
-fn asked(request: serde_json::Value) -> Reducer {
+fn reducer_from(request: serde_json::Value) -> Reducer {
     Reducer::read(Some(&request), 0).unwrap()
 }
 
@@ -107,8 +107,8 @@ fn each_row_of_a_generator_is_folded_like_a_result() {
         r#"{"$rows":[]}"#,
         r#"{"$rows":[{"x":9}]}"#,
     ];
-    let mean = asked(json!({"type": "mean", "fields": ["x"]}));
-    let count = asked(json!({"type": "count"}));
+    let mean = reducer_from(json!({"type": "mean", "fields": ["x"]}));
+    let count = reducer_from(json!({"type": "count"}));
     for reducer in [sum(&["x"]), min("x"), max("x"), mean, count] {
         assert_eq!(shown(&reducer, &generated), shown(&reducer, &rows));
     }
@@ -439,7 +439,7 @@ fn too_many_reducer_keys_are_rejected() {
 fn encoded_state_stays_within_size_limit() {
     let reducer = sum_all(&[]);
     let mut state = reducer.initial();
-    let mut refused = 0;
+    let mut rejected = 0;
     for n in 0..3000 {
         let value = format!(r#"{{"{n}":1.5e308,"{n}{}":-5e-324}}"#, "n".repeat(100));
         let before = state.clone();
@@ -448,14 +448,14 @@ fn encoded_state_stays_within_size_limit() {
             Err(error) => {
                 assert_eq!(error, ReduceError::StateTooLarge("sum"));
                 assert_eq!(state, before);
-                refused += 1;
+                rejected += 1;
             }
         }
         // A sum with both ends of the f64 range has the longest encoding.
         let _ = reducer.fold(&mut state, &returned(&format!(r#"{{"{n}":5e-324}}"#)));
     }
     let encoded = postcard::to_stdvec(&state).unwrap().len();
-    assert!(refused > 0);
+    assert!(rejected > 0);
     assert!(encoded <= MAX_REDUCER_STATE_BYTES, "{encoded}");
     assert!(encoded > MAX_REDUCER_STATE_BYTES / 2, "{encoded}");
 }
@@ -533,10 +533,10 @@ fn reducers() -> impl Strategy<Value = Reducer> {
         sum_all(&["b", "missing"]),
         min("n"),
         max("n"),
-        asked(json!({"type": "mean", "fields": ["n", "durationMs"]})),
-        asked(json!({"type": "mean", "fields": ["*", "b"]})),
-        asked(json!({"type": "count"})),
-        asked(json!({"type": "histogram", "field": "n", "from": 1, "to": 2.5, "bins": 4})),
+        reducer_from(json!({"type": "mean", "fields": ["n", "durationMs"]})),
+        reducer_from(json!({"type": "mean", "fields": ["*", "b"]})),
+        reducer_from(json!({"type": "count"})),
+        reducer_from(json!({"type": "histogram", "field": "n", "from": 1, "to": 2.5, "bins": 4})),
     ])
 }
 
@@ -655,7 +655,7 @@ proptest! {
         let value = f64::from(value) / 10.0;
         let request = json!({"type": "histogram", "from": from, "to": to, "bins": bins});
         let text = format!(r#"{{"value":{value}}}"#);
-        let shown = asked(request.clone()).aggregate(&folded(&asked(request), &[&text]));
+        let shown = reducer_from(request.clone()).aggregate(&folded(&reducer_from(request), &[&text]));
 
         let step = (to - from) / f64::from(bins);
         let last = (0..bins).rev().find(|&bin| f64::from(bin) * step + from <= value);
@@ -670,7 +670,7 @@ proptest! {
         if let Ok(state) = postcard::from_bytes::<ReducerState>(&bytes) {
             let histogram = json!({"type": "histogram", "field": "a", "from": 0, "to": 1, "bins": 2});
             let mean = json!({"type": "mean", "fields": ["a"]});
-            for reducer in [sum(&[]), sum_all(&["a"]), min("a"), asked(histogram), asked(mean)] {
+            for reducer in [sum(&[]), sum_all(&["a"]), min("a"), reducer_from(histogram), reducer_from(mean)] {
                 reducer.aggregate(&state);
                 let _ = reducer.fold(&mut state.clone(), &returned(r#"{"a":0.5}"#));
             }
@@ -692,7 +692,7 @@ fn collect_enforces_byte_limit_in_any_order() {
     let collect = |max_bytes, order: [usize; 3]| {
         let reducer = Reducer::Collect(Collect { max_bytes });
         let mut state = reducer.initial();
-        let folded = order.map(|place| reducer.fold(&mut state, &rows[place]));
+        let folded = order.map(|position| reducer.fold(&mut state, &rows[position]));
         (folded.into_iter().find_map(Result::err), state)
     };
     let (none, state) = collect(bytes, [0, 1, 2]);
@@ -713,7 +713,7 @@ fn collect_enforces_byte_limit_in_any_order() {
 
 #[test]
 fn mean_averages_fields_and_is_none_when_empty() {
-    let mean = asked(json!({"type": "mean", "fields": ["x", "y"]}));
+    let mean = reducer_from(json!({"type": "mean", "fields": ["x", "y"]}));
     let values = [
         r#"{"x":0.1,"y":1}"#,
         r#"{"x":0.2,"y":true}"#,
@@ -729,7 +729,7 @@ fn mean_averages_fields_and_is_none_when_empty() {
         error_text(&mean, &returned(r#"{"x":1}"#)),
         "mean reducer field 'y' must be numeric."
     );
-    let all = asked(json!({"type": "mean", "fields": ["*"]}));
+    let all = reducer_from(json!({"type": "mean", "fields": ["*"]}));
     assert_eq!(
         shown(&all, &[r#"{"x":1,"y":1}"#, r#"{"x":2,"z":"no"}"#]),
         named(&[("x", 1.5), ("y", 1.0)]),
@@ -745,7 +745,7 @@ fn mean_averages_fields_and_is_none_when_empty() {
 
 #[test]
 fn count_includes_null_and_failed_results() {
-    let count = asked(json!({"type": "Count", "field": "ignored"}));
+    let count = reducer_from(json!({"type": "Count", "field": "ignored"}));
     assert_eq!(shown(&count, &[]), named(&[("count", 0.0)]));
     let mut state = folded(&count, &["null", "{}"]);
     count
@@ -756,7 +756,7 @@ fn count_includes_null_and_failed_results() {
 
 #[test]
 fn histogram_bins_match_numpy() {
-    let histogram = asked(json!({"type": "histogram", "from": 0, "to": 3, "bins": 3}));
+    let histogram = reducer_from(json!({"type": "histogram", "from": 0, "to": 3, "bins": 3}));
     let values = ["-1", "0", "0.999", "1", "2", "3", "3.001", "1e300"];
     let values = values.map(|value| format!(r#"{{"value":{value}}}"#));
     let values = values.each_ref().map(String::as_str);
@@ -799,10 +799,10 @@ fn invalid_histogram_parameters_are_rejected() {
         (json!({"from": -1e308, "to": 1e308}), apart),
     ] {
         let mut request = json!({"type": "histogram", "from": 0, "to": 1, "bins": 10});
-        let members = request.as_object_mut().unwrap();
-        members.extend(more.as_object().unwrap().clone());
-        let refused = Reducer::read(Some(&request), 0).unwrap_err();
-        assert_eq!(refused.to_string(), text, "{request}");
+        let fields = request.as_object_mut().unwrap();
+        fields.extend(more.as_object().unwrap().clone());
+        let rejected = Reducer::read(Some(&request), 0).unwrap_err();
+        assert_eq!(rejected.to_string(), text, "{request}");
     }
 }
 

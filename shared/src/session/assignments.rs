@@ -16,7 +16,7 @@ pub(super) const MAX_PARKED: usize = 8;
 pub(super) const MAX_REVOKED_EARLY: usize = MAX_RANGES_PER_MESSAGE;
 
 impl Session {
-    pub(super) fn time_answered(
+    pub(super) fn time_received(
         &mut self,
         now: Reading,
         signed: SignedLeaf,
@@ -106,8 +106,8 @@ impl Session {
             stop.extend(self.batches.forget(*range).running);
         }
         if !self.parked.is_empty() {
-            let room = MAX_REVOKED_EARLY.saturating_sub(self.revoked_early.len());
-            self.revoked_early.extend(ranges.iter().take(room));
+            let capacity = MAX_REVOKED_EARLY.saturating_sub(self.revoked_early.len());
+            self.revoked_early.extend(ranges.iter().take(capacity));
         }
         self.stop(stop);
     }

@@ -145,10 +145,10 @@ impl Batches {
             let Some(next) = next.filter(|_| !files.is_empty()) else {
                 continue;
             };
-            let places = next.index..next.index + FILES_AHEAD;
+            let indices = next.index..next.index + FILES_AHEAD;
             let near = files
                 .iter()
-                .filter(|(of, _)| of.start < places.end && places.start < of.end);
+                .filter(|(of, _)| of.start < indices.end && indices.start < of.end);
             ahead.extend(near.map(|(_, hash)| *hash));
         }
         ahead
@@ -214,12 +214,12 @@ impl Batches {
 
     /// Records a result, or drops it if the attempt is not running.
     pub(super) fn finish(&mut self, attempt: AttemptId, result: ShardResult) {
-        let place = self
+        let entry = self
             .by_nonce
             .get_mut(&attempt.nonce)
             .and_then(|batch| batch.attempts.get_mut(attempt.index as usize))
-            .filter(|place| matches!(place, Attempt::Running));
-        let Some(place) = place else {
+            .filter(|entry| matches!(entry, Attempt::Running));
+        let Some(entry) = entry else {
             return;
         };
         if let Some(pace) = &mut self.pace {
@@ -229,7 +229,7 @@ impl Batches {
         self.counts.running -= 1;
         self.counts.finished += 1;
         self.finished_bytes += size_of_result(&result);
-        *place = Attempt::Finished {
+        *entry = Attempt::Finished {
             result,
             is_sent: false,
         };
@@ -309,11 +309,11 @@ impl Batches {
     }
 
     fn mark_sent(&mut self, attempt: AttemptId) {
-        let place = self
+        let entry = self
             .by_nonce
             .get_mut(&attempt.nonce)
             .and_then(|batch| batch.attempts.get_mut(attempt.index as usize));
-        if let Some(Attempt::Finished { is_sent, .. }) = place {
+        if let Some(Attempt::Finished { is_sent, .. }) = entry {
             *is_sent = true;
         }
     }
@@ -384,21 +384,21 @@ impl Batches {
     pub(super) fn withdraw_waiting(
         &mut self,
         nonce: Nonce,
-        is_meant: impl Fn(JobId) -> bool,
+        selects: impl Fn(JobId) -> bool,
     ) -> Vec<AttemptId> {
         let Some(batch) = self.by_nonce.get(&nonce) else {
             return Vec::new();
         };
-        let meant: Vec<AttemptId> = batch
+        let selected: Vec<AttemptId> = batch
             .assignment
             .waiting_jobs()
-            .filter(|(_, job)| is_meant(*job))
+            .filter(|(_, job)| selects(*job))
             .map(|(attempt, _)| attempt)
             .collect();
-        for range in wire::to_ranges(meant.iter().copied()) {
+        for range in wire::to_ranges(selected.iter().copied()) {
             self.forget(range);
         }
-        meant
+        selected
     }
 
     pub(super) fn withdraw_all_waiting(&mut self) -> Vec<AttemptId> {
@@ -418,35 +418,35 @@ impl Batches {
 
     /// Removes and returns the waiting attempts that read `file`.
     pub(super) fn withdraw_reading(&mut self, file: Digest32) -> Vec<AttemptId> {
-        let mut meant = Vec::new();
+        let mut selected = Vec::new();
         for (&nonce, batch) in &self.by_nonce {
             for attempt in batch.assignment.waiting() {
                 let mut files = batch.files.iter().flatten();
                 if files.any(|(of, hash)| *hash == file && of.contains(&attempt.index)) {
-                    meant.push(AttemptId { nonce, ..attempt });
+                    selected.push(AttemptId { nonce, ..attempt });
                 }
             }
         }
-        for range in wire::to_ranges(meant.iter().copied()) {
+        for range in wire::to_ranges(selected.iter().copied()) {
             self.forget(range);
         }
-        meant
+        selected
     }
 
     fn withdraw_everywhere(
         &mut self,
-        is_meant: impl Fn(&Assignment) -> bool,
-        is_meant_job: impl Fn(JobId) -> bool,
+        selects: impl Fn(&Assignment) -> bool,
+        selects_job: impl Fn(JobId) -> bool,
     ) -> Vec<AttemptId> {
         let nonces: Vec<Nonce> = self
             .by_nonce
             .iter()
-            .filter(|(_, batch)| is_meant(&batch.assignment))
+            .filter(|(_, batch)| selects(&batch.assignment))
             .map(|(nonce, _)| *nonce)
             .collect();
         nonces
             .into_iter()
-            .flat_map(|nonce| self.withdraw_waiting(nonce, &is_meant_job))
+            .flat_map(|nonce| self.withdraw_waiting(nonce, &selects_job))
             .collect()
     }
 

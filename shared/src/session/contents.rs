@@ -59,7 +59,7 @@ impl ContentCache {
     /// Schedules downloads of the missing files, given in order of need. If the cache is full, only the first is
     /// scheduled.
     pub(super) fn want_files(&mut self, hashes: &[Digest32], now: Millis) {
-        let most = if self.has_room() { hashes.len() } else { 1 };
+        let most = if self.has_capacity() { hashes.len() } else { 1 };
         let missing = hashes.iter().filter(|hash| !self.has_file(**hash));
         let missing: Vec<Digest32> = missing.take(most).copied().collect();
         for hash in missing {
@@ -67,7 +67,7 @@ impl ContentCache {
         }
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.files.values().sum::<u64>() <= KEEP_FILE_BYTES
     }
 
@@ -96,7 +96,7 @@ impl ContentCache {
         &mut self,
         is_needed: impl Fn(Digest32) -> bool,
     ) -> Option<Digest32> {
-        if self.has_room() {
+        if self.has_capacity() {
             return None;
         }
         // A runtime or a model is read again by the next job, and an item's small file is not.

@@ -39,20 +39,20 @@ impl Session {
             self.actions.push_back(Action::Disconnect);
             return;
         }
-        let is_doubtful = silence_ms >= LONG_SILENCE_MS && self.clock.now(now).is_some();
-        if is_doubtful || self.clock.wants_answer(now) {
+        let should_probe = silence_ms >= LONG_SILENCE_MS && self.clock.now(now).is_some();
+        if should_probe || self.clock.wants_answer(now) {
             self.sync(now, entropy);
         }
-        self.tell_status();
+        self.send_status();
         self.flush_if_due(now);
         self.beat_if_due(now);
-        self.tell_slots();
-        self.tell_device();
-        self.tell_credit();
+        self.send_slots();
+        self.send_device();
+        self.send_credit();
     }
 
     pub(super) fn sync(&mut self, now: Reading, entropy: &mut dyn Entropy) {
-        let challenge = self.ask_time(now, entropy);
+        let challenge = self.request_time(now, entropy);
         self.send(&ToServer::Sync { challenge });
     }
 
@@ -85,7 +85,7 @@ impl Session {
         self.send(&ToServer::Beat { held });
     }
 
-    pub(super) fn tell_status(&mut self) {
+    pub(super) fn send_status(&mut self) {
         if self.status_sent != self.worker_status
             && let Some(status) = self.worker_status.clone()
         {
@@ -94,7 +94,7 @@ impl Session {
         }
     }
 
-    fn tell_slots(&mut self) {
+    fn send_slots(&mut self) {
         let slots = self.config.slots;
         if self.slots_sent != slots {
             self.slots_sent = slots;
@@ -102,7 +102,7 @@ impl Session {
         }
     }
 
-    fn tell_device(&mut self) {
+    fn send_device(&mut self) {
         let device = &self.config.device;
         if self.was_hidden != device.is_hidden() {
             self.was_hidden = device.is_hidden();
@@ -110,7 +110,7 @@ impl Session {
         }
     }
 
-    pub(super) fn tell_credit(&mut self) {
+    pub(super) fn send_credit(&mut self) {
         let credit = self.credit();
         let (old, new) = (self.credit_sent, credit);
         if (old == 0) != (new == 0) || new > old.saturating_mul(2) || new < old / 2 {

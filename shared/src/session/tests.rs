@@ -74,7 +74,7 @@ impl Tab {
     fn join(&mut self, session: SessionId, unknown: &[Nonce]) {
         self.input(Input::Opened);
         self.welcome(session, unknown);
-        self.answer_time();
+        self.send_time();
     }
 
     fn now(&self) -> Reading {
@@ -132,7 +132,7 @@ impl Tab {
         })));
     }
 
-    fn answer_time(&mut self) {
+    fn send_time(&mut self) {
         let challenge = self.sent.iter().rev().find_map(|message| match message {
             ToServer::Hello(hello) => Some(hello.challenge),
             ToServer::Sync { challenge } => Some(*challenge),
@@ -204,12 +204,12 @@ impl Tab {
         results.flatten().collect()
     }
 
-    fn refusals(&self) -> Vec<Refused> {
-        let refusals = self.sent.iter().filter_map(|message| match message {
-            ToServer::Refused(refusals) => Some(refusals.clone()),
+    fn rejections(&self) -> Vec<Refused> {
+        let rejections = self.sent.iter().filter_map(|message| match message {
+            ToServer::Refused(rejections) => Some(rejections.clone()),
             _ => None,
         });
-        refusals.flatten().collect()
+        rejections.flatten().collect()
     }
 
     fn is_shown(&self, expected: RefusalReason) -> bool {
@@ -341,7 +341,7 @@ fn nothing_starts_until_the_time_is_known() {
     let leaf = tab.leaf(50, 1);
     tab.assign(leaf);
     assert_eq!(tab.run(1), []);
-    tab.answer_time();
+    tab.send_time();
     assert_eq!(tab.run(1), attempts(50, 0..1));
 }
 
@@ -354,7 +354,7 @@ fn nothing_starts_after_sleep_until_clock_resync() {
     assert_eq!(tab.run(1), []);
     tab.input(Input::Tick);
     assert!(matches!(tab.sent.last(), Some(ToServer::Sync { .. })));
-    tab.answer_time();
+    tab.send_time();
     assert_eq!(tab.run(1), attempts(50, 0..1));
 }
 
@@ -365,11 +365,11 @@ fn future_dated_assignment_triggers_resync_before_rejection() {
     leaf.issued_at = tab.server_now().plus(60_000);
     tab.assign(leaf);
     assert!(matches!(tab.sent.last(), Some(ToServer::Sync { .. })));
-    assert_eq!(tab.refusals(), []);
-    tab.answer_time();
+    assert_eq!(tab.rejections(), []);
+    tab.send_time();
     let reason = RefusalReason::FromTheFuture;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 0, 1)),
             reason
@@ -386,8 +386,8 @@ fn tampered_assignment_is_rejected_and_reported() {
     signed.leaf[last] ^= 2;
     tab.assign_signed(signed, vec![CODE.into(), "{}".into()]);
     assert_eq!(tab.run(9), []);
-    assert_eq!(tab.refusals().len(), 1);
-    assert_eq!(tab.refusals()[0].reason, RefusalReason::NotInTree);
+    assert_eq!(tab.rejections().len(), 1);
+    assert_eq!(tab.rejections()[0].reason, RefusalReason::NotInTree);
     assert!(tab.is_shown(RefusalReason::NotInTree));
     assert_eq!(tab.status().refused, 1);
 }
@@ -399,8 +399,8 @@ fn replayed_assignment_is_rejected_and_original_runs() {
     for _ in 0..2 {
         tab.assign_signed(signed.clone(), vec![CODE.into(), "{}".into()]);
     }
-    assert_eq!(tab.refusals().len(), 1);
-    assert_eq!(tab.refusals()[0].reason, RefusalReason::Replayed);
+    assert_eq!(tab.rejections().len(), 1);
+    assert_eq!(tab.rejections()[0].reason, RefusalReason::Replayed);
     assert_eq!(tab.run(9), attempts(50, 0..1));
     assert_eq!(tab.run(9), []);
 }
@@ -415,7 +415,7 @@ fn attempts_expired_in_queue_are_returned() {
     assert_eq!(tab.run(1), []);
     let reason = RefusalReason::ExpiredInQueue;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 1, 2)),
             reason
@@ -476,7 +476,7 @@ fn resumed_session_sends_tickets_then_resends_results() {
         unreachable!()
     };
     assert_eq!(tickets.len(), 1);
-    tab.answer_time();
+    tab.send_time();
     assert_eq!(tab.run(9), attempts(50, 1..2));
     assert_eq!(tab.run(9), attempts(51, 0..2));
 }
@@ -608,7 +608,7 @@ fn content_with_wrong_hash_is_rejected() {
     });
     let reason = RefusalReason::WrongContent;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 0, 2)),
             reason
@@ -626,11 +626,14 @@ fn unavailable_content_returns_attempts() {
     tab.assign_signed(signed, vec!["{}".into()]);
     let hash = Digest32::of(CODE.as_bytes());
     for _ in 0..4 {
-        assert_eq!(tab.refusals(), []);
+        assert_eq!(tab.rejections(), []);
         tab.input(Input::Fetched { hash, text: None });
         tab.wait(4_000);
     }
-    assert_eq!(tab.refusals()[0].reason, RefusalReason::ContentUnavailable);
+    assert_eq!(
+        tab.rejections()[0].reason,
+        RefusalReason::ContentUnavailable
+    );
 }
 
 #[test]
@@ -642,7 +645,7 @@ fn pause_returns_queued_attempts_and_zeroes_credit() {
     tab.input(Input::Pause);
     let reason = RefusalReason::Stopped;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 1, 2)),
             reason
@@ -723,7 +726,7 @@ fn assignment_received_while_paused_is_returned() {
     tab.assign(leaf);
     let reason = RefusalReason::Stopped;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 0, 3)),
             reason
@@ -742,9 +745,9 @@ fn pause_survives_reconnect() {
     tab.wait(60_000);
     tab.sent.clear();
     tab.join(SessionId::from_bytes([1; 16]), &[]);
-    let said = tab.sent.first();
-    let Some(ToServer::Hello(hello)) = said else {
-        panic!("hello comes first: {said:?}");
+    let first_message = tab.sent.first();
+    let Some(ToServer::Hello(hello)) = first_message else {
+        panic!("hello comes first: {first_message:?}");
     };
     assert_eq!(hello.credit, 0);
     assert!(tab.status().is_paused);
@@ -760,7 +763,7 @@ fn stop_running_returns_attempts_and_drops_late_results() {
     tab.input(Input::StopRunning);
     let reason = RefusalReason::Stopped;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 0, 2)),
             reason
@@ -807,7 +810,7 @@ fn revoked_attempts_stop_and_are_not_reported() {
             .sum::<usize>(),
         1
     );
-    assert_eq!(tab.refusals(), []);
+    assert_eq!(tab.rejections(), []);
 }
 
 #[test]
@@ -818,7 +821,7 @@ fn attempts_of_blocked_job_are_returned() {
     tab.assign(leaf);
     let reason = RefusalReason::JobRefused;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 0, 3)),
             reason
@@ -841,7 +844,7 @@ fn blocking_a_job_stops_only_its_attempts() {
     tab.input(Input::RefuseJob(JobId::from_random([8; 16])));
     let reason = RefusalReason::JobRefused;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [(1, 2), (0, 1)].map(|(first, count)| Refused {
             range: Some(range(51, first, count)),
             reason
@@ -862,7 +865,7 @@ fn interrupted_attempts_are_returned() {
     tab.input(Input::Interrupted(attempts(50, 1..3)));
     let reason = RefusalReason::Interrupted;
     assert_eq!(
-        tab.refusals(),
+        tab.rejections(),
         [Refused {
             range: Some(range(50, 1, 2)),
             reason
@@ -961,6 +964,6 @@ fn time_request_is_retried_after_timeout() {
     tab.welcome(SessionId::from_bytes([1; 16]), &[]);
     tab.wait(10_001);
     assert!(matches!(tab.sent.last(), Some(ToServer::Sync { .. })));
-    tab.answer_time();
+    tab.send_time();
     assert!(tab.status().is_time_known);
 }

@@ -162,16 +162,16 @@ pub fn read_file_list(list: &str) -> impl Iterator<Item = (&str, JobFile)> {
 }
 
 /// The key with which an item references a stored file: `{"$file":"<hash>"}`.
-const FILE_MEMBER: &str = "\"$file\"";
+const FILE_KEY: &str = "\"$file\"";
 
 /// Returns whether items may reference files. The check is cheap, and has false positives.
 pub fn names_files(items: &str) -> bool {
-    items.contains(FILE_MEMBER)
+    items.contains(FILE_KEY)
 }
 
 /// Returns the hashes of the stored files that the JSON text of items references, in order.
 pub fn files_of_items(items: &str) -> impl Iterator<Item = Digest32> {
-    items.split(FILE_MEMBER).skip(1).filter_map(|rest| {
+    items.split(FILE_KEY).skip(1).filter_map(|rest| {
         let value = rest.trim_start().strip_prefix(':')?.trim_start();
         value.strip_prefix('"')?.split('"').next()?.parse().ok()
     })

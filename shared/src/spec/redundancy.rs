@@ -38,9 +38,9 @@ pub struct KnownResult {
 
 impl KnownResult {
     /// Returns whether a device's result matches. `value` is JSON text, or `None` if nothing was returned.
-    pub fn is_told_by(&self, value: Option<&str>, asked: Redundancy) -> bool {
+    pub fn is_told_by(&self, value: Option<&str>, redundancy: Redundancy) -> bool {
         let value = value.map_or(Ok(Value::Null), serde_json::from_str);
-        value.is_ok_and(|value| asked.digest_of(&value) == self.digest)
+        value.is_ok_and(|value| redundancy.digest_of(&value) == self.digest)
     }
 }
 
@@ -84,7 +84,7 @@ impl Redundancy {
     /// Computes a digest that ignores field order and number formatting, so that results from other programs can match.
     pub fn digest_of(self, result: &Value) -> [u8; 16] {
         let mut text = String::new();
-        write_plainly(result, usize::from(self.digits), &mut text);
+        write_canonical(result, usize::from(self.digits), &mut text);
         let hash = Sha256::digest(text);
         let (digest, _) = hash
             .split_first_chunk()
@@ -93,7 +93,7 @@ impl Redundancy {
     }
 }
 
-fn write_plainly(value: &Value, digits: usize, text: &mut String) {
+fn write_canonical(value: &Value, digits: usize, text: &mut String) {
     match value {
         Value::Number(number) => {
             // Adding zero turns -0.0 into 0.0.
@@ -107,18 +107,18 @@ fn write_plainly(value: &Value, digits: usize, text: &mut String) {
         Value::Array(values) => {
             text.push('[');
             for value in values {
-                write_plainly(value, digits, text);
+                write_canonical(value, digits, text);
                 text.push(',');
             }
             text.push(']');
         }
-        Value::Object(members) => {
-            let mut members: Vec<_> = members.iter().collect();
-            members.sort_unstable_by_key(|(name, _)| *name);
+        Value::Object(fields) => {
+            let mut fields: Vec<_> = fields.iter().collect();
+            fields.sort_unstable_by_key(|(name, _)| *name);
             text.push('{');
-            for (name, value) in members {
+            for (name, value) in fields {
                 text.push_str(&Value::from(name.as_str()).to_string());
-                write_plainly(value, digits, text);
+                write_canonical(value, digits, text);
                 text.push(',');
             }
             text.push('}');

@@ -33,7 +33,7 @@ fn redundancy_options_are_parsed_and_validated() {
         rule(json!({"redundancy": "adaptive", "checkRate": 0.05})),
         checked(CheckRule::Adaptive(500), 0)
     );
-    for (refused, about) in [
+    for (invalid, about) in [
         (json!({"redundancy": "twice"}), "redundancy must"),
         (json!({"redundancy": "quorum", "quorum": 6}), "quorum must"),
         (json!({"quorum": 2}), "quorum must"),
@@ -50,8 +50,8 @@ fn redundancy_options_are_parsed_and_validated() {
             "random must",
         ),
     ] {
-        let refusal = rule(refused).unwrap_err();
-        assert!(refusal.contains(about), "{refusal}");
+        let message = rule(invalid).unwrap_err();
+        assert!(message.contains(about), "{message}");
     }
 }
 
@@ -69,7 +69,7 @@ fn known_results_must_name_distinct_existing_shards() {
         .known;
     let shards: Vec<u64> = known.iter().map(|it| it.shard).collect();
     assert_eq!(shards, [2, 0]);
-    for (refused, words) in [
+    for (invalid, words) in [
         (json!({"index": 0}), "knownResults must be"),
         (json!([{"index": 0}]), "knownResults must be"),
         (json!([{"value": 0}]), "knownResults must be"),
@@ -79,8 +79,8 @@ fn known_results_must_name_distinct_existing_shards() {
             "knownResults has index 3, but the job has 3 items",
         ),
     ] {
-        let refusal = understood(refused).unwrap_err();
-        assert!(refusal.starts_with(words), "{refusal}");
+        let message = understood(invalid).unwrap_err();
+        assert!(message.starts_with(words), "{message}");
     }
 }
 

@@ -28,8 +28,8 @@ fn assignments_deferred_for_clock_sync_are_bounded() {
         range: Some(range(50 + MAX_PARKED as u8, 0, 1)),
         reason: RefusalReason::TimeUnknown,
     };
-    assert_eq!(tab.refusals(), [refused]);
-    tab.answer_time();
+    assert_eq!(tab.rejections(), [refused]);
+    tab.send_time();
     assert_eq!(tab.status().queued, MAX_PARKED);
 }
 
@@ -43,7 +43,7 @@ fn deferred_revocations_are_bounded() {
         tab.frame(&revoked(MAX_REVOKED_EARLY - 2));
     }
     assert_eq!(tab.session.revoked_early.len(), MAX_REVOKED_EARLY);
-    tab.answer_time();
+    tab.send_time();
     assert_eq!(
         tab.run(9),
         attempts(50, 1..2),
@@ -111,7 +111,7 @@ fn oversized_frame_closes_the_socket() {
     let mut tab = Tab::joined();
     let (got, max) = (MAX_FRAME_BYTES + 1, MAX_FRAME_BYTES);
     tab.input(Input::Frame(vec![0; got]));
-    let told = Notice::BadFrame(WireError::TooLong { got, max });
-    let end = [Action::Notice(told), Action::Disconnect];
+    let notice = Notice::BadFrame(WireError::TooLong { got, max });
+    let end = [Action::Notice(notice), Action::Disconnect];
     assert!(tab.other.ends_with(&end), "{:?}", tab.other);
 }

@@ -73,7 +73,7 @@ fn unavailable_file_returns_only_its_item() {
         range: Some(range(50, 0, 1)),
         reason: RefusalReason::ContentUnavailable,
     };
-    assert_eq!(tab.refusals(), [refused]);
+    assert_eq!(tab.rejections(), [refused]);
     assert_eq!(tab.run(9), attempts(50, 1..2));
 }
 

@@ -94,7 +94,7 @@ fn zero_size_limits_do_not_lock_out_worker() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
     tab.welcome_with(FIRST, limits(0, 0));
-    tab.answer_time();
+    tab.send_time();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
     let running = tab.run(2);
@@ -112,7 +112,7 @@ fn oversized_result_is_sent_as_executor_failure() {
     tab.input(Input::Opened);
     let max_bytes = MIN_FRAME_BYTES as u32;
     tab.welcome_with(FIRST, limits(1024, max_bytes));
-    tab.answer_time();
+    tab.send_time();
     let leaf = tab.leaf(50, 2);
     tab.assign(leaf);
     let running = tab.run(2);
@@ -162,13 +162,13 @@ fn attempts_revoked_before_clock_sync_do_not_run() {
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
     tab.frame(&ToWorker::Revoke(vec![range(50, 0, 2)]));
-    tab.answer_time();
+    tab.send_time();
     assert_eq!(tab.run(9), attempts(50, 2..3));
 }
 
 /// An event that the fuzzer applies to a session.
 #[derive(Debug, Clone)]
-enum Happening {
+enum Event {
     Welcome(bool),
     Time(bool),
     Assign { nonce: u8, session: bool },
@@ -197,54 +197,53 @@ fn any_range() -> impl Strategy<Value = AttemptRange> {
     (40..44_u8, first, count).prop_map(|(nonce, first, count)| range(nonce, first, count))
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
-        any::<bool>().prop_map(Happening::Welcome),
-        any::<bool>().prop_map(Happening::Time),
-        (40..44_u8, any::<bool>())
-            .prop_map(|(nonce, session)| Happening::Assign { nonce, session }),
-        any_range().prop_map(Happening::Disposed),
-        any_range().prop_map(Happening::Revoke),
-        any::<Option<u32>>().prop_map(Happening::Bye),
-        proptest::collection::vec(any::<u8>(), 0..40).prop_map(Happening::Noise),
-        Just(Happening::Opened),
-        Just(Happening::Closed),
-        any::<bool>().prop_map(Happening::Fetched),
-        (0..5_usize).prop_map(Happening::Run),
+        any::<bool>().prop_map(Event::Welcome),
+        any::<bool>().prop_map(Event::Time),
+        (40..44_u8, any::<bool>()).prop_map(|(nonce, session)| Event::Assign { nonce, session }),
+        any_range().prop_map(Event::Disposed),
+        any_range().prop_map(Event::Revoke),
+        any::<Option<u32>>().prop_map(Event::Bye),
+        proptest::collection::vec(any::<u8>(), 0..40).prop_map(Event::Noise),
+        Just(Event::Opened),
+        Just(Event::Closed),
+        any::<bool>().prop_map(Event::Fetched),
+        (0..5_usize).prop_map(Event::Run),
         (40..44_u8, 0..5_u32, any::<u64>())
-            .prop_map(|(nonce, index, us)| Happening::Finish(nonce, index, us)),
-        (40..44_u8, 0..5_u32).prop_map(|(nonce, index)| Happening::Interrupt(nonce, index)),
-        prop_oneof![0..50_u64, 0..1_000_000_u64, Just(u64::MAX / 200)].prop_map(Happening::Wait),
-        any::<u64>().prop_map(Happening::Sleep),
-        Just(Happening::Pause),
-        Just(Happening::Resume),
-        Just(Happening::StopRunning),
-        Just(Happening::RefuseJob),
-        any::<u16>().prop_map(Happening::Slots),
+            .prop_map(|(nonce, index, us)| Event::Finish(nonce, index, us)),
+        (40..44_u8, 0..5_u32).prop_map(|(nonce, index)| Event::Interrupt(nonce, index)),
+        prop_oneof![0..50_u64, 0..1_000_000_u64, Just(u64::MAX / 200)].prop_map(Event::Wait),
+        any::<u64>().prop_map(Event::Sleep),
+        Just(Event::Pause),
+        Just(Event::Resume),
+        Just(Event::StopRunning),
+        Just(Event::RefuseJob),
+        any::<u16>().prop_map(Event::Slots),
     ]
 }
 
 /// A tab, and every attempt that it has started.
-struct Victim {
+struct Harness {
     tab: Tab,
     ran: Vec<AttemptId>,
 }
 
-impl Victim {
-    fn suffer(&mut self, happening: Happening) {
+impl Harness {
+    fn apply(&mut self, event: Event) {
         let tab = &mut self.tab;
         let session = |own: bool| if own { FIRST } else { OTHER };
-        match happening {
-            Happening::Welcome(own) => tab.welcome(session(own), &[nonce(40), nonce(99)]),
-            Happening::Time(true) if !tab.sent.is_empty() => tab.answer_time(),
-            Happening::Time(_) => {
+        match event {
+            Event::Welcome(own) => tab.welcome(session(own), &[nonce(40), nonce(99)]),
+            Event::Time(true) if !tab.sent.is_empty() => tab.send_time(),
+            Event::Time(_) => {
                 let leaf = Leaf::Time(TimeLeaf {
                     challenge: nonce(99),
                     now: UnixMillis(u64::MAX),
                 });
                 tab.frame(&ToWorker::Time(Box::new(cached(leaf))));
             }
-            Happening::Assign {
+            Event::Assign {
                 nonce,
                 session: own,
             } => {
@@ -258,24 +257,24 @@ impl Victim {
                     vec![CODE.to_owned(), "{}".to_owned()],
                 );
             }
-            Happening::Disposed(range) => tab.frame(&ToWorker::Disposed(vec![Disposed {
+            Event::Disposed(range) => tab.frame(&ToWorker::Disposed(vec![Disposed {
                 range,
                 disposition: Disposition::Durable,
             }])),
-            Happening::Revoke(range) => tab.frame(&ToWorker::Revoke(vec![range])),
-            Happening::Bye(retry_after_ms) => tab.frame(&ToWorker::Bye {
+            Event::Revoke(range) => tab.frame(&ToWorker::Revoke(vec![range])),
+            Event::Bye(retry_after_ms) => tab.frame(&ToWorker::Bye {
                 reason: ByeReason::TooSlow,
                 retry_after_ms: retry_after_ms.or(Some(0)),
             }),
-            Happening::Noise(bytes) => tab.input(Input::Frame(bytes)),
-            Happening::Opened => tab.input(Input::Opened),
-            Happening::Closed => tab.input(Input::Closed),
-            Happening::Fetched(is_good) => tab.input(Input::Fetched {
+            Event::Noise(bytes) => tab.input(Input::Frame(bytes)),
+            Event::Opened => tab.input(Input::Opened),
+            Event::Closed => tab.input(Input::Closed),
+            Event::Fetched(is_good) => tab.input(Input::Fetched {
                 hash: Digest32::of(CODE.as_bytes()),
                 text: is_good.then(|| CODE.to_owned()),
             }),
-            Happening::Run(most) => self.ran.extend(tab.run(most)),
-            Happening::Finish(byte, index, duration_us) => {
+            Event::Run(most) => self.ran.extend(tab.run(most)),
+            Event::Finish(byte, index, duration_us) => {
                 let result = ShardResult {
                     duration_us,
                     ..result()
@@ -283,20 +282,20 @@ impl Victim {
                 let attempt = attempts(byte, index..index + 1)[0];
                 tab.input(Input::Finished(vec![(attempt, result)]));
             }
-            Happening::Interrupt(byte, index) => {
+            Event::Interrupt(byte, index) => {
                 tab.input(Input::Interrupted(attempts(byte, index..index + 1)));
             }
-            Happening::Wait(ms) => {
+            Event::Wait(ms) => {
                 tab.mono = tab.mono.saturating_add(ms);
                 tab.wall = tab.wall.saturating_add(ms);
                 tab.input(Input::Tick);
             }
-            Happening::Sleep(wall) => tab.wall = wall,
-            Happening::Pause => tab.input(Input::Pause),
-            Happening::Resume => tab.input(Input::Resume),
-            Happening::StopRunning => tab.input(Input::StopRunning),
-            Happening::RefuseJob => tab.input(Input::RefuseJob(JobId::from_random([9; 16]))),
-            Happening::Slots(slots) => tab.input(Input::Slots(slots)),
+            Event::Sleep(wall) => tab.wall = wall,
+            Event::Pause => tab.input(Input::Pause),
+            Event::Resume => tab.input(Input::Resume),
+            Event::StopRunning => tab.input(Input::StopRunning),
+            Event::RefuseJob => tab.input(Input::RefuseJob(JobId::from_random([9; 16]))),
+            Event::Slots(slots) => tab.input(Input::Slots(slots)),
         }
     }
 }
@@ -319,15 +318,15 @@ proptest! {
 
     #[test]
     fn arbitrary_events_never_panic_or_run_attempt_twice(
-        happenings in proptest::collection::vec(happening(), 0..60),
+        events in proptest::collection::vec(event(), 0..60),
     ) {
-        let mut victim = Victim { tab: Tab::joined(), ran: Vec::new() };
-        for happening in happenings {
-            victim.suffer(happening);
+        let mut harness = Harness { tab: Tab::joined(), ran: Vec::new() };
+        for event in events {
+            harness.apply(event);
         }
-        let mut ran = victim.ran.clone();
+        let mut ran = harness.ran.clone();
         ran.sort_unstable();
         ran.dedup();
-        prop_assert_eq!(ran.len(), victim.ran.len(), "{:?}", victim.ran);
+        prop_assert_eq!(ran.len(), harness.ran.len(), "{:?}", harness.ran);
     }
 }

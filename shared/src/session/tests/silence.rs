@@ -6,18 +6,18 @@ fn is_given_up(tab: &Tab) -> bool {
     tab.other.contains(&Action::Disconnect)
 }
 
-fn questions(tab: &Tab) -> usize {
-    let is_question = |message: &&ToServer| matches!(message, ToServer::Sync { .. });
-    tab.sent.iter().filter(is_question).count()
+fn time_requests(tab: &Tab) -> usize {
+    let is_time_request = |message: &&ToServer| matches!(message, ToServer::Sync { .. });
+    tab.sent.iter().filter(is_time_request).count()
 }
 
 #[test]
 fn silent_connection_is_probed_then_reopened() {
     let mut tab = Tab::joined();
     tab.wait(59_999);
-    assert_eq!(questions(&tab), 0);
+    assert_eq!(time_requests(&tab), 0);
     tab.wait(1);
-    assert_eq!(questions(&tab), 1);
+    assert_eq!(time_requests(&tab), 1);
     tab.wait(29_999);
     assert!(!is_given_up(&tab));
     tab.wait(1);
@@ -32,8 +32,8 @@ fn idle_connection_stays_open_while_server_responds() {
     let mut tab = Tab::joined();
     for asked in 1..=9 {
         tab.wait(60_000);
-        assert_eq!(questions(&tab), asked);
-        tab.answer_time();
+        assert_eq!(time_requests(&tab), asked);
+        tab.send_time();
     }
     assert!(!is_given_up(&tab));
 }
