@@ -3,6 +3,8 @@
 import importlib.metadata
 import importlib.util
 import os
+import shutil
+import subprocess
 
 import pytest
 import server
@@ -19,6 +21,22 @@ LOCAL_PACKAGES = {
     "dask": "dask",
     "toolz": "toolz",
 }
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    for item in items:
+        if "science" in item.fixturenames:
+            item.add_marker(pytest.mark.scientific)
+
+
+@pytest.fixture
+def python(version):
+    """The path of the interpreter with the test's `version`."""
+    path = shutil.which(f"python{version}")
+    if path is None or subprocess.run([path, "-V"], capture_output=True, check=False).returncode:
+        pytest.skip(f"python{version} is not on the PATH")
+    return path
 
 
 @pytest.fixture

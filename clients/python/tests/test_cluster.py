@@ -201,6 +201,7 @@ def test_large_arguments_and_constants(cluster: Cluster) -> None:
     assert list(cluster.map(len, [table, "x" * 3_000_000])) == [50_000, 3_000_000]
 
 
+@pytest.mark.slow
 def test_files_and_packages(cluster: Cluster) -> None:
     def found(name: str) -> Any:
         import networkx

@@ -12,7 +12,6 @@ import logging
 import math
 import os
 import random
-import shutil
 import subprocess
 import sys
 import threading
@@ -40,11 +39,9 @@ def test_random_nested_values_come_back_as_they_were_sent(pool):
     check_round_trips(pool)
 
 
+@pytest.mark.interpreters
 @pytest.mark.parametrize("version", ["3.10", "3.14"])
-def test_the_same_from_the_oldest_and_the_newest_python(account, version):
-    python = shutil.which(f"python{version}")
-    if python is None or subprocess.run([python, "-V"], capture_output=True, check=False).returncode:
-        pytest.skip(f"python{version} is not on the PATH")
+def test_the_same_from_the_oldest_and_the_newest_python(account, python):
     tests = Path(__file__).parent
     environment = {
         **os.environ,

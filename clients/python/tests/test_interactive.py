@@ -33,7 +33,8 @@ SHELL = (
 
 
 def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": str(Path(__file__).parent), "TERM": "xterm"}
+    tests = Path(__file__).parent
+    return {**os.environ, "PYTHONPATH": os.pathsep.join((str(tests), str(tests.parent / "src"))), "TERM": "xterm"}
 
 
 def read_all(line: int, shown: list[bytes]) -> None:
@@ -74,12 +75,15 @@ def test_code_on_the_command_line(state: object) -> None:
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "2\n"
 
 
-@pytest.mark.skipif(sys.version_info < (3, 13) or sys.platform == "win32", reason="Python 3.13 or later keeps sources")
-def test_lines_of_the_interpreter(tmp_path: Path) -> None:
+@pytest.mark.interpreters
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudo-terminal")
+@pytest.mark.parametrize("version", ["3.14"])
+def test_lines_of_the_interpreter(tmp_path: Path, python: str) -> None:
+    """The REPL keeps sources from Python 3.13 on."""
     import pty
 
     line, end = pty.openpty()
-    python = subprocess.Popen([sys.executable, "-q"], stdin=end, stdout=end, stderr=end, env=environment())
+    repl = subprocess.Popen([python, "-q"], stdin=end, stdout=end, stderr=end, env=environment())
     os.close(end)
     shown: list[bytes] = []
     # Who types must also read: else the interpreter waits.
@@ -88,9 +92,9 @@ def test_lines_of_the_interpreter(tmp_path: Path) -> None:
         for typed in [f"import pathlib; folder = pathlib.Path({str(tmp_path)!r})", *TYPED]:
             time.sleep(0.3)
             os.write(line, typed.replace("\n", "\r").encode() + b"\r")
-        python.wait(30)
+        repl.wait(30)
         assert (tmp_path / "results.json").exists(), b"".join(shown)[-6000:].decode(errors="replace")
         assert json.loads((tmp_path / "results.json").read_text()) == [12, 5, 3]
     finally:
-        python.kill()
-        python.wait()
+        repl.kill()
+        repl.wait()

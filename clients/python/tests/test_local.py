@@ -176,6 +176,7 @@ def test_ctrl_c_cancels_calls_and_only_the_end_of_the_program_stops_the_cluster(
 
 
 @pytest.mark.usefixtures("program")
+@pytest.mark.slow
 def test_forked_children_neither_stop_the_cluster_nor_keep_it_from_a_killed_parent():
     code = """
         import multiprocessing, os, sys, time
@@ -229,6 +230,7 @@ def test_clients_find_a_running_cluster_up(program):
 
 
 @pytest.mark.usefixtures("program")
+@pytest.mark.slow
 def test_a_notebook_shows_the_current_devices_and_frees_a_replaced_cluster(tmp_path):
     nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     from jupyter_client import AsyncKernelManager

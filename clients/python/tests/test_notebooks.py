@@ -33,6 +33,7 @@ def test_an_example_gives_the_local_result(name, account, tmp_path, monkeypatch)
     assert "RanLocally" not in nbformat.writes(book)
 
 
+@pytest.mark.slow
 def test_output_appears_under_the_cell_that_made_the_call(state, tmp_path, monkeypatch):
     cells = [
         "from cluster_client import ClusterExecutor\npool = ClusterExecutor()\npool.submit(print, 'first').result()",

@@ -62,6 +62,7 @@ def test_own_wheels_are_taken_with_what_they_need(find, tmp_path):
     assert find([own, "zope_interface>=1.2"], "own") == (["numpy", "zope-interface"], ["own-1"])
 
 
+@pytest.mark.slow
 def test_dependencies_follow_the_markers_of_devices_and_leave_out_the_servers(find, tmp_path):
     needs = ["numpy>=1", "here; sys_platform != 'emscripten'", "there<2; sys_platform == 'emscripten'"]
     headers = [f"Requires-Dist: {it}" for it in (*needs, "colours; extra == 'plot'")]
@@ -74,6 +75,7 @@ def test_dependencies_follow_the_markers_of_devices_and_leave_out_the_servers(fi
         find(["charts[typo]"])
 
 
+@pytest.mark.slow
 def test_a_version_is_honoured_or_refused(find, tmp_path):
     wheel(tmp_path, "zope_interface", "1.10")
     assert find(["zope.interface==1.10"]) == ([], ["zope_interface-1.10"])
@@ -84,7 +86,12 @@ def test_a_version_is_honoured_or_refused(find, tmp_path):
 @pytest.mark.parametrize(
     ("wanted", "modules", "words"),
     [
-        ([], ["pytest"], r"f\(\) uses the module pytest\. There is no wheel of pytest that runs in browsers"),
+        pytest.param(
+            [],
+            ["pytest"],
+            r"f\(\) uses the module pytest\. There is no wheel of pytest that runs in browsers",
+            marks=pytest.mark.slow,
+        ),
         ([], ["tkinter"], "tkinter, which Python in browsers does not have"),
         (["none.whl"], [], "none.whl is not a valid wheel"),
         (["zope.interface[docs]"], [], "extras of the server's zope-interface 1.9 are not known"),
@@ -112,6 +119,7 @@ def test_another_version_is_reported_once_before_anything_is_sent(state):
     assert state.jobs[0].fields["packages"] == ["pytest"]
 
 
+@pytest.mark.slow
 def test_pip_finds_compiled_wheels_for_browsers():
     """Asks the index that pip is set up for."""
     _, wheels = Finder(Calls()).find(["pydantic-core"])

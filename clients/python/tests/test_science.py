@@ -87,6 +87,7 @@ def repacked_yaml(folder):
     return path
 
 
+@pytest.mark.slow
 def test_dask_takes_the_executor_as_its_scheduler(account, tmp_path):
     pytest.importorskip("dask")
     import dask.bag
