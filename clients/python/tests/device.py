@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster_client._errors import raised
-from cluster_client._program import packed, program
+from cluster_client._pickling._program import packed, program
 
 _LOOP = """
 import base64, json, pickle, runpy, sys

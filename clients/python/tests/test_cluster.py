@@ -19,7 +19,7 @@ import pytest
 from test_futures import until
 
 from cluster_client import Cluster, ClusterExecutor, Job, KeyRefused, LogLine, Refused, RemoteError, current_job
-from cluster_client._http import Http
+from cluster_client._transport._http import Http
 
 pytestmark = pytest.mark.skipif(
     not (os.environ.get("CLUSTER_HOST") and os.environ.get("CLIENT_API_KEY")),

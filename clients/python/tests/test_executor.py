@@ -256,7 +256,7 @@ def test_exceptions_have_their_class_arguments_and_traceback(pool, number):
     assert (type(remote), remote.args, str(remote)) == (local.type, local.value.args, str(local.value))
     assert vars(remote) == vars(local.value)
     shown = "".join(traceback.format_exception(remote))
-    assert f'{__file__}", line' in shown and "cluster_client._runner" not in shown
+    assert f'{__file__}", line' in shown and "cluster_client._device._runner" not in shown
 
 
 def test_a_local_file_that_a_device_lacks_is_explained(pool):

@@ -22,9 +22,9 @@ import pytest
 import values
 
 from cluster_client import ClusterError, RemoteError
-from cluster_client._decoder import _BY_TAG, loads
-from cluster_client._encoder import dumps
-from cluster_client._format import Unsupported
+from cluster_client._codec._decoder import _BY_TAG, loads
+from cluster_client._codec._encoder import dumps
+from cluster_client._codec._format import Unsupported
 
 HERE = pathlib.Path(__file__).parent
 VECTORS = json.loads((HERE / "vectors.json").read_text("utf-8"))
@@ -67,7 +67,7 @@ def test_invalid_vectors(vector):
 
 
 def test_every_tag_is_specified_and_has_a_vector():
-    from cluster_client._arrays import DECODERS
+    from cluster_client._codec._arrays import DECODERS
 
     specification = (HERE.parents[2] / "docs" / "PYTHON_VALUES.md").read_text("utf-8")
     heads = "".join(it["head"] for it in VECTORS["valid"])

@@ -17,9 +17,9 @@ from cluster_client import ClusterError, ClusterExecutor, Refused
 @pytest.fixture(autouse=True)
 def without_clocks(monkeypatch):
     """On a slow machine, jobs would count as long and idle threads would release them."""
-    monkeypatch.setattr("cluster_client._dispatcher._KEPT_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatcher._IDLE_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatcher._LONG_CALL_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._dispatcher._KEPT_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._dispatcher._IDLE_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._dispatcher._LONG_CALL_SECONDS", 600)
 
 
 def square(number):
@@ -133,7 +133,7 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
         release()
         threading.Timer(0.1, may_ask.set).start()
 
-    monkeypatch.setattr("cluster_client._dispatcher._CLEANUP_SECONDS", 60)
+    monkeypatch.setattr("cluster_client._dispatch._dispatcher._CLEANUP_SECONDS", 60)
     monkeypatch.setattr(pool._calls.http, "ask", lambda *arguments: may_ask.wait(60) and ask(*arguments))
     monkeypatch.setattr(dispatcher, "_release", overtaken)
     dispatcher.clean_up()

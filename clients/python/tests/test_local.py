@@ -16,8 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_client import Cluster, ClusterError, ClusterExecutor, LocalCluster, Unreachable, _managed
-from cluster_client._local_view import rendered
+from cluster_client import Cluster, ClusterError, ClusterExecutor, LocalCluster, Unreachable
+from cluster_client._local import _managed
+from cluster_client._local._view import rendered
 
 psutil = pytest.importorskip("psutil")
 

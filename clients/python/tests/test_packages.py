@@ -6,8 +6,8 @@ import zipfile
 import pytest
 
 from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
-from cluster_client._modules import Needs
-from cluster_client._packages import Finder
+from cluster_client._packages._finder import Finder
+from cluster_client._pickling._modules import Needs
 
 OFFERED = [
     {"name": "numpy", "version": "2.4.3", "imports": ["numpy"]},

@@ -26,7 +26,7 @@ from helpers import shapes
 from helpers.text import shortened
 
 from cluster_client import CannotTravel, RemoteError
-from cluster_client._program import packed, program
+from cluster_client._pickling._program import packed, program
 
 LIMIT = 3
 TABLE: dict[Any, Any] = {"a": 1, 2: ("b", frozenset("c")), "pattern": re.compile("x+")}
@@ -215,7 +215,7 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     line = troubled.__code__.co_firstlineno + 3
     assert f'{__file__}", line {line}, in troubled' in shown
     assert '{"a": 1}[kind]' in shown
-    assert "cluster_client._r" not in shown and "job.py" not in shown
+    assert "cluster_client._device" not in shown and "job.py" not in shown
     # Devices do not learn in which folder it is.
     assert bytes(Path(__file__).parent) not in packed(troubled).payload
     with pytest.raises(RemoteError, match=r"Trouble: \('no luck', 3\)") as other:

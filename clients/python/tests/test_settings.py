@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster_client import ClusterError
-from cluster_client._settings import account, checked_url
+from cluster_client._transport._settings import account, checked_url
 
 
 @pytest.fixture(autouse=True)
@@ -16,8 +16,8 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """What the command line keeps, apart from the user's own."""
     for name in ("CLUSTER_HOST", "CLIENT_API_KEY"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr("cluster_client._settings._configuration", lambda: tmp_path)
-    monkeypatch.setattr("cluster_client._settings._local_data", lambda: tmp_path)
+    monkeypatch.setattr("cluster_client._transport._settings._configuration", lambda: tmp_path)
+    monkeypatch.setattr("cluster_client._transport._settings._local_data", lambda: tmp_path)
     return tmp_path
 
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from cluster_client import ClusterError
+from cluster_client._dispatch._outcomes import json_outcomes
 from cluster_client._errors import raised, reported
-from cluster_client._outcomes import json_outcomes
-from cluster_client._results import Restorer
+from cluster_client._transport._results import Restorer
 
 
 def test_what_is_no_base64_stays_the_object_that_it_is() -> None:

@@ -21,13 +21,14 @@ pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 pub const TARGET: &str = "wasm";
 
 /// The Python client's modules that the Python runtime contains too, for the format of checkpoints.
-pub const PYTHON_CLIENT_MODULES: [&str; 6] = [
-    "clients/python/src/cluster_client/_arrays.py",
-    "clients/python/src/cluster_client/_decoder.py",
-    "clients/python/src/cluster_client/_encoder.py",
+pub const PYTHON_CLIENT_MODULES: [&str; 7] = [
+    "clients/python/src/cluster_client/_codec/__init__.py",
+    "clients/python/src/cluster_client/_codec/_arrays.py",
+    "clients/python/src/cluster_client/_codec/_decoder.py",
+    "clients/python/src/cluster_client/_codec/_encoder.py",
+    "clients/python/src/cluster_client/_codec/_exceptions.py",
+    "clients/python/src/cluster_client/_codec/_format.py",
     "clients/python/src/cluster_client/_errors.py",
-    "clients/python/src/cluster_client/_exceptions.py",
-    "clients/python/src/cluster_client/_format.py",
 ];
 
 /// The npm program. On Windows it is a batch file, which `Command` finds only by its full name.

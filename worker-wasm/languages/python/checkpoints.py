@@ -14,11 +14,11 @@ from . import seeding
 
 # The runtime bundle has the client's modules in this package. Type checks and tests use the client itself.
 if sys.platform == 'emscripten':
-    from . import _decoder, _encoder
-    from ._format import Unsupported
+    from ._codec import _decoder, _encoder
+    from ._codec._format import Unsupported
 else:
-    from cluster_client import _decoder, _encoder
-    from cluster_client._format import Unsupported
+    from cluster_client._codec import _decoder, _encoder
+    from cluster_client._codec._format import Unsupported
 
 _MAGIC = b'py1\0'
 _IMMUTABLE = frozenset((str, int, float, bool, type(None), bytes, tuple, frozenset))

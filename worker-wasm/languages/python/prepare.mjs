@@ -1,18 +1,19 @@
 // This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
 //
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules`. Each MODULE is a Python file that joins those of this directory.
+// holds `node_modules`. Each MODULE is a file of the Python client that joins those of this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { FASTER_LINKING } from './linking.mjs';
 
 const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
 const here = (name) => readFileSync(new URL(name, import.meta.url));
+const belowPackage = (path) => path.replaceAll('\\', '/').split('/cluster_client/').at(-1);
 
 function replaceOnce(text, from, to) {
   if (text.split(from).length !== 2) throw new Error(`not exactly once: ${from}`);
@@ -37,7 +38,7 @@ const files = {
   'pyodide.asm.wasm': read('pyodide.asm.wasm'),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
-  ...Object.fromEntries(clientModules.map((path) => [basename(path), readFileSync(path)])),
+  ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
 const startPython = new Function(`${here('start.js')}\nreturn startPython;`)();

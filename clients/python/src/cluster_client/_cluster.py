@@ -8,13 +8,13 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from ._dispatch._outcomes import json_outcomes
+from ._dispatch._packing import JsonPacker, Packer, RecentFunction
+from ._dispatch._sending import Files
 from ._errors import ClusterError
 from ._job import Job
 from ._options import CallOptions, JobOptions
-from ._outcomes import json_outcomes
-from ._packing import JsonPacker, Packer, RecentFunction
-from ._program import Packed, packed
-from ._sending import Files
+from ._pickling._program import Packed, packed
 from ._session import Reader, Session
 from ._storage import Blob, DataSet, store_data
 

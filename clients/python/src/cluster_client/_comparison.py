@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ._format import fields_of
+from ._codec._format import fields_of
 
 #: Mathematical libraries round differently.
 _TOLERANCE = 1e-9

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._comparison import Comparison, compared
+from ._dispatch._outcomes import exact_outcomes
+from ._dispatch._packing import ExactPacker, Packer
+from ._dispatch._sending import Files
 from ._errors import CannotTravel
 from ._options import CallOptions, JobOptions
-from ._outcomes import exact_outcomes
-from ._packing import ExactPacker, Packer
-from ._program import Packed, packed
-from ._sending import Files
+from ._pickling._program import Packed, packed
 from ._session import Reader, Session
 
 if TYPE_CHECKING:

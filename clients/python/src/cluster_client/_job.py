@@ -10,11 +10,11 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
-from ._calls import Calls
+from ._codec._exceptions import printable
 from ._errors import JobFailed, OutOfTime, Unreachable, out_of_time, reported
-from ._exceptions import printable
 from ._options import Checks
-from ._results import Restorer, follow
+from ._transport._calls import Calls
+from ._transport._results import Restorer, follow
 
 _ENDED = ("done", "failed")
 

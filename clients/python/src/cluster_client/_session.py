@@ -14,19 +14,19 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
-from ._calls import Calls
-from ._dispatcher import Dispatcher
+from ._dispatch._dispatcher import Dispatcher
+from ._dispatch._map import Mapped, Plan
+from ._dispatch._outcomes import Outcome
+from ._dispatch._packing import Packer, Part
+from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import ClusterError, DeviceDiffers
-from ._http import Http
-from ._map import Mapped, Plan
-from ._outcomes import Outcome
-from ._packages import Finder
-from ._packing import Packer, Part
-from ._program import Packed, name_of
-from ._results import Line
-from ._sending import Files, Options, Sending, Task
-from ._settings import account
+from ._packages._finder import Finder
+from ._pickling._program import Packed, name_of
 from ._storage import Uploads
+from ._transport._calls import Calls
+from ._transport._http import Http
+from ._transport._results import Line
+from ._transport._settings import account
 from ._values import warn
 
 Reader = Callable[[Line], list[Outcome]]

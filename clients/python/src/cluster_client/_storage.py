@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
-from ._calls import Calls
 from ._errors import ClusterError, Refused
+from ._transport._calls import Calls
 from ._values import to_json
 
 _T = TypeVar("_T")

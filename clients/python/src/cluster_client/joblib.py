@@ -18,11 +18,11 @@ from typing import Any
 from joblib import register_parallel_backend
 from joblib.parallel import AutoBatchingMixin, ParallelBackendBase
 
-from . import _remote
+from ._device import _remote
 from ._errors import CannotTravel
 from ._executor import ClusterExecutor
-from ._program import name_of
-from ._settings import Account, account
+from ._pickling._program import name_of
+from ._transport._settings import Account, account
 
 __all__ = ["ClusterBackend", "RanLocally"]
 

@@ -13,13 +13,13 @@ from itertools import starmap
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ._dispatcher import Dispatcher
-from ._executor import ClusterExecutor
-from ._http import Http
-from ._local_view import LocalView
+from .._dispatch._dispatcher import Dispatcher
+from .._dispatch._sending import Files
+from .._executor import ClusterExecutor
+from .._options import JobOptions
+from .._transport._http import Http
 from ._managed import ManagedProcess
-from ._options import JobOptions
-from ._sending import Files
+from ._view import LocalView
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

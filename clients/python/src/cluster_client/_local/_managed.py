@@ -16,8 +16,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._errors import ClusterError, Unreachable
-from ._exceptions import printable
+from .._codec._exceptions import printable
+from .._errors import ClusterError, Unreachable
 
 _log = logging.getLogger("cluster_client")
 

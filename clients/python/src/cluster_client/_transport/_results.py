@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from .._errors import ClusterError, Refused, Unreachable
 from ._calls import Calls
-from ._errors import ClusterError, Refused, Unreachable
 from ._http import Stream
 
 #: Of the files of one result together. A device may name any file, any number of times.

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any
 
-from ._errors import ClusterError, KeyRefused, OutOfTime, Refused, Unreachable
+from .._errors import ClusterError, KeyRefused, OutOfTime, Refused, Unreachable
 from ._http import Answer, Http, Stream, packed
 
 #: How long a server may be away that has answered before: it starts again, or the line is gone.

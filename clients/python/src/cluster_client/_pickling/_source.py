@@ -20,8 +20,8 @@ from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
+from .._errors import CannotTravel
 from . import _names
-from ._errors import CannotTravel
 
 _STARTED = time.time()
 _MAX_CACHED = 4096

@@ -18,7 +18,7 @@ import types
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from . import _current
+from .. import _current
 
 #: File, first line and text of a definition.
 Source = tuple[str, int, str]

@@ -8,9 +8,9 @@ import threading
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
-from ._calls import Calls
-from ._errors import ClusterError
-from ._exceptions import printable
+from .._codec._exceptions import printable
+from .._errors import ClusterError
+from .._transport._calls import Calls
 from ._progress import make_room
 from ._sending import Task
 

@@ -16,8 +16,9 @@ from functools import cached_property, partial
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
-from . import _classes, _libraries, _modules, _names, _remote, _source
-from ._errors import CannotTravel
+from .._device import _remote
+from .._errors import CannotTravel
+from . import _classes, _libraries, _modules, _names, _source
 from ._modules import Needs
 from ._source import Definition
 

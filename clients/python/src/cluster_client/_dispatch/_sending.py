@@ -13,11 +13,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from ._modules import Needs
-from ._packages import Finder
+from .._packages._finder import Finder
+from .._pickling._modules import Needs
+from .._pickling._program import Packed, program
+from .._storage import Blob, Uploads
 from ._packing import Part
-from ._program import Packed, program
-from ._storage import Blob, Uploads
 from ._waiting import wait_for
 
 #: Bytes, or paths of files, by the names below `/data` under which functions find them.

@@ -10,9 +10,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
 
-from ._calls import Calls
-from ._errors import CannotTravel, Refused
-from ._modules import Needs, distribution_of, installed_version
+from .._errors import CannotTravel, Refused
+from .._pickling._modules import Needs, distribution_of, installed_version
+from .._transport._calls import Calls
 from ._wheels import Resolver, Wheel, normalized, read_wheel
 
 

@@ -9,11 +9,12 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
-from . import _decoder, _output
-from ._errors import CannotTravel, ClusterError, raised, reported, with_traceback
-from ._exceptions import printable
-from ._results import Line
-from ._values import warn_once
+from .._codec import _decoder
+from .._codec._exceptions import printable
+from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
+from .._transport._results import Line
+from .._values import warn_once
+from . import _output
 
 #: A value and None, or None and an exception.
 Outcome = tuple[Any, Exception | None]

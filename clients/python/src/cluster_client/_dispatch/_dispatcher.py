@@ -20,15 +20,15 @@ from collections.abc import Iterable
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any
 
-from ._calls import Calls, Pauses
-from ._errors import ClusterError, Refused, Unreachable
-from ._exceptions import printable
-from ._http import Stream
-from ._job import ended_early
+from .._codec._exceptions import printable
+from .._errors import ClusterError, Refused, Unreachable
+from .._job import ended_early
+from .._storage import Uploads
+from .._transport._calls import Calls, Pauses
+from .._transport._http import Stream
+from .._transport._results import Line, Restorer, call_lines
 from ._output import LiveOutput
-from ._results import Line, Restorer, call_lines
 from ._sending import Batch, Sending, Task
-from ._storage import Uploads
 from ._waiting import wait_for
 
 _log = logging.getLogger("cluster_client")

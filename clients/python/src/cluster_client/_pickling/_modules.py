@@ -22,7 +22,8 @@ _ABSENT = frozenset(
     )
 )
 # fmt: on
-_CURRENT = f"{__package__}._current"
+PACKAGE = __name__.partition(".")[0]
+_CURRENT = f"{PACKAGE}._current"
 
 
 def is_of_python(name: str) -> bool:
@@ -37,7 +38,7 @@ def is_own(name: str) -> bool:
     top = name.partition(".")[0]
     if top in ("__main__", "__mp_main__"):
         return True
-    if top in sys.stdlib_module_names or top == __package__:
+    if top in sys.stdlib_module_names or top == PACKAGE:
         return False
     module = sys.modules.get(name) or sys.modules.get(top)
     file = getattr(module, "__file__", None)
@@ -110,10 +111,10 @@ class Needs:
 
     def note(self, module: str, user: str) -> None:
         """Records that `user` needs a module."""
-        if module in (__package__, _CURRENT):
+        if module in (PACKAGE, _CURRENT):
             self.imports.add(_CURRENT)
         top = module.partition(".")[0]
-        if module in self.imports or top in ("builtins", __package__) or is_own(module):
+        if module in self.imports or top in ("builtins", PACKAGE) or is_own(module):
             return
         self.imports.add(module)
         if top in ("zoneinfo", "pandas"):

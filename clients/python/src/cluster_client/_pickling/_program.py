@@ -7,20 +7,19 @@ source, which any version of Python can run, with their current state pickled.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
 from typing import NamedTuple
 
+from .._errors import CannotTravel
 from ._blame import blamed
-from ._errors import CannotTravel
-from ._modules import Needs
+from ._modules import PACKAGE, Needs
 from ._pickler import FAILURES, Pickler
 
-#: The modules of this package that also run on devices.
-_DEVICE_MODULES = (
-    "_arrays", "_current", "_decoder", "_encoder", "_errors", "_exceptions", "_format", "_remote", "_runner"
-)  # fmt: skip
+#: The parts of this package that also run on devices.
+_DEVICE_MODULES = ("_current", "_errors")
+_DEVICE_PACKAGES = ("_codec", "_device")
 
 _PROGRAM = '''\
 """Runs calls of Python functions for cluster_client. The functions are in the job's arguments and files."""
@@ -36,7 +35,8 @@ SOURCES = {{
 class Importer:
     def find_spec(self, name, path, target=None):
         if name in SOURCES:
-            return importlib.machinery.ModuleSpec(name, self, is_package="." not in name)
+            is_package = any(it.startswith(name + ".") for it in SOURCES)
+            return importlib.machinery.ModuleSpec(name, self, is_package=is_package)
 
     def create_module(self, spec):
         return None
@@ -48,7 +48,7 @@ class Importer:
 if "cluster_client" not in sys.modules:
     sys.meta_path.insert(0, Importer())
 
-from cluster_client import _runner
+from cluster_client._device import _runner
 
 # Imports at the top level do not count towards the time limit. A call reports those that fail.
 for name in {imports!r}:
@@ -103,13 +103,22 @@ def check_callable(function: object) -> None:
 
 def program(imports: frozenset[str], *, uses_job: bool = False) -> str:
     """The text of the program for functions that import these modules. Asking for `job` makes it slower to load."""
-    files = resources.files(__package__)
-    sources = ((f"cluster_client.{name}", files.joinpath(f"{name}.py").read_text("utf-8")) for name in _DEVICE_MODULES)
     return _PROGRAM.format(
-        sources="".join(f"    {it!r}: {text!r},\n" for it, text in sources),
+        sources="".join(f"    {it!r}: {text!r},\n" for it, text in _device_sources()),
         imports=sorted(imports),
         parameters="item, calls, job" if uses_job else "item, calls",
     )
+
+
+def _device_sources() -> Iterator[tuple[str, str]]:
+    """Full module names with their text, in a fixed order."""
+    root = resources.files(PACKAGE)
+    for name in _DEVICE_MODULES:
+        yield f"cluster_client.{name}", root.joinpath(f"{name}.py").read_text("utf-8")
+    for package in _DEVICE_PACKAGES:
+        for file in sorted(root.joinpath(package).iterdir(), key=lambda it: it.name):
+            if file.name.endswith(".py"):
+                yield f"cluster_client.{package}.{file.name[:-3]}".removesuffix(".__init__"), file.read_text("utf-8")
 
 
 def name_of(function: object) -> str:

@@ -19,9 +19,9 @@ import warnings
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from . import _current
-from ._encoder import Encoder
-from ._format import Unsupported
+from .. import _current
+from .._codec._encoder import Encoder
+from .._codec._format import Unsupported
 from ._remote import Scope
 
 _DIRECTORY = "/data/cluster-client"

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from ._errors import ClusterError
+from .._errors import ClusterError
 
 USUAL_URL = "http://127.0.0.1:8080"
 

@@ -9,13 +9,13 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from typing import Any, NamedTuple, Protocol
 
-from ._blame import blamed, can_travel
-from ._errors import CannotTravel
-from ._modules import Needs
-from ._pickler import FAILURES, ArgumentPickler
-from ._program import Packed, check_callable, name_of, packed, packed_all
-from ._storage import Blob, Uploads
-from ._values import Converter, as_base64
+from .._errors import CannotTravel
+from .._pickling._blame import blamed, can_travel
+from .._pickling._modules import Needs
+from .._pickling._pickler import FAILURES, ArgumentPickler
+from .._pickling._program import Packed, check_callable, name_of, packed, packed_all
+from .._storage import Blob, Uploads
+from .._values import Converter, as_base64
 
 #: Characters, of which an item may have a million bytes.
 LONGEST_ITEM = 240 << 10

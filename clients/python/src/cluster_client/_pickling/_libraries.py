@@ -11,9 +11,10 @@ import types
 import typing
 from typing import Any
 
-from . import _decoder, _encoder, _remote
-from ._errors import CannotTravel
-from ._format import Unsupported
+from .._codec import _decoder, _encoder
+from .._codec._format import Unsupported
+from .._device import _remote
+from .._errors import CannotTravel
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)

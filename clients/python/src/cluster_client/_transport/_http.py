@@ -17,7 +17,7 @@ from contextlib import closing
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
-from ._errors import OutOfTime, Unreachable
+from .._errors import OutOfTime, Unreachable
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10

@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Any
 
-from ._errors import Unreachable
-from ._http import Http
+from .._dispatch._progress import notebook
+from .._errors import Unreachable
+from .._transport._http import Http
 from ._managed import Announcement, ManagedProcess
-from ._progress import notebook
 
 _POLL_SECONDS = 1.0
 _MAX_SHOWN = 30

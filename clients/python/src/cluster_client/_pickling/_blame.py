@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
 
+from .._errors import CannotTravel
 from . import _names, _source
-from ._errors import CannotTravel
 from ._pickler import FAILURES, Pickler
 
 _DEEPEST = 20

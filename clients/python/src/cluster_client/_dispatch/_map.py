@@ -10,11 +10,11 @@ from concurrent import futures
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
+from .._pickling._program import Packed
+from .._transport._http import TOO_LATE
 from ._dispatcher import Dispatcher
-from ._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
-from ._http import TOO_LATE
 from ._packing import LONGEST_ITEM, Packer, Part
-from ._program import Packed
 from ._progress import Progress, State
 from ._sending import Sending, Task
 

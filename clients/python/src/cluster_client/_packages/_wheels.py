@@ -20,8 +20,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._errors import CannotTravel
-from ._modules import installed_version
+from .._errors import CannotTravel
+from .._pickling._modules import installed_version
 
 _PLATFORM = (
     "--only-binary=:all:",

@@ -1,0 +1,1 @@
+"""The code that runs calls on devices. It is sent with each program."""

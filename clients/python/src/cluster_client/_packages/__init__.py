@@ -1,0 +1,1 @@
+"""Finding the packages that functions need on devices."""

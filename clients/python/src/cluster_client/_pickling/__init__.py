@@ -1,0 +1,1 @@
+"""Sending the caller's functions and classes as source, with their state."""

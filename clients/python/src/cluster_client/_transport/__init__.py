@@ -1,0 +1,1 @@
+"""Finding the server, and requests to it."""
