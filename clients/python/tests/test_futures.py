@@ -17,9 +17,9 @@ from cluster_client import ClusterError, ClusterExecutor, Refused
 @pytest.fixture(autouse=True)
 def without_clocks(monkeypatch):
     """On a slow machine, jobs would count as long and idle threads would release them."""
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._KEPT_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._IDLE_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._LONG_CALL_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._KEPT_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._releases._DELAY_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 600)
 
 
 def square(number):
@@ -40,7 +40,7 @@ def test_a_call_is_one_request_and_the_program_stays_the_same(state):
         assert pool.submit(square, 2).result() == 4
         state.asked.clear()
         for k in range(20):
-            until(lambda: not pool._dispatcher._followers)
+            until(lambda: not pool._dispatcher._streams._followers)
             assert pool.submit(lambda n, k=k: n + k, 1).result() == k + 1
         assert state.asked == ["POST /api/calls"] * 20
         assert state.connections == 1
@@ -83,7 +83,7 @@ def test_more_jobs_than_streams_are_taken_over(state):
             futures.append(pool.submit(square, number))
             state.wait_for(lambda: len(state.jobs) == len(futures))
         until(lambda: futures[-1].is_accepted)
-        assert len(pool._dispatcher._followers) == 4
+        assert len(pool._dispatcher._streams._followers) == 4
         state.set(permits=None)
     assert [future.result() for future in futures] == [number * number for number in range(30)]
 
@@ -124,18 +124,18 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
     future = pool.submit(square, 1)
     until(lambda: future.is_accepted)
     dispatcher, may_ask = pool._dispatcher, threading.Event()
-    ask, release = pool._calls.http.ask, dispatcher._release
+    ask, release = pool._calls.http.ask, dispatcher._releases._send
 
     def overtaken():
-        monkeypatch.setattr(dispatcher, "_release", release)
+        monkeypatch.setattr(dispatcher._releases, "_send", release)
         future.cancel()
-        until(lambda: dispatcher._cleaning)
+        until(lambda: dispatcher._releases._requests)
         release()
         threading.Timer(0.1, may_ask.set).start()
 
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._CLEANUP_SECONDS", 60)
+    monkeypatch.setattr("cluster_client._dispatch._releases.CLEANUP_SECONDS", 60)
     monkeypatch.setattr(pool._calls.http, "ask", lambda *arguments: may_ask.wait(60) and ask(*arguments))
-    monkeypatch.setattr(dispatcher, "_release", overtaken)
+    monkeypatch.setattr(dispatcher._releases, "_send", overtaken)
     dispatcher.clean_up()
     assert state.cancelled == {0}
 

@@ -21,8 +21,8 @@ JOB = current_job()
 
 @pytest.fixture(autouse=True)
 def quick_clocks(monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._WATCH_SECONDS", 0.01)
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._LONG_CALL_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._dispatch._watcher._WATCH_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 0)
 
 
 @dataclasses.dataclass
@@ -105,7 +105,7 @@ def test_output_after_a_gap_in_the_log_waits_for_the_result(state, capsys):
 
 @pytest.mark.parametrize(("kind", "fields"), [(Cluster, {}), (ClusterExecutor, {"redundancy": "quorum"})])
 def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._WORTH_TELLING_SECONDS", 0.1)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 0.1)
     state.is_finishing = False
     with kind(**fields) as pool:
         until(pool.submit(abs, 1).running)
@@ -118,7 +118,7 @@ def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, m
 
 
 def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._dispatcher._WORTH_TELLING_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 600)
     state.permits = 1
     with ClusterExecutor() as pool:
         mapped = pool._map(abs, [range(4)], None, None, None, None, None, False, {})
@@ -126,7 +126,7 @@ def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
         state.set(progress={"progress": 0.375, "loading": 2, "waiting": "2 devices to load the runtime"})
         try:
             until(lambda: mapped._state() == State(1, 0.5, None))
-            monkeypatch.setattr("cluster_client._dispatch._dispatcher._WORTH_TELLING_SECONDS", 0)
+            monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 0)
             assert mapped._state().waiting == "loading on 2 devices"
         finally:
             state.set(permits=None)

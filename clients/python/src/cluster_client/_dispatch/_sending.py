@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import contextvars
 import hashlib
 import json
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
@@ -108,6 +109,12 @@ class Task(Future[Any]):
                 self._is_started = True
                 self.set_running_or_notify_cancel()
             return not self.done()
+
+    def fail(self, error: BaseException) -> None:
+        """Ends it with an error, unless it is done."""
+        if self.start():
+            with contextlib.suppress(InvalidStateError):
+                self.set_exception(error)
 
     def drop_input(self) -> None:
         """Frees the arguments once the server has them."""

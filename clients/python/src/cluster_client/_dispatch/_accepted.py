@@ -1,0 +1,81 @@
+"""The client's view of a job of calls, from its acceptance until its last task is settled."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from .._codec._exceptions import printable
+from ._output import LiveOutput
+from ._sending import Batch, Task
+
+#: A job that takes this long stays in the job list.
+_KEPT_SECONDS = 5.0
+#: A job may lack devices for a moment, as while a server starts, and devices usually load it faster than this.
+_WORTH_TELLING_SECONDS = 3.0
+#: The log is only read for a call that has run this long.
+_LONG_CALL_SECONDS = 1.0
+
+
+class AcceptedJob:
+    """The dispatcher's lock guards all fields."""
+
+    def __init__(self, job: str, batch: Batch) -> None:
+        self.id, self.sending = job, batch.sending
+        self.name = batch.tasks[0].name
+        #: The tasks without a result, by index.
+        self.tasks = dict(enumerate(batch.tasks))
+        #: The tasks that are not done, including those whose results are being read.
+        self.open = set(batch.tasks)
+        self._is_kept, batch.sending.is_kept = batch.sending.is_kept, False
+        self.begin = time.monotonic()
+        self.size = len(batch.tasks)
+        self.seq = self.started = 0
+        #: When devices got the tasks that have no result yet, oldest first.
+        self.running: dict[int, float] = {}
+        #: The done part of the job, if running calls report their progress.
+        self.progress: float | None = None
+        self.waiting: str | None = None
+        self.waiting_since = self.polled = self.begin
+        self.output = LiveOutput(job)
+
+    def is_kept(self) -> bool:
+        """Whether it stays in the server's job list if it ends now."""
+        return self._is_kept or time.monotonic() >= self.begin + _KEPT_SECONDS
+
+    def lasting_wait(self) -> str | None:
+        """The reason why nothing runs, once it has lasted."""
+        return self.waiting if time.monotonic() >= self.waiting_since + _WORTH_TELLING_SECONDS else None
+
+    def has_long_call(self) -> bool:
+        """Whether a call has been running for a while."""
+        now = time.monotonic()
+        return now >= next(iter(self.running.values()), now) + _LONG_CALL_SECONDS and not self.waiting
+
+    def take(self, index: int, seq: int) -> Task | None:
+        """The task that a result is for. None for a repeated result: during a takeover, two streams may deliver it."""
+        self.running.pop(index, None)
+        self.seq = max(self.seq, seq)
+        return self.tasks.pop(index, None)
+
+    def update(self, progress: dict[str, Any]) -> list[Task]:
+        """Applies a progress line, and returns the tasks that devices have got since the last one."""
+        now = time.monotonic()
+        started = {it: self.tasks[it] for it in range(self.started, progress["started"]) if it in self.tasks}
+        self.running |= dict.fromkeys(started, now)
+        self.started = max(self.started, progress["started"])
+        self.progress = progress.get("progress")
+        if self.waiting is None:
+            self.waiting_since = now
+        self.waiting = _waiting(progress)
+        return list(started.values())
+
+
+def _waiting(progress: dict[str, Any]) -> str | None:
+    """Completes the sentence "f() is …"."""
+    if devices := progress.get("loading"):
+        return f"loading on {devices} device{'' if devices == 1 else 's'}"
+    reason = progress.get("waiting")
+    if reason == "no worker":
+        return "waiting for a device to connect"
+    return f"waiting for {printable(reason)}" if reason else None

@@ -1,0 +1,61 @@
+"""The end of the program: it waits for its calls like a process pool, and leaves no jobs behind."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import os
+import sys
+import threading
+import weakref
+from typing import Protocol
+
+
+class _Client(Protocol):
+    def wait(self) -> None: ...
+    def abandon(self) -> None: ...
+    def clean_up(self) -> None: ...
+
+
+_clients: weakref.WeakSet[_Client] = weakref.WeakSet()
+_is_exiting = threading.Event()
+
+
+def register(client: _Client) -> None:
+    """Includes a dispatcher, for as long as it lives."""
+    _clients.add(client)
+
+
+def check_running() -> None:
+    """Raises in an exit handler, because nothing would wait for its calls."""
+    if _is_exiting.is_set() and threading.current_thread() is threading.main_thread():
+        raise RuntimeError("cannot schedule new futures after interpreter shutdown")
+
+
+def _wait() -> None:
+    """After Ctrl-C, calls are cancelled instead."""
+    _is_exiting.set()
+    try:
+        if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
+            for client in list(_clients):
+                client.wait()
+            return
+    except KeyboardInterrupt:
+        pass
+    for client in list(_clients):
+        client.abandon()
+
+
+def _clean_up() -> None:
+    for client in list(_clients):
+        client.abandon()
+        client.clean_up()
+
+
+# Unlike `atexit`, this hook runs while threads can still be started. `concurrent.futures` uses it too.
+with contextlib.suppress(RuntimeError):
+    threading._register_atexit(_wait)  # type: ignore[attr-defined]
+atexit.register(_clean_up)
+if sys.platform != "win32":
+    # A forked child must neither wait for its parent's calls nor cancel them.
+    os.register_at_fork(after_in_child=_clients.clear)
