@@ -50,7 +50,7 @@ def loads(data: bytes, resume: Callable[..., None], classes: Mapping[str, type])
         if data[:8] != _MAGIC + _checksum(message):
             raise ValueError('wrong checksum')
         (_, names, *nodes), body = _decoder.parse(message)
-        decoder = _Decoder(body, names, classes)
+        decoder = _Decoder(body, len(message), names, classes)
         context, value = decoder.values(nodes)
         decoder.finish()
         resume(*context)
@@ -109,8 +109,8 @@ class _Encoder(_encoder.Encoder):
 
 
 class _Decoder(_decoder.Decoder):
-    def __init__(self, body: memoryview, names: Sequence[str], classes: Mapping[str, type]) -> None:
-        super().__init__(body, list(classes.values()))
+    def __init__(self, body: memoryview, size: int, names: Sequence[str], classes: Mapping[str, type]) -> None:
+        super().__init__(body, size, list(classes.values()))
         self._names, self._by_name = names, classes
         self._shared: dict[int, Any] = {}
 

@@ -10,6 +10,9 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
+#: Characters of a key that is parsed. A set literal with chosen hashes would take quadratic time.
+_MAX_LITERAL = 2000
+
 
 class ClusterError(Exception):
     """What this package raises, apart from the exceptions of job code itself."""
@@ -119,7 +122,7 @@ def _harmless(text: object) -> str:
 
 def _argument(type_name: str, message: str) -> object:
     """`KeyError` shows its argument as it is written in code."""
-    if type_name != "KeyError":
+    if type_name != "KeyError" or len(message) > _MAX_LITERAL:
         return message
     try:
         return ast.literal_eval(message)

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
+from . import _hashing
 from ._format import Unsupported
 
 #: Without long double, whose bytes mean different numbers on x86 and in WebAssembly.
@@ -23,6 +24,9 @@ _DTYPE = re.compile(
 )
 _MASKED = {"b": "BooleanArray", "i": "IntegerArray", "u": "IntegerArray", "f": "FloatingArray"}
 _SPARSE = ("csr", "csc", "bsr", "coo", "dia", "lil", "dok")
+_MAX_DTYPE_DEPTH = 32
+#: The memory of the two empty lists that each row of a `lil` matrix has.
+_LIL_ROW_BYTES = 128
 
 
 def encode(encoder: Any, value: Any) -> Any:
@@ -61,18 +65,38 @@ def _dtype_node(dtype: Any) -> Any:
     return dtype.str
 
 
-def _dtype(node: Any) -> Any:
+def _dtype(node: Any, depth: int = 0) -> Any:
     np = import_module("numpy")
     match node:
         case str() if _DTYPE.fullmatch(node):
             return np.dtype(node)
-        case ["record", int(size), [_, *_] as fields] if size > 0:
-            names, formats, offsets = zip(*fields, strict=True)
-            layout = {"names": names, "formats": [*map(_dtype, formats)], "offsets": offsets, "itemsize": size}
-            return np.dtype(layout)
-        case ["subarray", base, shape] if math.prod(_shape(shape)):
-            return np.dtype((_dtype(base), _shape(shape)))
+        case ["record", int(size), [_, *_] as fields] if size > 0 and depth < _MAX_DTYPE_DEPTH:
+            names, nodes, offsets = zip(*fields, strict=True)
+            formats = [_dtype(it, depth + 1) for it in nodes]
+            return np.dtype({"names": names, "formats": formats, "offsets": offsets, "itemsize": size})
+        case ["subarray", base, shape] if math.prod(_shape(shape)) and depth < _MAX_DTYPE_DEPTH:
+            return np.dtype((_dtype(base, depth + 1), _shape(shape)))
     raise ValueError("invalid dtype")
+
+
+def _item_bytes(dtype: Any) -> int:
+    """The bytes that reading one item takes. Fields may overlap, so this can be far more than `itemsize`."""
+    if dtype.names:
+        return int(max(dtype.itemsize, sum(_item_bytes(dtype.fields[name][0]) for name in dtype.names)))
+    return int(math.prod(dtype.shape) * _item_bytes(dtype.base) if dtype.subdtype else dtype.itemsize)
+
+
+def _lone_dtype(decoder: Any, node: Any) -> Any:
+    dtype = import_module("numpy").dtype(object) if node == "O" else _dtype(node)
+    decoder.implied += _item_bytes(dtype)
+    return dtype
+
+
+def _reshaped(decoder: Any, flat: Any, shape: Any, order: str = "C") -> Any:
+    array = flat.reshape(_shape(shape), order={"C": "C", "F": "F"}[order])
+    if not array.size:
+        decoder.implied += math.prod(filter(None, array.shape)) * _item_bytes(array.dtype)
+    return array
 
 
 def _shape(node: Any) -> tuple[int, ...]:
@@ -93,8 +117,9 @@ def _array_node(encoder: Any, array: Any) -> Any:
 
 def _array(decoder: Any, dtype: Any, shape: Any, order: str, length: int) -> Any:
     flat = import_module("numpy").frombuffer(bytearray(decoder.buffer(length)), _dtype(dtype))
+    decoder.spend(flat.size * _item_bytes(flat.dtype))
     _check_text(flat)
-    return flat.reshape(_shape(shape), order={"C": "C", "F": "F"}[order])
+    return _reshaped(decoder, flat, shape, order)
 
 
 def _check_text(array: Any) -> None:
@@ -110,7 +135,7 @@ def _objects(decoder: Any, shape: Any, *nodes: Any) -> Any:
     array = import_module("numpy").empty(len(nodes), object)
     for index, value in enumerate(decoder.values(nodes)):
         array[index] = value
-    return array.reshape(_shape(shape))
+    return _reshaped(decoder, array, shape)
 
 
 def _ndarray(decoder: Any, node: Any, kinds: str = "", dimensions: int | None = None) -> Any:
@@ -121,8 +146,20 @@ def _ndarray(decoder: Any, node: Any, kinds: str = "", dimensions: int | None = 
 
 
 def _masked(decoder: Any, data: Any, mask: Any, fill: Any) -> Any:
-    data, mask = _ndarray(decoder, data), _ndarray(decoder, mask)
-    return import_module("numpy.ma").MaskedArray(data, mask, fill_value=decoder.value(fill))
+    np, ma = import_module("numpy"), import_module("numpy.ma")
+    data, mask, fill = _ndarray(decoder, data), _ndarray(decoder, mask), decoder.value(fill)
+    decoder.spend(4 * _item_bytes(data.dtype))  # The fill value is one item, and is copied.
+    if mask.shape != data.shape or mask.dtype != ma.make_mask_descr(data.dtype):
+        raise ValueError("a mask does not fit its array")
+    # numpy would expand a sequence, and write out all digits of a decimal.
+    if data.dtype.kind == "O":
+        is_scalar = np.isscalar(fill) or isinstance(fill, datetime.date | datetime.timedelta | None)
+    else:
+        is_item = type(fill) is np.ndarray and fill.ndim == 0 and fill.dtype == data.dtype
+        is_scalar = is_item or isinstance(fill, np.generic) or type(fill) in (str, bytes, int, float, complex, bool)
+    if not is_scalar:
+        raise TypeError("a fill value is not a scalar")
+    return ma.MaskedArray(data, mask, fill_value=fill)
 
 
 # pandas
@@ -199,12 +236,33 @@ def _column(decoder: Any, node: Any) -> Any:
     )
     if column.ndim != 1:
         raise ValueError("a column has several dimensions")
+    if isinstance(column.dtype, import_module("numpy").dtype):
+        if column.dtype.kind == "U":
+            raise TypeError("a column has fixed-width text")
+        decoder.spend(_item_bytes(column.dtype))
     return column
 
 
 def _plain_index(decoder: Any, node: Any) -> Any:
     column = _column(decoder, node)
     return import_module("pandas").Index(column, dtype=column.dtype, tupleize_cols=False)
+
+
+def _unique_index(decoder: Any, node: Any) -> Any:
+    """pandas would check this with a hash table of its own, whose positions a device can choose."""
+    implied = decoder.implied
+    index = _plain_index(decoder, node)
+    # Codes and ticks, because many codes may stand for one large category.
+    labels = getattr(index, "codes", getattr(index, "asi8", index)).tolist()
+    if index.dtype == object:
+        labels = [(bool, it) if type(it) is bool else it for it in labels]  # To pandas, True is not 1.
+        for group in _hashing.collisions([*map(hash, labels)]):
+            nodes = [node[2 + it] for it in group] if node[0] == "np.objects" else [node]
+            decoder.spend_on_comparing(nodes, decoder.implied - implied)
+    _hashing.check_keys(labels)
+    if len(dict.fromkeys(labels)) != len(labels):
+        raise ValueError("a label is repeated")
+    return index
 
 
 def _index(decoder: Any, node: Any, name: Any, frequency: Any) -> Any:
@@ -223,11 +281,13 @@ def _frequency(text: Any) -> Any:
 
 
 def _multi_index(decoder: Any, levels: Any, codes: Any, names: Any) -> Any:
-    levels = [_plain_index(decoder, level) for level in levels]
+    levels = [_unique_index(decoder, level) for level in levels]
     codes = [_ndarray(decoder, it, "i", 1) for it in codes]
     for level, code in zip(levels, codes, strict=True):
         _check_range(code, -1, len(level))
-    return import_module("pandas").MultiIndex(levels, codes, names=decoder.value(names, list), verify_integrity=True)
+        if len(code) != len(codes[0]):
+            raise ValueError("the levels of an index differ in length")
+    return import_module("pandas").MultiIndex(levels, codes, names=decoder.value(names, list), verify_integrity=False)
 
 
 def _check_range(numbers: Any, low: int, end: int) -> None:
@@ -259,9 +319,13 @@ def _frame(decoder: Any, nodes: Any, index: Any, names: Any, attrs: Any) -> Any:
 
 
 def _categorical(decoder: Any, categories: Any, codes: Any, is_ordered: Any) -> Any:
-    categories, codes = _plain_index(decoder, categories), _ndarray(decoder, codes, "i", 1)
+    pd = import_module("pandas")
+    categories, codes = _unique_index(decoder, categories), _ndarray(decoder, codes, "i", 1)
     _check_range(codes, -1, len(categories))
-    return import_module("pandas").Categorical.from_codes(codes, categories, decoder.value(is_ordered, bool))
+    if categories.hasnans:
+        raise ValueError("a category is missing")
+    dtype = pd.CategoricalDtype._from_fastpath(categories, decoder.value(is_ordered, bool))  # It skips the hash table.
+    return pd.Categorical.from_codes(codes, dtype=dtype)
 
 
 def _zone(decoder: Any, node: Any) -> Any:
@@ -273,7 +337,12 @@ def _zone(decoder: Any, node: Any) -> Any:
 
 def _timestamp(decoder: Any, instant: Any, zone: Any) -> Any:
     stamp = import_module("pandas").Timestamp(decoder.value(instant, import_module("numpy").datetime64))
-    return stamp if zone is None else stamp.tz_localize("UTC").tz_convert(_zone(decoder, zone))
+    if zone is None:
+        return stamp
+    zone = _zone(decoder, zone)
+    if isinstance(zone, str) and not datetime.MINYEAR <= stamp.year <= datetime.MAXYEAR:  # pandas would print errors.
+        raise ValueError("a time is out of range for its zone")
+    return stamp.tz_localize("UTC").tz_convert(zone)
 
 
 def _zoned(decoder: Any, instants: Any, zone: Any) -> Any:
@@ -289,6 +358,8 @@ def _periods(decoder: Any, ordinals: Any, frequency: Any) -> Any:
 
 def _intervals(decoder: Any, left: Any, right: Any, closed: Any) -> Any:
     left, right = _plain_index(decoder, left), _plain_index(decoder, right)
+    if left.dtype.kind not in "iufmM" or right.dtype.kind not in "iufmM":  # pandas would compare objects.
+        raise TypeError("the bounds of intervals are not numbers or times")
     return import_module("pandas").arrays.IntervalArray.from_arrays(left, right, decoder.value(closed, str))
 
 
@@ -329,6 +400,7 @@ def _sparse(decoder: Any, layout: str, is_array: Any, shape: Any, data: Any, *in
     kind = getattr(import_module("scipy.sparse"), f"{stored}_{'array' if decoder.value(is_array, bool) else 'matrix'}")
     shape, data = _shape(shape), _ndarray(decoder, data, "biufc", {"bsr": 3, "dia": 2}.get(stored, 1))
     parts = [_ndarray(decoder, it, "i", 1) for it in indices]
+    decoder.implied += math.prod(filter(None, shape))
     if stored == "coo":
         for coordinates, size in zip(parts, shape, strict=True):
             _check_range(coordinates, 0, size)
@@ -343,17 +415,22 @@ def _sparse(decoder: Any, layout: str, is_array: Any, shape: Any, data: Any, *in
         raise ValueError("the rows of a sparse matrix are out of order")
     matrix = kind((data, columns, starts), shape=shape)
     matrix.check_format(full_check=True)
+    if layout == "lil":
+        decoder.spend(_LIL_ROW_BYTES * len(starts))
+    elif layout == "dok":
+        matrix.sum_duplicates()
+        entries = matrix.tocoo()
+        rows = getattr(entries, "coords", None) or (entries.row, entries.col)
+        _hashing.check_keys([*zip(*(it.tolist() for it in rows))] if len(rows) > 1 else rows[0].tolist())
     return matrix.asformat(layout)
 
 
 DECODERS: dict[str, Callable[..., Any]] = {
     "np.array": _array,
     "np.objects": _objects,
-    "np.strings": lambda d, shape, *nodes: (
-        import_module("numpy").array(d.values(nodes, str), "T").reshape(_shape(shape))
-    ),
+    "np.strings": lambda d, shape, *nodes: _reshaped(d, import_module("numpy").array(d.values(nodes, str), "T"), shape),
     "np.scalar": lambda d, node: _ndarray(d, node, dimensions=0)[()],
-    "np.dtype": lambda _, node: import_module("numpy").dtype(object) if node == "O" else _dtype(node),
+    "np.dtype": _lone_dtype,
     "np.matrix": lambda d, node: _ndarray(d, node, dimensions=2).view(import_module("numpy").matrix),
     "np.recarray": lambda d, node: _ndarray(d, node).view(import_module("numpy").recarray),
     "np.masked": _masked,
@@ -366,7 +443,9 @@ DECODERS: dict[str, Callable[..., Any]] = {
     "pd.Period": lambda d, ordinal, frequency: import_module("pandas").Period(
         ordinal=d.value(ordinal, int), freq=_frequency(frequency)
     ),
-    "pd.Interval": lambda d, left, right, closed: import_module("pandas").Interval(*d.values((left, right, closed))),
+    "pd.Interval": lambda d, left, right, closed: import_module("pandas").Interval(
+        *d.values((left, right)), d.value(closed, str)
+    ),
     "pd.RangeIndex": lambda d, node, name: import_module("pandas").RangeIndex(d.value(node, range), name=d.value(name)),
     "pd.MultiIndex": _multi_index,
     "pd.Index": _index,

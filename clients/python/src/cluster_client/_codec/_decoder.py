@@ -1,6 +1,10 @@
 """The decoder of the closed value format, which docs/PYTHON_VALUES.md specifies. Also runs on devices.
 
 Messages are untrusted. A tag selects one of the functions below, and a message names nothing to import or call.
+
+Time and memory are proportional to the size of a message. Most tags do a fixed amount of work for each byte. A tag that
+can do more calls `Decoder.spend` first. A tag whose value stands for more members than its bytes, such as a range or an
+empty array, adds them to `Decoder.implied`, and such a value never reaches code that might expand it.
 """
 
 from __future__ import annotations
@@ -9,27 +13,37 @@ import collections
 import collections.abc
 import datetime
 import enum
+import functools
 import json
-import re
+import numbers
 import struct
+import sys
 import types
 from collections.abc import Callable, Sequence
 from importlib import import_module
 from typing import Any, NoReturn
 
 from .._errors import ClusterError
-from . import _exceptions, _format
+from . import _exceptions, _format, _hashing
 
 _ATOMS = frozenset((str, int, float, bool, type(None)))
-#: More keys than this with one hash would make building a set or dict quadratic.
-_MAX_COLLISIONS = 1024
+_BASE_BUDGET, _BUDGET_PER_BYTE = 8 << 20, 64
+#: Python's default limit for an integer in decimal.
+_MAX_DIGITS = 4300
+#: A fraction with longer parts is not reduced again, which would take quadratic time.
+_MAX_REDUCED_BITS = 4096
+#: Of an exception's class and its bases.
+_MAX_LINEAGE = 64
+#: A class's own `__str__` may expand this many implied members when the caller prints the exception.
+_MAX_SHOWN_MEMBERS = 100_000
+_RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone")
 
 
 def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
     """The value in a message. Raises `ClusterError` if it is malformed, or needs a package that is not installed."""
     try:
         head, body = parse(message)
-        decoder = Decoder(body, classes)
+        decoder = Decoder(body, len(message), classes)
         value = decoder.value(head)
         decoder.finish()
     except ImportError as error:
@@ -45,8 +59,17 @@ def parse(message: bytes | bytearray) -> tuple[Any, memoryview]:
     start = 4 + int.from_bytes(message[:4], "little")
     if start > len(message):
         raise ValueError("the head is cut off")
-    head = json.loads(message[4:start].decode("utf-8", "surrogatepass"), parse_constant=_refuse)
+    # Reading decimal digits takes quadratic time. Python limits them, unless it is old or the caller has lifted that.
+    is_limited = 0 < getattr(sys, "get_int_max_str_digits", int)() <= _MAX_DIGITS
+    parse_int = None if is_limited else _short_int
+    head = json.loads(message[4:start].decode("utf-8", "surrogatepass"), parse_constant=_refuse, parse_int=parse_int)
     return head, memoryview(message)[start:]
+
+
+def _short_int(digits: str) -> int:
+    if len(digits) > _MAX_DIGITS:
+        raise ValueError("an integer has too many digits")
+    return int(digits)
 
 
 def _refuse(constant: str) -> NoReturn:
@@ -56,11 +79,21 @@ def _refuse(constant: str) -> NoReturn:
 class Decoder:
     """Reads the nodes of one message."""
 
-    def __init__(self, body: memoryview, classes: Sequence[type]) -> None:
+    def __init__(self, body: memoryview, size: int, classes: Sequence[type]) -> None:
+        """`size` is that of the whole message."""
         #: The buffers that have not been read.
         self.rest = body
         self.classes = classes
+        #: The members that the values so far stand for without having them in memory.
+        self.implied = 0
+        self._budget = _BASE_BUDGET + _BUDGET_PER_BYTE * size
         self._depth = 0
+
+    def spend(self, work: int) -> None:
+        """Accounts for work that is about to be done, in bytes of memory or steps of native code."""
+        self._budget -= work
+        if self._budget < 0:
+            raise ValueError("it takes far more time or memory than its size")
 
     def value(self, node: Any, kind: Any = object) -> Any:
         """The value of a node, which must be an instance of `kind`."""
@@ -85,8 +118,43 @@ class Decoder:
 
     def pairs(self, nodes: Sequence[Any]) -> dict[Any, Any]:
         """The dict of alternating keys and values."""
-        values = self.values(nodes)
-        return dict(zip(_keys(values[::2]), values[1::2], strict=True))
+        keys, values = self._keys_and_values(nodes, 2)
+        return dict(zip(keys, values[1::2], strict=True))
+
+    def members(self, nodes: Sequence[Any]) -> dict[Any, None]:
+        """The members of a set. A set that is made from a dict allocates its table once."""
+        return dict.fromkeys(self._keys_and_values(nodes, 1)[0])
+
+    def _keys_and_values(self, nodes: Sequence[Any], step: int) -> tuple[list[Any], list[Any]]:
+        """All values, and every `step`th of them as keys that are safe to insert."""
+        key_nodes = nodes[::step]
+        kinds = set(map(type, key_nodes))
+        if kinds <= _ATOMS:
+            values = self.values(nodes)
+            keys = values[::step]
+            if kinds != {str}:  # Strings have random hashes.
+                _hashing.check_keys(keys, is_set=step == 1)
+            return keys, values
+        values, marks = [], [self.implied]
+        for node in nodes:
+            values.append(self.value(node))
+            marks.append(self.implied)
+        keys = values[::step]
+        for group in _hashing.collisions([*map(hash, keys)]):
+            implied = sum(marks[it * step + 1] - marks[it * step] for it in group)
+            self.spend_on_comparing([key_nodes[it] for it in group], implied)
+        _hashing.check_keys(keys, is_set=step == 1)
+        return keys, values
+
+    def spend_on_comparing(self, nodes: Sequence[Any], implied: int) -> None:
+        """Accounts for comparing keys with one hash, which stand for `implied` members.
+
+        A numpy scalar turns a range into an array. Decimals and nested sets take up to the product of both sizes.
+        """
+        text = json.dumps(nodes)
+        is_quadratic = '["decimal"' in text or '["frozenset"' in text
+        self.spend(len(text) + (len(text) ** 2 // 256 if is_quadratic else 0))
+        self.spend(8 * len(nodes) * implied if '["np.' in text or '["pd.' in text else 0)
 
     def buffer(self, length: Any) -> memoryview:
         """The next bytes. Each is read once, so a small message cannot fill the memory."""
@@ -115,10 +183,41 @@ def _library_decoder(tag: str) -> Callable[..., Any]:
     return _arrays.DECODERS[tag]
 
 
-def _keys(keys: list[Any]) -> list[Any]:
-    if len(keys) > _MAX_COLLISIONS and max(collections.Counter(map(hash, keys)).values()) > _MAX_COLLISIONS:
-        raise ValueError("too many keys have the same hash")
-    return keys
+def _range(decoder: Decoder, *nodes: Any) -> range:
+    start, stop, step = map(int.__int__, decoder.values(nodes, int))
+    # The constructor divides to find the length, which takes a step for each pair of 30-bit digits.
+    decoder.spend((stop - start).bit_length() * step.bit_length() // 900)
+    decoder.implied += min(max((stop - start) // step, 0), 2**64)
+    return range(start, stop, step)
+
+
+def _decimal(decoder: Decoder, text: Any) -> Any:
+    value = import_module("decimal").Decimal(decoder.value(text, str))
+    decoder.implied += abs(value.adjusted())
+    return value
+
+
+@numbers.Rational.register
+class _Ratio:
+    """`Fraction` copies the parts of a rational number as they are."""
+
+    def __init__(self, numerator: int, denominator: int) -> None:
+        self.numerator, self.denominator = numerator, denominator
+
+
+def _fraction(decoder: Decoder, *nodes: Any) -> Any:
+    above, below = map(int.__int__, decoder.values(nodes, int))
+    if below <= 0:
+        raise ValueError("the denominator of a fraction is not positive")
+    is_short = min(above.bit_length(), below.bit_length()) <= _MAX_REDUCED_BITS
+    return import_module("fractions").Fraction(*((above, below) if is_short else (_Ratio(above, below),)))
+
+
+def _typed_array(decoder: Decoder, code: Any, node: Any) -> Any:
+    members = decoder.value(node, list)
+    if not set(map(type, members)) <= _ATOMS:
+        raise TypeError("a member of an array is not a number or a character")
+    return import_module("array").array(decoder.value(code, str), members)
 
 
 def _floats(decoder: Decoder, length: int) -> list[float]:
@@ -127,16 +226,24 @@ def _floats(decoder: Decoder, length: int) -> list[float]:
 
 
 def _clock(decoder: Decoder, kind: Any, *parts: Any) -> Any:
-    *numbers, zone, fold = parts
-    if len(numbers) != (7 if kind is datetime.datetime else 4):
+    *fields, zone, fold = parts
+    if len(fields) != (7 if kind is datetime.datetime else 4):
         raise ValueError("wrong number of fields in a time")
-    return kind(*decoder.values(numbers, int), decoder.value(zone), fold=decoder.value(fold, int))
+    return kind(*decoder.values(fields, int), decoder.value(zone), fold=decoder.value(fold, int))
 
 
-def _zone_info(_: Decoder, key: str) -> Any:
-    if not re.fullmatch(r"[\w+-]{1,32}(/[\w+-]{1,32}){0,2}", key, re.ASCII):
-        raise ValueError("invalid time zone")
+def _zone_info(decoder: Decoder, key: Any) -> Any:
+    """The key becomes a path in the time zone database, so it must be one that the database lists."""
+    if decoder.value(key, str).removeprefix("posix/").removeprefix("right/") not in _zone_keys():
+        raise ValueError(f"the time zone {key!r} is unknown here")
     return import_module("zoneinfo").ZoneInfo(key)
+
+
+@functools.cache
+def _zone_keys() -> Any:
+    if not (keys := import_module("zoneinfo").available_timezones()):
+        raise ImportError(name="tzdata")
+    return keys
 
 
 def _path(decoder: Decoder, is_pure: bool, text: str) -> Any:
@@ -159,7 +266,11 @@ def _flag(decoder: Decoder, number: int, bits: Any) -> Any:
     kind = decoder.sent(number)
     if not issubclass(kind, enum.Flag):
         raise TypeError("the class is not a flag")
-    return kind(decoder.value(bits, int))
+    bits = decoder.value(bits, int)
+    # A flag's class makes and keeps a member for each unknown bit.
+    if bits.bit_length() > 64 + max((it.value.bit_length() for it in kind.__members__.values()), default=0):
+        raise ValueError("a flag has too many bits")
+    return kind(bits)
 
 
 def _instance(decoder: Decoder, number: int, node: Any, *fields: Any) -> Any:
@@ -167,7 +278,9 @@ def _instance(decoder: Decoder, number: int, node: Any, *fields: Any) -> Any:
     base: Any = _format.storage_of(kind, decoder.classes)
     if base is None or issubclass(kind, enum.Enum):
         raise TypeError("instances of the class cannot be rebuilt")
-    content = decoder.value(node, type(None) if base is object else base)
+    content, expected = decoder.value(node), type(None) if base is object else base
+    if type(content) not in (expected,):  # The methods of a subclass would run.
+        raise TypeError(f"unexpected {type(content).__name__}")
     if base is object:
         value = object.__new__(kind)
     elif base in (list, set):
@@ -188,11 +301,35 @@ def _instance(decoder: Decoder, number: int, node: Any, *fields: Any) -> Any:
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:
     kinds = [
         (_exceptions.imported(module, name) if number is None else decoder.sent(number), decoder.value(name, str))
-        for number, module, name in lineage
+        for number, module, name in lineage[:_MAX_LINEAGE]
     ]
-    return _exceptions.rebuilt(
-        kinds, decoder.value(message, str), decoder.value(arguments, tuple), decoder.pairs(fields)
-    )
+    implied = decoder.implied
+    content = decoder.value(arguments, tuple), decoder.pairs(fields)
+    if _exceptions.has_own_text(kinds[0][0]):
+        is_safe = decoder.implied - implied <= _MAX_SHOWN_MEMBERS and not _shows_controls([*arguments, *fields], False)
+    else:
+        files = [node for name, node in zip(fields[::2], fields[1::2]) if name in ("filename", "filename2")]
+        is_safe = not _shows_controls([*arguments, *files], True)
+    return _exceptions.rebuilt(kinds, decoder.value(message, str), content if is_safe else None)
+
+
+def _shows_controls(nodes: Sequence[Any], uses_repr: bool) -> bool:
+    """Whether an exception with these parts may print control characters. Its own strings are cleaned later."""
+
+    def is_shown(node: Any, is_escaped: bool) -> bool:
+        if type(node) is not list:
+            return not is_escaped and type(node) is str and node != _exceptions.printable(node)
+        tag = node[0] if node and type(node[0]) is str else ""
+        if tag == "namespace" and is_shown(node[1::2], False):
+            return True
+        is_escaped &= not tag.startswith(("pd.", "scipy."))
+        for it in node:  # noqa: SIM110 (one frame for each level)
+            if is_shown(it, is_escaped):
+                return True
+        return False
+
+    # A single argument is shown with `str`, which only escapes the members of containers.
+    return any(is_shown(it, uses_repr and it[0] not in _RAW_TEXT) for it in nodes if type(it) is list)
 
 
 _BY_TAG: dict[str, Callable[..., Any]] = {
@@ -204,10 +341,10 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "list": lambda d, *nodes: d.values(nodes),
     "floats": _floats,
     "tuple": lambda d, *nodes: tuple(d.values(nodes)),
-    "set": lambda d, *nodes: set(_keys(d.values(nodes))),
-    "frozenset": lambda d, *nodes: frozenset(_keys(d.values(nodes))),
+    "set": lambda d, *nodes: set(d.members(nodes)),
+    "frozenset": lambda d, *nodes: frozenset(d.members(nodes)),
     "dict": lambda d, *nodes: d.pairs(nodes),
-    "range": lambda d, start, stop, step: range(*d.values((start, stop, step), int)),
+    "range": _range,
     "slice": lambda d, start, stop, step: slice(*d.values((start, stop, step))),
     "ellipsis": lambda _: ...,
     "namespace": _namespace,
@@ -219,15 +356,15 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "userdict": lambda d, *nodes: collections.UserDict(d.pairs(nodes)),
     "userlist": lambda d, *nodes: collections.UserList(d.values(nodes)),
     "userstring": lambda d, text: collections.UserString(d.value(text, str)),
-    "array.array": lambda d, code, node: import_module("array").array(d.value(code, str), d.value(node, list)),
+    "array.array": _typed_array,
     "date": lambda d, year, month, day: datetime.date(*d.values((year, month, day), int)),
     "time": lambda d, *parts: _clock(d, datetime.time, *parts),
     "datetime": lambda d, *parts: _clock(d, datetime.datetime, *parts),
     "timedelta": lambda d, days, seconds, micro: datetime.timedelta(*d.values((days, seconds, micro), int)),
     "timezone": lambda d, *parts: datetime.timezone(*d.values(parts)),
     "zoneinfo": _zone_info,
-    "decimal": lambda d, text: import_module("decimal").Decimal(d.value(text, str)),
-    "fraction": lambda d, above, below: import_module("fractions").Fraction(*d.values((above, below), int)),
+    "decimal": _decimal,
+    "fraction": _fraction,
     "uuid": lambda d, digits: import_module("uuid").UUID(d.value(digits, str)),
     "path": _path,
     "enum": _member,

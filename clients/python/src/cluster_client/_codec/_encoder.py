@@ -12,7 +12,7 @@ import types
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from . import _format
+from . import _exceptions, _format
 from ._format import Unsupported
 
 _json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
@@ -131,19 +131,22 @@ class Encoder:
         except Exception:
             message = "(its message cannot be shown)"
         try:
-            arguments = self.attempt(error.args)
+            sent, arguments = error.args, self.attempt(error.args)
         except Unsupported:
-            arguments = ["tuple", message]
+            sent, arguments = (message,), ["tuple", message]
         fields = _format.fields_of(error)
         for base, names in _format.EXCEPTION_FIELDS.items():
             if isinstance(error, base):
                 fields |= {name: it for name in names if (it := getattr(error, name, None)) is not None}
         nodes = []
-        for name, value in fields.items():
+        for name, value in list(fields.items()):
             try:
                 nodes += [name, self.attempt(value)]
             except Unsupported:
-                continue
+                del fields[name]
+        if isinstance(error, Exception) and not _exceptions.can_be_shown(error, sent, fields):
+            # The receiver may not call `__str__` to find this out. It takes the nearest base.
+            lineage[0][:2] = None, ""
         return ["exception", lineage, message, arguments, *nodes]
 
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import builtins
+import contextlib
 import re
 import sys
+import types
 from collections.abc import Sequence
 from typing import Any
 
@@ -12,6 +14,8 @@ from .._errors import RemoteError
 from . import _format
 
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+#: Paths that may lead out of the working directory, to a drive or to another machine.
+_OUTSIDE = re.compile(r"^/|\.\.|^[^<].*[\\:]|^\\", re.DOTALL)
 #: Exception groups exist from Python 3.11 on.
 _GROUP: Any = getattr(builtins, "ExceptionGroup", None)
 
@@ -22,40 +26,56 @@ def printable(text: str) -> str:
 
 
 def imported(module: str, name: str) -> object:
-    """The object with a qualified name in an already imported module, or None. Runs no `__getattr__`."""
+    """The class with a qualified name in an already imported module, or None. Runs no `__getattr__`."""
     found: object = sys.modules.get(module)
     for part in name.split("."):
-        if found is None:
-            break
-        try:
-            found = object.__getattribute__(found, "__dict__").get(part)
-        except AttributeError:
+        if not issubclass(type(found), types.ModuleType | type):
             return None
-    return found
+        found = object.__getattribute__(found, "__dict__").get(part)
+    # A library's `__del__` would act on attributes that the device chose, such as the path of a temporary file.
+    return found if issubclass(type(found), type) and not hasattr(found, "__del__") else None
+
+
+def has_own_text(kind: Any) -> bool:
+    """Whether `str` of an instance runs code of a library or of the caller."""
+    return isinstance(kind, type) and next(it for it in kind.__mro__ if "__str__" in vars(it)).__module__ != "builtins"
+
+
+def can_be_shown(error: Exception, arguments: tuple[Any, ...], fields: dict[str, Any]) -> bool:
+    """On a device: whether the exception still has a text when only these parts of it come back."""
+    try:
+        str(built(type(error), arguments, fields))
+    except Exception:
+        return False
+    return True
 
 
 def rebuilt(
-    lineage: Sequence[tuple[Any, str]], message: str, arguments: tuple[Any, ...], fields: dict[str, Any]
+    lineage: Sequence[tuple[Any, str]], message: str, content: tuple[tuple[Any, ...], dict[str, Any]] | None
 ) -> Exception:
-    """An instance of the first class in `lineage`, else of the nearest base that exists here, else a `RemoteError`."""
+    """An instance of the first class in `lineage`, else of the nearest base that exists here, else a `RemoteError`.
+
+    `content` has the arguments and the attributes, without which only a base is possible.
+    """
     name, message = printable(lineage[0][1]), printable(message)
     for position, (kind, _) in enumerate(lineage):
-        if not (isinstance(kind, type) and issubclass(kind, Exception)) or (position and kind is Exception):
+        if not (isinstance(kind, type) and issubclass(kind, Exception)):
             continue
-        try:
-            error = _built(kind, (f"{name}: {message}",), {}) if position else _built(kind, arguments, fields)
-            text = str(error)
-        except Exception:
-            continue
-        if not _CONTROLS.search(text):
-            return error
+        with contextlib.suppress(Exception):
+            if content and not position:
+                return built(kind, *content)
+            if position and kind is not Exception and not has_own_text(kind):
+                return built(kind, (f"{name}: {message}",), {})
     return RemoteError(message, name)
 
 
-def _built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, Any]) -> Exception:
+def built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, Any]) -> Exception:
+    """An instance with these `args` and attributes. Raises if they do not fit a built-in base."""
     arguments = tuple(map(_cleaned, arguments))
     base: Any = next(it for it in kind.__mro__ if it.__module__ == "builtins" and issubclass(it, BaseException))
     is_group = _GROUP and issubclass(kind, _GROUP.__base__)
+    if is_group and type(arguments[1]) not in (list, tuple):  # Any other sequence would be expanded.
+        raise TypeError("the members of a group are not a list")
     error: Exception = _GROUP.__new__(kind, *arguments) if is_group else base.__new__(kind)
     if issubclass(base, UnicodeError) and base is not UnicodeError:
         *_, text, start, end, _ = arguments
@@ -64,6 +84,8 @@ def _built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, 
         base.__init__(error, *arguments)
     BaseException.args.__set__(error, arguments)  # type: ignore[attr-defined]
     fields = {name: _cleaned(value) for name, value in fields.items()}
+    if issubclass(kind, SyntaxError) and isinstance(file := fields.get("filename"), str) and _OUTSIDE.search(file):
+        fields["filename"] = f"<{file}>"  # Tracebacks open the file of a SyntaxError, unless it is in brackets.
     for owner, names in _format.EXCEPTION_FIELDS.items():
         if issubclass(kind, owner):
             for name in names.keys() & fields.keys():
@@ -71,7 +93,7 @@ def _built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, 
                     vars(owner)[name].__set__(error, value)
     notes = fields.get("__notes__")
     fields = {name: value for name, value in fields.items() if not name.startswith("__")}
-    if isinstance(notes, list):
+    if type(notes) is list:
         fields["__notes__"] = [printable(note) for note in notes]
     _format.set_fields(error, fields)
     return error

@@ -166,7 +166,7 @@ class _Capture:
         self._tees = [_Tee(self, 1), _Tee(self, 2)]
         self._streams: list[Any] = [None, None]
         self._output: list[tuple[int, bytearray]] = []
-        self._warnings: list[tuple[Warning, str, int]] = []
+        self._warnings: list[tuple[Warning, str, str, int]] = []
         self._size = 0
 
     def record(self, number: int, content: bytes) -> None:
@@ -180,7 +180,7 @@ class _Capture:
             self._output.append((number, bytearray()))
         self._output[-1][1].extend(content)
 
-    def taken(self) -> tuple[list[tuple[int, str]], list[tuple[Warning, str, int]]]:
+    def taken(self) -> tuple[list[tuple[int, str]], list[tuple[Warning, str, str, int]]]:
         """The output and the warnings since the last time."""
         output = [(number, content.decode("utf-8", "replace")) for number, content in self._output]
         taken, self._output, self._warnings, self._size = self._warnings, [], [], 0
@@ -188,7 +188,7 @@ class _Capture:
 
     def _warn(self, message: Any, _: Any, file: str, line: int, *__: Any) -> None:
         if len(self._warnings) < _MAX_WARNINGS:
-            self._warnings.append((message, file, line))
+            self._warnings.append((message, str(message), file, line))
 
     @contextlib.contextmanager
     def active(self, is_wanted: bool) -> Iterator[None]:

@@ -275,7 +275,7 @@ class Dispatcher:
                 line["value"] = Restorer(self._calls, line.get("buffers", ())).value(line["value"])
             value = task.read(line)
         except Exception as error:
-            task.fail(error.with_traceback(None))
+            task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.
         else:
             with contextlib.suppress(InvalidStateError):  # It was abandoned meanwhile.
                 task.set_result(value)

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import errno
-import os
+import functools
 import warnings
 from collections.abc import Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
 from .._codec import _decoder
-from .._codec._exceptions import printable
+from .._codec._exceptions import built, has_own_text, printable
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from .._transport._results import Line
 from .._values import warn_once
@@ -19,7 +19,7 @@ from . import _output
 #: A value and None, or None and an exception.
 Outcome = tuple[Any, Exception | None]
 
-_MAX_KINDS_OF_CHANGE = 100
+_MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
 _DEVICE_ENOENT = 44
 
@@ -69,7 +69,7 @@ def exact_outcomes(
             raise _malformed()
         outcomes[position] = None, _failure(failure, places, name)
     _output.show(filter(_is_piece, output), line.get("shown"))
-    for warning in warned:
+    for warning in warned[:_MAX_WARNINGS]:
         _warn(warning, places, shown)
     return outcomes
 
@@ -81,7 +81,7 @@ def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception
                 _explain_missing_file(error)
             return with_traceback(error, traceback, places)
         case ("initializer", Exception() as error, str(traceback)):
-            broken = BrokenProcessPool(f"The initializer failed on a device: {type(error).__name__}: {error}")
+            broken = BrokenProcessPool(f"The initializer failed on a device: {_last_line(traceback)}")
             broken.__cause__ = with_traceback(error, traceback, places)
             return broken
         case ("result", None, str(problem)):
@@ -92,10 +92,15 @@ def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception
     return _malformed()
 
 
+def _last_line(traceback: str) -> str:
+    """The exception's own text, without running its `__str__`."""
+    return printable(traceback.rpartition("\n")[2])
+
+
 def _explain_missing_file(error: FileNotFoundError) -> None:
-    if error.errno == _DEVICE_ENOENT:
-        error.errno = errno.ENOENT
-    if isinstance(error.filename, str) and os.path.exists(error.filename):  # noqa: PTH110 (never raises)
+    """The device chose the path, so it is not looked up: on Windows, that can connect to another machine."""
+    if vars(OSError)["errno"].__get__(error) == _DEVICE_ENOENT:
+        vars(OSError)["errno"].__set__(error, errno.ENOENT)
         note = "Devices cannot read your files. Pass the content, or use files={NAME: PATH} and open /data/NAME."
         vars(error).setdefault("__notes__", []).append(note)
 
@@ -109,8 +114,21 @@ def _is_piece(piece: object) -> bool:
 
 def _warn(warning: object, places: Mapping[str, str], shown: dict[Any, Any]) -> None:
     match warning:
-        case (Exception() as message, str(file), int(line)):
+        case (Exception() as message, str(text), str(file), int(line)):
             # Python quotes the line from the file, so a device may only name the files that were sent.
             place = places.get(file) or f"<{printable(file).rpartition('site-packages/')[2][-200:]} on a device>"
-            instance = message if isinstance(message, Warning) else UserWarning(str(message))
+            instance = _with_text(message, printable(text))
             warnings.warn_explicit(instance, type(instance), place, min(max(line, 0), 10**9), registry=shown)
+
+
+def _with_text(message: Exception, text: str) -> Any:
+    """A warning that shows the device's `text`, so that no library code runs on values that the device chose."""
+    kind: Any = type(message) if isinstance(message, Warning) else UserWarning
+    fields = vars(message) if kind is type(message) else {}
+    return built(_plain_subclass(kind) if has_own_text(kind) else kind, (text,), fields)
+
+
+@functools.lru_cache(maxsize=256)
+def _plain_subclass(kind: type[Warning]) -> type[Warning]:
+    """Warning filters match subclasses."""
+    return type(kind.__name__, (kind,), {"__module__": kind.__module__, "__str__": Warning.__str__})

@@ -1,0 +1,282 @@
+"""Well-formed messages of a hostile device, and a meter for the work that decoding one takes.
+
+They are built from the format's grammar, with values that stand for far more than their bytes in every position.
+"""
+
+import contextlib
+import json
+import struct
+import sys
+import tracemalloc
+
+#: Expanding this many members exceeds the memory limit of a message many times over, but does not endanger the machine.
+MANY = 3_000_000
+#: An integer can have the hash of a range of this length.
+COLLIDING = next(it for it in range(MANY, 2 * MANY) if 0 <= hash(range(it)) < sys.hash_info.modulus)
+
+
+class Bytes(int):
+    """The node of a buffer."""
+
+    def __new__(cls, content):
+        node = super().__new__(cls, len(content))
+        node.content = content
+        return node
+
+
+def message(head):
+    def buffers(node):
+        if isinstance(node, list):
+            for it in node:
+                yield from buffers(it)
+        elif isinstance(node, Bytes):
+            yield node.content
+
+    text = json.dumps(head, separators=(",", ":")).encode()
+    return len(text).to_bytes(4, "little") + text + b"".join(buffers(head))
+
+
+def exception(module, name, arguments, *fields):
+    return ["exception", [[None, module, name], [None, "builtins", "ValueError"]], "m", ["tuple", *arguments], *fields]
+
+
+def empty(dtype, shape=(0,)):
+    return ["np.array", dtype, list(shape), "C", Bytes(b"")]
+
+
+def integers(numbers, code="q"):
+    dtype = {"q": "<i8", "b": "|i1"}[code]
+    return ["np.array", dtype, [len(numbers)], "C", Bytes(struct.pack(f"<{len(numbers)}{code}", *numbers))]
+
+
+def scalar(number):
+    return ["np.scalar", ["np.array", "<i8", [], "C", Bytes(struct.pack("<q", number))]]
+
+
+def long_int(number):
+    return ["int", f"{number:x}"]
+
+
+def probe_chain(size, count):
+    """Keys with distinct hashes that fill a run of the probe sequence of a dict with `size` slots, and then walk it."""
+    mask = size - 1
+    chain = [1]
+    while len(chain) < count * 3 // 4:
+        chain.append((chain[-1] * 5 + 1) & mask)
+    taken, walkers, number = set(chain), [], size
+
+    def stays_on_chain(number):
+        slot = number & mask
+        while slot in taken and number:
+            number >>= 5
+            slot = (slot * 5 + 1 + number) & mask
+        return slot in taken
+
+    while len(chain) + len(walkers) < count:
+        if stays_on_chain(number := number + 1):
+            walkers.append(number)
+    return chain + walkers
+
+
+class Generator:
+    """Each position gets a node of the expected kind, or sometimes any other."""
+
+    def __init__(self, rng, errors, *, has_science):
+        """`errors` are the modules and names of imported exception classes."""
+        self.rng, self.errors, self.has_science = rng, errors, has_science
+
+    def pick(self, *choices):
+        return self.rng.choice(choices)
+
+    def lazy(self):
+        """A few bytes that stand for many."""
+        nodes = [["range", 0, MANY, 1], ["range", 0, 10**18, 1], ["decimal", f"1e{MANY}"], MANY, "../../x", "\x1b[2J"]
+        nodes += [long_int(1 << 4000), ["path", False, "//host/share"], ["tuple", nodes[0]], ["list", nodes[0]]]
+        if self.has_science:
+            nodes += [empty(f"|S{MANY * 20}"), empty("<f8", (MANY, 0)), ["np.dtype", f"<U{MANY * 4}"]]
+            nodes += [["pd.RangeIndex", nodes[0], None], scalar(hash(range(COLLIDING))), ["range", 0, COLLIDING, 1]]
+            nodes += [["scipy.sparse", "coo", True, [MANY, 9], empty("<f8"), empty("<i8"), empty("<i8")]]
+        return self.pick(*nodes)
+
+    def node(self, depth=3, tag=None):
+        """A node with this tag, or with any."""
+        if tag is None and (depth <= 0 or self.rng.random() < 0.5):
+            return self.lazy() if self.rng.random() < 0.8 else self.pick(None, True, 0, 1, 2.5, "a")
+        parts = self.grammar(depth - 1)
+        tag = tag or self.pick(*(it for it in parts if self.has_science or "." not in it or it == "array.array"))
+        return [tag, *(self.node(depth - 1) if self.rng.random() < 0.1 else it for it in parts[tag]())]
+
+    def grammar(self, depth):
+        """The makers of each tag's parts."""
+        rng, pick = self.rng, self.pick
+
+        def one(tag=None):
+            return self.node(depth, tag)
+
+        def some():
+            return [one() for _ in range(rng.randrange(4))]
+
+        def keys():
+            return pick(some, lambda: [self.lazy() for _ in range(6)])()
+
+        def pairs():
+            return [it for key in keys() for it in (key, one())]
+
+        def fields():
+            names = ["shape", "dtype", "filename", "cmd", "msg", "data", "x", "__notes__", "with_traceback", "errno"]
+            return [it for name in rng.sample(names, rng.randrange(5)) for it in (name, one())]
+
+        def number():
+            return pick(0, 1, 1, 2, MANY, 10**18, -1, long_int(1 << 4000))
+
+        def dtype():
+            wide = f"|S{MANY * 20}"
+            overlapping = ["record", 4000, [[f"f{it}", "<U1000", 0] for it in range(20)]]
+            padded, nested = ["record", MANY * 20, [["a", "<f8", 0]]], ["subarray", "<f8", [MANY]]
+            return pick("<i8", "<f8", "|b1", wide, overlapping, padded, ["record", 8 * MANY, [["a", nested, 0]]])
+
+        def column(size=None):
+            size = pick(0, 2) if size is None else size
+            if size == 0 and rng.random() < 0.5:
+                return empty(dtype())
+            return pick(integers(range(size)), ["np.objects", [size], *(one() for _ in range(size))])
+
+        def index(size):
+            name, counted = pick(None, one()), ["range", 0, pick(size, size, MANY), 1]
+            return pick(["pd.RangeIndex", counted, name], ["pd.Index", column(size), name, None])
+
+        def instants(shape, kind="M"):
+            return [
+                "np.array",
+                f"<{kind}8[s]",
+                shape,
+                "C",
+                Bytes(struct.pack("<q", pick(0, 2**62)) * (sum(shape) or 1)),
+            ]
+
+        def zone():
+            return pick(None, ["zoneinfo", "Europe/Berlin"], ["timezone", ["timedelta", 0, 60, 0]])
+
+        def frequency():
+            return pick("D", "999999999B", "999999999CBH", "999999999SME", "999999999WOM-1MON")
+
+        def masked():
+            size = pick(0, 2)
+            return [column(size), ["np.array", "|b1", [size], "C", Bytes(bytes(size))], pick(one(), "x", 0)]
+
+        def sparse():
+            layout, rows = pick("csr", "csc", "coo", "dia", "lil", "dok"), pick(1, 300)
+            shape = pick([rows, MANY], [MANY, rows], [MANY, MANY])
+            parts = [empty("<f8", (0, MANY) if layout == "dia" else (0,)), empty("<i8")]
+            parts += {"dia": [], "coo": [empty("<i8")]}.get(layout, [integers([0] * (rows + 1), "b")])
+            return [layout, pick(True, False), shape, *parts]
+
+        def error():
+            group = (
+                ("builtins", "ExceptionGroup"),
+                ["m", pick(one(), ["list", exception("builtins", "OSError", some())])],
+            )
+            kind, arguments = pick(group, (pick(*self.errors), some()), (("builtins", "SyntaxError"), some()))
+            return exception(*kind, arguments, *fields())[1:]
+
+        def attributes():
+            return ["dict", "a", one()]
+
+        def content():
+            return pick(None, None, one("tuple"), one("dict"), one())
+
+        return {
+            **dict.fromkeys(["list", "tuple", "userlist"], some),
+            **dict.fromkeys(["set", "frozenset"], keys),
+            **dict.fromkeys(["dict", "ordereddict", "counter", "userdict", "scipy.OptimizeResult"], pairs),
+            **dict.fromkeys(["bytes", "bytearray", "floats"], lambda: [Bytes(bytes(16))]),
+            **dict.fromkeys(["ellipsis", "pd.NA", "pd.NaT"], list),
+            **dict.fromkeys(["range", "timedelta"], lambda: [number(), number(), number()]),
+            "date": lambda: [2026, 1, number()],
+            "int": lambda: ["f" * 2000],
+            "float": lambda: ["nan"],
+            "complex": lambda: [1.0, 2.0],
+            "slice": lambda: [one(), one(), one()],
+            "namespace": fields,
+            "defaultdict": lambda: ["list", *pairs()],
+            "deque": lambda: [pick(None, number()), *some()],
+            "chainmap": lambda: [one("dict")],
+            "userstring": lambda: ["\x1b[2J"],
+            "array.array": lambda: [pick("q", "d"), pick(one("list"), one())],
+            "time": lambda: [1, 1, 1, number(), zone(), 0],
+            "datetime": lambda: [2026, 1, 1, 1, 1, 1, number(), zone(), 0],
+            "timezone": lambda: [["timedelta", 0, 60, 0], one()],
+            "zoneinfo": lambda: [pick("UTC", "CON", "Europe/Nowhere", "../../x")],
+            "decimal": lambda: [pick(f"1e{MANY}", "9" * 2000)],
+            "fraction": lambda: [number(), number()],
+            "uuid": lambda: ["0" * 32],
+            "path": lambda: [pick(True, False), pick("//host/share", "\x1b[2J")],
+            "enum": lambda: [1, "CALM"],
+            "flag": lambda: [2, number()],
+            "object": lambda: [pick(0, 3, 4, 6), content(), *fields()],
+            "exception": error,
+            "np.array": lambda: empty(dtype(), pick([0], [MANY, 0], [0, MANY, MANY]))[1:],
+            "np.objects": lambda: pick([[2], one(), one()], [[], one()], [[MANY, 0]]),
+            "np.strings": lambda: pick([[1], "a"], [[MANY, 0]]),
+            "np.scalar": lambda: [["np.objects", [], one()]],
+            "np.dtype": lambda: [dtype()],
+            **dict.fromkeys(["np.matrix", "np.recarray"], lambda: [empty(dtype(), [MANY, 0])]),
+            "np.masked": masked,
+            "pd.Timestamp": lambda: [["np.scalar", instants([])], zone()],
+            "pd.Timedelta": lambda: [["np.scalar", instants([], "m")]],
+            "pd.Period": lambda: [number(), frequency()],
+            "pd.Interval": lambda: [0, number(), "left"],
+            "pd.RangeIndex": lambda: [["range", 0, number(), 1], one()],
+            "pd.MultiIndex": lambda: [[column(2)], [integers([0, 1])], pick(["list", one()], one())],
+            "pd.Index": lambda: [pick(column(), instants([2])), one(), pick(None, frequency())],
+            "pd.Series": lambda: [column(size := pick(0, 2)), index(size), one(), attributes()],
+            "pd.DataFrame": lambda: [[column(0)][: (size := pick(0, 1))], index(0), index(size), attributes()],
+            "pd.Categorical": lambda: [column(), integers([-1]), False],
+            "pd.zoned": lambda: [instants([2]), zone()],
+            "pd.periods": lambda: [integers([MANY]), frequency()],
+            "pd.intervals": lambda: [column(size := pick(0, 2)), column(size), "left"],
+            "pd.strings": lambda: [pick(True, False), "a", None],
+            "pd.nullable": lambda: [column(0), empty("|b1")],
+            "scipy.sparse": sparse,
+        }
+
+
+class Work:
+    """`peak` bytes, `calls` of functions, opened `paths`, and the files whose `__str__` made `texts` of exceptions."""
+
+    def __init__(self):
+        self.peak = self.calls = 0
+        self.paths, self.texts = [], []
+
+
+class Endless(BaseException):
+    """The decoder lets it pass."""
+
+
+_current = []
+sys.addaudithook(lambda event, arguments: _current and event == "open" and _current[0].paths.append(str(arguments[0])))
+
+
+@contextlib.contextmanager
+def measured(max_calls):
+    """Counts the work of this thread, and ends it after `max_calls`."""
+    work = Work()
+
+    def count(frame, event, _):
+        work.calls += event.endswith("call")
+        if work.calls > max_calls:
+            raise Endless
+        code = frame.f_code
+        if event == "call" and code.co_name == "__str__" and isinstance(frame.f_locals.get("self"), Exception):
+            work.texts.append(code.co_filename)
+
+    _current.append(work)
+    tracemalloc.start()
+    sys.setprofile(count)
+    try:
+        yield work
+    finally:
+        sys.setprofile(None)
+        work.peak = tracemalloc.get_traced_memory()[1]
+        tracemalloc.stop()
+        _current.clear()
