@@ -52,6 +52,9 @@ class State:
         self.is_holding = False
         #: Replaces the device's line for an item.
         self.forged = None
+        #: Larger uploads get 413, unread: in answer to `Expect` if that is supported, else by closing the connection.
+        self.max_upload = None
+        self.supports_expect = True
         self.answers = {}
         self.asked = []
         self.connections = self.streams = 0
@@ -138,7 +141,18 @@ class Handler(BaseHTTPRequestHandler):
         self._answer(body)
 
     def do_PUT(self):
-        self.do_POST()
+        if not self._rejects_upload():
+            self.do_POST()
+
+    def handle_expect_100(self):
+        return not self.state.supports_expect or (not self._rejects_upload() and super().handle_expect_100())
+
+    def _rejects_upload(self):
+        if self.state.max_upload is None or int(self.headers["content-length"]) <= self.state.max_upload:
+            return False
+        self._json(413, {"error": "The upload is too large."})
+        self.close_connection = True
+        return True
 
     def _answer(self, body):
         state = self.state

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 import server
 
-from cluster_client import Cluster, KeyRefused, Refused, Unreachable, ValueChanged
+from cluster_client import Cluster, ClusterExecutor, KeyRefused, Refused, Unreachable, ValueChanged
 from cluster_client._errors import reported
 
 
@@ -209,3 +209,21 @@ def test_how_jobs_run_is_said_once_or_of_each(state: server.State) -> None:
     names = ("redundancy", "quorum", "checkRate", "timeoutMs")
     said = [[job.fields.get(name) for name in names] for job in state.jobs]
     assert said == [["quorum", 3, None, 5000], ["adaptive", None, 0.1, 5000]]
+
+
+@pytest.mark.parametrize("supports_expect", [True, False])
+def test_rejected_upload_fails_only_the_calls_that_need_it(state: server.State, supports_expect: bool) -> None:
+    state.set(max_upload=500_000, supports_expect=supports_expect, is_holding=True)
+    large = bytes(20 << 20)
+    with ClusterExecutor() as pool:
+        futures = [pool.submit(len, it) for it in (b"a", b"ab", large, bytes(100_000))]
+        futures += [pool.submit(lambda: len(large)), pool.submit(len, b"abc")]
+        state.set(is_holding=False)
+        outcomes = [it.exception(60).status if it.exception(60) else it.result() for it in futures]
+        assert outcomes == [1, 2, 413, 100_000, 413, 3]
+        results = pool.map(len, [b"a", bytes(600_000)], chunksize=2)
+        assert next(results) == 1
+        with pytest.raises(Refused, match="too large"):
+            next(results)
+    with pytest.raises(Refused, match="too large"):
+        Cluster()._calls.send("PUT", "/api/files/0", large, "application/octet-stream")

@@ -16,7 +16,7 @@ from ._job import Job
 from ._options import CallOptions, JobOptions
 from ._pickling._program import Packed, packed
 from ._session import Reader, Session
-from ._storage import Blob, DataSet, store_data
+from ._storage import Blob, DataSet, UploadFailed, store_data
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -132,7 +132,10 @@ class Cluster(Session):
             **self._fields_with(options),
         }
         job = {field: value for field, value in job.items() if value is not None}
-        started = self._uploads.submitted(lambda: self._calls.post("/api/jobs/run", job), blobs)
+        try:
+            started = self._uploads.submitted(lambda: self._calls.post("/api/jobs/run", job), blobs)
+        except UploadFailed as failed:
+            raise failed.error from None
         self._dispatcher.show_note(started.get("note"))
         return Job(self._calls, started["jobId"])
 

@@ -56,6 +56,14 @@ class Blob:
         return len(self.content) if isinstance(self.content, bytes) else 0
 
 
+class UploadFailed(Exception):
+    """One file cannot be uploaded, so the calls that need it get `error`."""
+
+    def __init__(self, blob: Blob, error: ClusterError) -> None:
+        super().__init__(str(error))
+        self.hash, self.error = blob.hash, error
+
+
 class Uploads:
     """The files that one client sends. Threads may share it."""
 
@@ -98,7 +106,7 @@ class Uploads:
         return self._paths[path][1]
 
     def send(self, blobs: Iterable[Blob]) -> None:
-        """Uploads those that were not sent before, several at a time."""
+        """Uploads those that were not sent before, several at a time. Raises `UploadFailed`."""
         if len(self._sent) > _MAX_REMEMBERED:
             self._sent.clear()
         queue = list({it.hash: it for it in blobs if it.hash not in self._sent}.values())
@@ -113,7 +121,11 @@ class Uploads:
                 try:
                     content = blob.content if isinstance(blob.content, bytes) else blob.content.read_bytes()
                     self._sent.add(store(self._calls, content, blob.hash))
+                except Refused as error:
+                    errors.append(UploadFailed(blob, error))
                 except Exception as error:
+                    if isinstance(error, OSError) and not isinstance(error, ClusterError):
+                        error = UploadFailed(blob, ClusterError(f"Cannot read {error.filename}: {error.strerror}"))
                     errors.append(error)
 
         others = range(min(len(queue), _PARALLEL_UPLOADS) - 1)

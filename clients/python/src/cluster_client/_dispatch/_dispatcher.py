@@ -16,7 +16,7 @@ from typing import Any
 
 from .._codec._exceptions import printable
 from .._job import ended_early
-from .._storage import Uploads
+from .._storage import UploadFailed, Uploads
 from .._transport._calls import Calls
 from .._transport._results import Line, Restorer
 from . import _exit
@@ -176,6 +176,8 @@ class Dispatcher:
         try:
             self._submit(follower)
             self._streams.follow(follower, self._receive)
+        except UploadFailed as failed:
+            self._fail_users(follower, failed)
         except BaseException as error:
             with self._lock:
                 tasks = [task for job in follower.jobs.values() for task in job.open]
@@ -187,6 +189,19 @@ class Dispatcher:
                 task.fail(error)
         finally:
             self._streams.remove(follower)
+
+    def _fail_users(self, follower: Follower, failed: UploadFailed) -> None:
+        """The other tasks of the batch go back to the front of the queue."""
+        assert follower.batch
+        tasks, users = follower.batch.tasks, follower.batch.users_of(failed.hash)
+        for task in users:
+            task.failed_upload = failed.hash
+        with self._lock:
+            self._in_flight -= len(tasks)
+            self._queue.extendleft(it for it in reversed(tasks) if not it.failed_upload)
+            self._sent()
+        for task in users:
+            task.fail(failed.error)
 
     def _next_batch(self) -> Batch | None:
         try:

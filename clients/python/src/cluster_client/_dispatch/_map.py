@@ -209,7 +209,12 @@ class Mapped:
         except futures.TimeoutError:
             raise OutOfTime(TOO_LATE) from None
         self._chunks.popleft()
-        if error is not None and again and not isinstance(error, _OF_JOBS):
+        is_of_argument = (
+            task.failed_upload
+            and again
+            and any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs)
+        )
+        if error is not None and again and (is_of_argument or not isinstance(error, _OF_JOBS)):
             # One call has made the whole item fail, and the others should not suffer for it.
             definitions, (callee, *calls) = again
             chunks = [self._chunk(definitions, (callee, call)) for call in calls]

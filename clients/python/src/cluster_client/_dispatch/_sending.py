@@ -83,6 +83,8 @@ class Task(Future[Any]):
         #: Notebooks show output under the cell that this context names.
         self.context = contextvars.copy_context()
         self.is_accepted = False
+        #: The file that could not be uploaded for it.
+        self.failed_upload: str | None = None
         self._is_started = False
 
     def result(self, timeout: float | None = None) -> Any:
@@ -115,6 +117,11 @@ class Task(Future[Any]):
         if self.start():
             with contextlib.suppress(InvalidStateError):
                 self.set_exception(error)
+
+    def names(self, digest: str) -> bool:
+        """Whether this file holds its definitions or one of its arguments."""
+        is_definitions = self.definitions is not None and self.definitions.key == digest
+        return is_definitions or any(blob.hash == digest for part in self.parts for blob in part.blobs)
 
     def drop_input(self) -> None:
         """Frees the arguments once the server has them."""
@@ -183,6 +190,11 @@ class Batch:
         text = base64.b64encode(definitions.payload).decode()
         self._room -= len(text)
         return definitions.key, text
+
+    def users_of(self, digest: str) -> list[Task]:
+        """The tasks that need a file: those that name it, or all for a file of the whole job."""
+        named = [it for it in self.tasks if it.names(digest)]
+        return named or self.tasks
 
     def job(self) -> tuple[str, list[Blob]]:
         """The JSON of the submission, and all files that it names."""

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import gzip
 import http.client
+import selectors
 import socket
 import ssl
 import threading
@@ -21,6 +22,10 @@ from .._errors import OutOfTime, Unreachable
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
+#: A body of this size is announced with `Expect: 100-continue`, so that the server can reject it unread.
+_ANNOUNCED_BYTES = 1 << 20
+#: Some proxies ignore the announcement.
+_CONTINUE_SECONDS = 1.0
 TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
 
 #: What the network raises.
@@ -46,6 +51,58 @@ def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
 def _close_all(connections: list[http.client.HTTPConnection]) -> None:
     while connections:
         connections.pop().close()
+
+
+def _exchange(
+    connection: http.client.HTTPConnection, method: str, target: str, body: bytes | None, headers: Mapping[str, str]
+) -> http.client.HTTPResponse:
+    """Sends a request, and reads the head of its response, also if the server rejects it before the body's end."""
+    if not body:
+        connection.request(method, target, None, headers)
+        return connection.getresponse()
+    is_announced = len(body) >= _ANNOUNCED_BYTES
+    expect = {"expect": "100-continue"} if is_announced else {}
+    sock, is_sent = connection.sock, False
+    connection.request(method, target, None, {**headers, **expect, "content-length": str(len(body))})
+    response = http.client.HTTPResponse(sock, method=method)
+    try:
+        if not is_announced or _may_continue(sock, response):
+            with contextlib.suppress(ConnectionError, ssl.SSLError):  # The response may say why.
+                _send(sock, body)
+                is_sent = True
+        response.begin()
+    except BaseException:
+        response.close()
+        raise
+    response.will_close |= not is_sent  # The server would take the next request for the rest of the body.
+    connection.response_class = lambda *_, **__: response  # type: ignore[assignment]
+    try:
+        return connection.getresponse()
+    finally:
+        del connection.response_class
+
+
+def _send(sock: socket.socket, body: bytes) -> None:
+    """In chunks, because the socket's timeout applies to a whole `sendall`."""
+    view = memoryview(body)
+    for start in range(0, len(view), _CHUNK_BYTES):
+        sock.sendall(view[start : start + _CHUNK_BYTES])
+
+
+def _may_continue(sock: socket.socket, response: http.client.HTTPResponse) -> bool:
+    """Whether the server wants the announced body. Its response stays unread."""
+    timeout, end = sock.gettimeout(), time.monotonic() + _CONTINUE_SECONDS
+    sock.setblocking(False)
+    try:
+        with selectors.DefaultSelector() as selector:
+            selector.register(sock, selectors.EVENT_READ)
+            while selector.select(end - time.monotonic()):
+                with contextlib.suppress(ssl.SSLWantReadError):  # It was a message of TLS itself.
+                    start = response.fp.peek(12)
+                    return bool(start) and b"100".startswith(start[9:12])
+        return True
+    finally:
+        sock.settimeout(timeout)
 
 
 class Http:
@@ -89,8 +146,7 @@ class Http:
     def _ask(
         self, connection: http.client.HTTPConnection, method: str, path: str, body: bytes, headers: Mapping[str, str]
     ) -> Answer:
-        connection.request(method, self._target(path), body or None, {**self._headers, **headers})
-        with closing(connection.getresponse()) as response:
+        with closing(_exchange(connection, method, self._target(path), body, {**self._headers, **headers})) as response:
             return Answer(response.status, response.headers, response.read())
 
     def stream(
@@ -107,11 +163,8 @@ class Http:
         """
         connection, is_used = self._connection(silence)
         try:
-            connection.request(
-                "POST" if body else "GET", self._target(path), body, {**self._headers, **(headers or {})}
-            )
-            line = connection.sock
-            response = connection.getresponse()
+            line, method = connection.sock, "POST" if body else "GET"
+            response = _exchange(connection, method, self._target(path), body, {**self._headers, **(headers or {})})
         except _BROKEN as error:
             connection.close()
             if is_used and not isinstance(error, TimeoutError):
