@@ -50,7 +50,7 @@ class State:
         self.progress = {}
         #: While true, submissions wait before they are accepted.
         self.is_holding = False
-        #: Replaces the device's line for an item.
+        #: Replaces the device's line for an item. A string "RAW text" is sent as that text.
         self.forged = None
         #: Larger uploads get 413, unread: in answer to `Expect` if that is supported, else by closing the connection.
         self.max_upload = None
@@ -245,7 +245,7 @@ class Handler(BaseHTTPRequestHandler):
             if isinstance(content, dict) and len(str(content.get("$bytes"))) > 4096:
                 buffer = base64.b64decode(content["$bytes"])
                 line = {**line, "value": {"$bytes": 0}, "buffers": [len(buffer)]}
-            text = json.dumps(line).encode() + b"\n" + buffer
+            text = re.sub('"RAW (.*?)"', r"\1", json.dumps(line)).encode() + b"\n" + buffer
             self.wfile.write(b"%x\r\n%s\r\n" % (len(text), text))
         self.wfile.write(b"0\r\n\r\n")
 

@@ -266,3 +266,11 @@ def test_a_call_that_never_ends_shows_its_output_and_progress(capsys: pytest.Cap
             assert next(job.logs(follow=True)) == next(job.logs()) == LogLine(1, 0, "[log] started")
         finally:
             pool._dispatcher.abandon()
+
+
+def test_long_integer_fails_only_its_item(cluster: Cluster, tmp_path: Path) -> None:
+    code = "import sys\ndef run(item):\n  sys.set_int_max_str_digits(0)\n  return 10**item"
+    job = cluster.run(program(tmp_path, code, "p.py"), items=[1, 5000, 2])
+    results = list(job.results())
+    assert [it.value for it in results] == [10, None, 100]
+    assert "more digits" in str(results[1].error)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import hashlib
 import itertools
 import os
 import socket
@@ -16,7 +17,7 @@ from pathlib import Path
 import pytest
 import server
 
-from cluster_client import Cluster, ClusterExecutor, KeyRefused, Refused, Unreachable, ValueChanged
+from cluster_client import Cluster, ClusterError, ClusterExecutor, KeyRefused, Refused, Unreachable, ValueChanged
 from cluster_client._errors import reported
 
 
@@ -227,3 +228,35 @@ def test_rejected_upload_fails_only_the_calls_that_need_it(state: server.State, 
             next(results)
     with pytest.raises(Refused, match="too large"):
         Cluster()._calls.send("PUT", "/api/files/0", large, "application/octet-stream")
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("1" * 5000, "more digits"),
+        (f"[[{'1' * 5000}], {{}}, []]", "more digits"),
+        ("[" * 99_999 + "]" * 99_999, "nested"),
+    ],
+    ids=["long integer", "nested long integer", "deep list"],
+)
+def test_unreadable_result_fails_only_its_call(state: server.State, text: str, words: str) -> None:
+    state.set(permits=0, is_holding=True, forged={"value": f"RAW {text}"})
+    with Cluster() as cluster:
+        first = cluster.submit(square, 0)
+        state.wait_for(lambda: "POST /api/calls" in state.asked)
+        bad, *others = (cluster.submit(square, it) for it in range(4))
+        state.set(permits=2, is_holding=False)
+        errors = first.exception(60), bad.exception(60)
+        state.set(permits=None, forged=None)
+    assert [type(it) is ClusterError and words in str(it) for it in errors] == [True, True]
+    assert [it.result() for it in others] == [1, 4, 9]
+
+
+def test_file_that_a_result_repeats_is_downloaded_once(state: server.State) -> None:
+    digest = hashlib.sha256(b"[1]").hexdigest()
+    state.files[digest] = b"[1]"
+    state.forged = {"value": [[[{"$file": digest}] * 50], {}, []]}
+    assert Cluster().submit(square, 1).result() == [b"[1]"] * 50
+    assert state.asked.count(f"GET /api/files/{digest}") == 1
+    state.forged = {"value": [[[{"$file": digest, "json": True}] * 50], {}, []]}
+    assert "a file is repeated" in str(Cluster().submit(square, 1).exception())

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._codec._exceptions import printable
-from ._errors import JobFailed, OutOfTime, Unreachable, out_of_time, reported
+from ._errors import ClusterError, JobFailed, OutOfTime, Refused, Unreachable, out_of_time, reported
 from ._options import Checks
 from ._transport._calls import Calls
 from ._transport._results import Restorer, follow
@@ -89,7 +89,7 @@ class Job:
             if _status(told) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
             raise _failure(told.get("error"), is_python=is_python)
-        return self._value(Restorer(self._calls).value(told["result"]), is_python=is_python)
+        return self._value(Restorer(self._calls, is_aggregate=True).value(told["result"]), is_python=is_python)
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
@@ -134,7 +134,14 @@ class Job:
     def _result(self, line: dict[str, Any], *, is_python: bool) -> Result:
         if error := line.get("error"):
             return Result(line["index"], None, reported(error, is_python=is_python))
-        value = Restorer(self._calls).value(line.get("rows", line.get("value")))
+        if "unreadable" in line:
+            return Result(line["index"], None, line["unreadable"])
+        try:
+            value = Restorer(self._calls).value(line.get("rows", line.get("value")))
+        except (Refused, Unreachable):
+            raise
+        except ClusterError as problem:
+            return Result(line["index"], None, problem)
         if "rows" in line:
             return Result(line["index"], value, None, value)
         rows = _rows(value)

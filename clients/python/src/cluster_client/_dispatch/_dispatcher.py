@@ -286,6 +286,8 @@ class Dispatcher:
 
     def _fulfil(self, task: Task, line: Line) -> None:
         try:
+            if "unreadable" in line:
+                raise line["unreadable"]
             if line["hasReferences"] and "value" in line:
                 line["value"] = Restorer(self._calls, line.get("buffers", ())).value(line["value"])
             value = task.read(line)

@@ -122,8 +122,10 @@ class Calls:
             return None
         try:
             return json.loads(answer.body)
-        except ValueError:
+        except (json.JSONDecodeError, UnicodeDecodeError):
             raise _stranger(self.http.url, answer.status) from None
+        except (ValueError, RecursionError) as error:
+            raise unreadable(error) from None
 
 
 class Pauses:
@@ -163,6 +165,18 @@ def refusal(url: str, status: int, content: bytes) -> ClusterError:
     if status == 401:
         return KeyRefused(f"{url} does not accept the key: {text}", status, body)
     return KeyRefused(text, status, body) if status == 403 else Refused(text, status, body)
+
+
+def unreadable(error: Exception) -> ClusterError:
+    """The error for a result that `json.loads` has rejected with `error`."""
+    if isinstance(error, RecursionError):
+        return ClusterError("The result is nested too deeply for Python to read: return a flatter value")
+    if isinstance(error, json.JSONDecodeError | UnicodeDecodeError):
+        return ClusterError("A device returned a malformed result: try again with redundancy")
+    return ClusterError(
+        "The result has an integer with more digits than Python reads from text (sys.set_int_max_str_digits): "
+        "return it with hex(), or use ClusterExecutor"
+    )
 
 
 def _stranger(url: str, status: int) -> Refused:

@@ -11,12 +11,14 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .._errors import ClusterError, Refused, Unreachable
-from ._calls import Calls
+from ._calls import Calls, unreadable
 from ._http import Stream
 
 #: Of the files of one result together. A device may name any file, any number of times.
 _MAX_FILE_BYTES = 1 << 30
 _HASH = re.compile(r"[0-9a-f]{64}")
+#: A string, a bracket, or a number that is too long for a field of the server.
+_TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[\[\]{}]|[-\d][\d.eE+-]{30,}')
 
 Line = dict[str, Any]
 
@@ -34,8 +36,7 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
             continue
         with contextlib.closing(stream):
             for block in stream.blocks():
-                # One array is faster to parse than its lines. Empty lines keep the connection alive.
-                lines = json.loads(b"[" + b",".join(filter(None, block.split(b"\n"))) + b"]")
+                lines = _parsed_lines([*filter(None, block.split(b"\n"))])  # Empty lines keep the connection alive.
                 if lines:
                     yield lines
                 pauses = calls.pauses()
@@ -47,6 +48,43 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
                 is_in_order = in_order or "seq" not in last  # also where the server knows no other order
                 place = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
         pauses.rest(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
+
+
+def _parsed_lines(texts: Sequence[bytes]) -> list[Line]:
+    try:
+        return json.loads(b"[" + b",".join(texts) + b"]")  # type: ignore[no-any-return]  # Faster than each line.
+    except (ValueError, RecursionError):
+        return [*map(_parsed_line, texts)]
+
+
+def _parsed_line(text: bytes | bytearray) -> Line:
+    """A line whose value Python cannot parse keeps the server's fields, and gets the error as `unreadable`."""
+    try:
+        line: Line = json.loads(text)
+    except (ValueError, RecursionError) as error:
+        line = _envelope(text)
+        line["unreadable"] = unreadable(error)
+    return line
+
+
+def _envelope(text: bytes | bytearray) -> Line:
+    """The line without long numbers, and without anything below its second level."""
+    kept, position, depth = bytearray(), 0, 0
+    for token in _TOKEN.finditer(text):
+        first = token[0][:1]
+        if first == b'"':
+            continue
+        depth += first in b"[{"
+        is_cut = depth == 3 if first in b"[{" else depth <= 2 and first not in b"]}"
+        if is_cut:
+            kept += text[position : token.start()] + b"null"
+        if is_cut or depth >= 3:
+            position = token.end()
+        depth -= first in b"]}"
+    with contextlib.suppress(ValueError):
+        if isinstance(line := json.loads(kept + text[position:]), dict):
+            return line
+    raise ClusterError("The stream of results is not JSON: check whether a proxy changes responses")
 
 
 def call_lines(stream: Stream) -> Iterator[Line]:
@@ -63,7 +101,7 @@ def call_lines(stream: Stream) -> Iterator[Line]:
             continue
         text, searched = pending[:end], 0
         del pending[: end + 1]
-        line: Line = json.loads(text) if text else {}
+        line: Line = _parsed_line(text) if text else {}
         line["hasReferences"] = b'"$' in text
         for number, length in enumerate(line.get("buffers", ())):
             while len(pending) < length:
@@ -79,14 +117,28 @@ def call_lines(stream: Stream) -> Iterator[Line]:
 class Restorer:
     """Replaces the references in one result with bytes. What is not a valid reference stays the object that it is."""
 
-    def __init__(self, calls: Calls, buffers: Sequence[bytes] = ()) -> None:
-        self._calls, self._buffers = calls, buffers
+    def __init__(self, calls: Calls, buffers: Sequence[bytes] = (), *, is_aggregate: bool = False) -> None:
+        """An aggregate has the results of many shards, which may be equal."""
+        self._calls, self._buffers, self._is_aggregate = calls, buffers, is_aggregate
         self._room = _MAX_FILE_BYTES
+        #: Each file is downloaded and stored once, however often it is named.
+        self._files: dict[str, bytes | None] = {}
 
-    def value(self, value: Any, *, is_from_file: bool = False) -> Any:
+    @property
+    def downloaded(self) -> int:
+        """The bytes of all files so far."""
+        return _MAX_FILE_BYTES - self._room
+
+    def value(self, value: Any) -> Any:
         """The restored value."""
+        try:
+            return self._value(value, is_from_file=False)
+        except RecursionError as error:
+            raise unreadable(error) from None
+
+    def _value(self, value: Any, *, is_from_file: bool) -> Any:
         if isinstance(value, list):
-            return [self.value(it, is_from_file=is_from_file) if isinstance(it, list | dict) else it for it in value]
+            return [self._value(it, is_from_file=is_from_file) if isinstance(it, list | dict) else it for it in value]
         if not isinstance(value, dict):
             return value
         if len(value) == 1:
@@ -99,21 +151,30 @@ class Restorer:
             if "$file" in value and (content := self._download(value["$file"])) is not None:
                 return content
         elif not is_from_file and value.keys() == {"$file", "json"} and value["json"] is True:
-            return self.value(self._parsed(value["$file"]), is_from_file=True)
-        return {name: self.value(it, is_from_file=is_from_file) for name, it in value.items()}
+            return self._value(self._parsed(value["$file"]), is_from_file=True)
+        return {name: self._value(it, is_from_file=is_from_file) for name, it in value.items()}
 
     def _parsed(self, digest: object) -> Any:
+        if isinstance(digest, str) and (earlier := self._files.get(digest)):  # Each use is parsed into new objects.
+            self._room -= len(earlier)
+            if not self._is_aggregate or self._room < 0:
+                raise ClusterError("A device returned a malformed result (a file is repeated): try with redundancy")
         text = self._download(digest)
         if text is None:
             raise ClusterError("The server does not have the file of a large result: run it again")
         try:
             return json.loads(text)
-        except (ValueError, RecursionError):
-            raise ClusterError("A device returned a malformed result: try again with redundancy") from None
+        except (ValueError, RecursionError) as error:
+            raise unreadable(error) from None
 
     def _download(self, digest: object) -> bytes | None:
         if not (isinstance(digest, str) and _HASH.fullmatch(digest)):
             return None
+        if digest not in self._files:
+            self._files[digest] = self._fetch(digest)
+        return self._files[digest]
+
+    def _fetch(self, digest: str) -> bytes | None:
         pauses = self._calls.pauses()
         while True:
             try:
