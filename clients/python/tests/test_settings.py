@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import json
+import sys
+from collections.abc import Iterator
 from pathlib import Path
+from typing import IO
 
 import pytest
+import server
 
-from cluster_client import ClusterError
+from cluster_client import Cluster, ClusterError, Unreachable
 from cluster_client._transport._settings import account, checked_url
 
 
@@ -24,6 +28,36 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def keep(home: Path, text: str, name: str = "login.json") -> None:
     (home / "cluster").mkdir(exist_ok=True)
     (home / "cluster" / name).write_text(text)
+
+
+@pytest.fixture
+def lock(home: Path) -> Iterator[IO[bytes]]:
+    """Held as `cluster up` holds it, until it is closed."""
+    (home / "cluster").mkdir(exist_ok=True)
+    with (home / "cluster" / "local.lock").open("wb") as file:
+        if sys.platform == "win32":
+            import msvcrt
+
+            msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
+        else:
+            import fcntl
+
+            fcntl.flock(file, fcntl.LOCK_EX)
+        yield file
+
+
+def test_key_of_a_killed_local_cluster_is_never_sent(home: Path, lock: IO[bytes]) -> None:
+    with server.running(home) as state:
+        keep(home, json.dumps({"host": state.url, "key": server.KEY}), "local.json")
+        http = Cluster()._calls.http
+        assert http.ask("GET", "/api/workers").status == 200
+        http.close()
+        lock.close()
+        with pytest.raises(Unreachable, match="Run `cluster up` again"):
+            http.ask("GET", "/api/workers")
+        with pytest.raises(ClusterError, match="No key"):
+            Cluster(state.url)
+        assert len(state.asked) == 1
 
 
 def test_arguments_count_before_the_environment_and_that_before_the_login(
@@ -44,6 +78,7 @@ def test_a_key_goes_to_its_own_server_alone(home: Path) -> None:
         account("http://other.example", None)
 
 
+@pytest.mark.usefixtures("lock")
 def test_a_running_local_cluster_comes_after_the_login_and_gets_no_other_key(home: Path) -> None:
     local = "http://127.0.0.1:4321", "local"
     keep(home, json.dumps({"host": local[0], "key": local[1]}), "local.json")
@@ -57,6 +92,7 @@ def test_a_running_local_cluster_comes_after_the_login_and_gets_no_other_key(hom
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"host": 1, "key": "k"}', '{"host": "nowhere", "key": "k"}'])
+@pytest.mark.usefixtures("lock")
 def test_a_malformed_file_of_a_local_cluster_counts_as_absent(home: Path, text: str) -> None:
     keep(home, text, "local.json")
     with pytest.raises(ClusterError, match=r"No key for http://127\.0\.0\.1:8080.*`cluster up`"):

@@ -26,7 +26,7 @@ from ._storage import Uploads
 from ._transport._calls import Calls
 from ._transport._http import Http
 from ._transport._results import Line
-from ._transport._settings import account
+from ._transport._settings import account, connection_check
 from ._values import warn
 
 Reader = Callable[[Line], list[Outcome]]
@@ -61,7 +61,7 @@ class Session(Executor, ABC):
         initializer: Packed | None = None,
     ) -> None:
         found = account(url, key)
-        self._calls = Calls(Http(found.url, found.key))
+        self._calls = Calls(Http(found.url, found.key, connection_check(found, key)))
         self._finder = Finder(self._calls)
         self._uploads = Uploads(self._calls)
         self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)

@@ -35,9 +35,9 @@ class RanLocally(UserWarning):
 
 
 @functools.cache
-def _shared_executor(server: Account) -> ClusterExecutor:
+def _shared_executor(_server: Account) -> ClusterExecutor:
     """One for each server, so that devices stay warm from one `Parallel` to the next."""
-    return ClusterExecutor(url=server.url, key=server.key, progress=False)
+    return ClusterExecutor(progress=False)
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]

@@ -108,7 +108,9 @@ def _may_continue(sock: socket.socket, response: http.client.HTTPResponse) -> bo
 class Http:
     """A server. Threads may share it; each request has a connection to itself."""
 
-    def __init__(self, url: str, key: str) -> None:
+    def __init__(self, url: str, key: str, check: Callable[[], None] = lambda: None) -> None:
+        """`check` runs before each new connection, and may raise `Unreachable`."""
+        self._check = check
         parts = urlsplit(url)
         self.url = url.replace(f"{parts.netloc.rpartition('@')[0]}@", "", 1) if "@" in parts.netloc else url
         self.is_near = parts.hostname in ("localhost", "127.0.0.1", "::1")
@@ -194,6 +196,7 @@ class Http:
         return idle, True
 
     def _open(self, seconds: float) -> http.client.HTTPConnection:
+        self._check()
         host, port, headers = self._proxy or (self._host, self._port, {})
         if self._tls:
             connection: http.client.HTTPConnection = http.client.HTTPSConnection(

@@ -6,11 +6,17 @@ import contextlib
 import json
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from .._errors import ClusterError
+from .._errors import ClusterError, Unreachable
+
+if sys.platform == "win32":
+    import msvcrt
+else:
+    import fcntl
 
 USUAL_URL = "http://127.0.0.1:8080"
 
@@ -83,12 +89,37 @@ def _kept() -> Account | None:
 
 
 def _local() -> Account | None:
-    """The server of a running `cluster up`."""
+    """The server of a running `cluster up`. One that was killed has left the file, but not its lock."""
+    path = _local_data() / "cluster" / "local.json"
     with contextlib.suppress(OSError, ValueError, ClusterError):
-        match json.loads((_local_data() / "cluster" / "local.json").read_bytes()):
-            case {"host": str(host), "key": str(key)}:
+        match json.loads(path.read_bytes()):
+            case {"host": str(host), "key": str(key)} if _is_locked(path.with_suffix(".lock")):
                 return Account(checked_url(host), key)
     return None
+
+
+def _is_locked(path: Path) -> bool:
+    with path.open("rb") as file:
+        try:
+            if sys.platform == "win32":
+                msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
+                msvcrt.locking(file.fileno(), msvcrt.LK_UNLCK, 1)
+            else:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except (BlockingIOError, PermissionError):
+            return True
+    return False
+
+
+def connection_check(found: Account, given_key: str | None) -> Callable[[], None]:
+    """A check for each new connection: once `cluster up` has ended, another program may listen on its port."""
+    is_local = not (given_key or os.environ.get("CLIENT_API_KEY")) and found == _local()
+
+    def check() -> None:
+        if is_local and found != _local():
+            raise Unreachable(f"The local cluster at {found.url} has stopped. Run `cluster up` again")
+
+    return check
 
 
 def _configuration() -> Path:
