@@ -48,6 +48,8 @@ class State:
         self.is_finishing = True
         #: Further members of progress lines.
         self.progress = {}
+        #: Further members of a job's status, which also has those.
+        self.status = {}
         #: While true, submissions wait before they are accepted.
         self.is_holding = False
         #: Replaces the device's line for an item. A string "RAW text" is sent as that text.
@@ -207,7 +209,7 @@ class Handler(BaseHTTPRequestHandler):
         if path == "/api/calls":
             return self._calls(body)
         if found := re.fullmatch(r"/api/jobs/(\d+)", path):
-            return 200, {"status": state.jobs[int(found[1])].status or "running"}
+            return 200, {"status": state.jobs[int(found[1])].status or "running", **state.progress, **state.status}
         if found := re.match(r"/api/jobs/(\d+)/logs\?after=(\d+)", self.path):  # Even with `follow`, it ends at once.
             lines = state.jobs[int(found[1])].logs[int(found[2]) :]
             return 200, "".join(f"{json.dumps(it)}\n" for it in lines).encode()

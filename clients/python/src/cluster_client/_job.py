@@ -14,6 +14,7 @@ from ._codec._exceptions import printable
 from ._errors import ClusterError, JobFailed, OutOfTime, Refused, Unreachable, out_of_time, reported
 from ._options import Checks
 from ._transport._calls import Calls
+from ._transport._reasons import reporting
 from ._transport._results import Restorer, follow
 
 _ENDED = ("done", "failed")
@@ -56,7 +57,10 @@ class Job:
     @property
     def details(self) -> dict[str, Any]:
         """All that the server tells of the job, but for its result."""
-        told: dict[str, Any] = self._calls.get(f"/api/jobs/{self.id}?result=none")
+        return self._details(None)
+
+    def _details(self, until: float | None) -> dict[str, Any]:
+        told: dict[str, Any] = self._calls.get(f"/api/jobs/{self.id}?result=none", until)
         return told
 
     @property
@@ -93,16 +97,19 @@ class Job:
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
-        until = None if timeout is None else time.monotonic() + timeout
+        with reporting(self._calls.http, self.id):
+            self._wait(None if timeout is None else time.monotonic() + timeout)
+
+    def _wait(self, until: float | None) -> None:
         pauses = self._calls.pauses(until)
-        while self.details["status"] not in _ENDED:
+        while self._details(until)["status"] not in _ENDED:
             try:
                 # The status stream ends with the job.
                 if stream := self._calls.stream(f"/api/jobs/{self.id}/stream", pauses, until):
                     with closing(stream):
                         for _ in stream.blocks():
                             pauses = self._calls.pauses(until)
-                    if self.details["status"] in _ENDED:
+                    if self._details(until)["status"] in _ENDED:
                         return
                     pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the status of job {self.id}"))
             except OutOfTime:
@@ -111,17 +118,16 @@ class Job:
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
         """What comes out of each item or shard, while the job runs; as it is ready, if not `in_order`."""
         is_python = self.details.get("task", {}).get("language") == "python"
-        for lines in follow(self._calls, self.id, in_order=in_order):
-            for line in lines:
-                if "index" in line:
-                    yield self._result(line, is_python=is_python)
+        with reporting(self._calls.http, self.id):
+            for lines in follow(self._calls, self.id, in_order=in_order):
+                yield from (self._result(line, is_python=is_python) for line in lines if "index" in line)
 
     def logs(self, follow: bool = False) -> Iterator[LogLine]:
         """The lines that running and finished shards have printed. With `follow`, continues until the job has ended."""
         seq, pauses = 0, self._calls.pauses()
         while follow and self.details["status"] not in _ENDED:
             if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", pauses):
-                with closing(stream):
+                with closing(stream), reporting(self._calls.http, self.id):
                     for block in stream.blocks():
                         pauses = self._calls.pauses()
                         for line in _log_lines(block):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from .._codec._exceptions import printable
+from .._transport._reasons import PAUSED, reason_in
 from ._output import LiveOutput
 from ._sending import Batch, Task
 
@@ -37,6 +37,9 @@ class AcceptedJob:
         self.progress: float | None = None
         self.waiting: str | None = None
         self.waiting_since = self.polled = self.begin
+        self._last_progress: dict[str, Any] | None = None
+        #: When the server last sent anything new, or was asked whether the job is paused.
+        self.checked = self.begin
         self.output = LiveOutput(job)
 
     def is_kept(self) -> bool:
@@ -65,17 +68,22 @@ class AcceptedJob:
         self.running |= dict.fromkeys(started, now)
         self.started = max(self.started, progress["started"])
         self.progress = progress.get("progress")
-        if self.waiting is None:
-            self.waiting_since = now
-        self.waiting = _waiting(progress)
+        if self.is_news(progress):
+            self._last_progress, self.checked = progress, now
+            self.wait_for(reason_in(progress))
         return list(started.values())
 
+    def is_news(self, progress: dict[str, Any]) -> bool:
+        """Whether a progress line differs from the previous one. Each response repeats the latest."""
+        return progress != self._last_progress
 
-def _waiting(progress: dict[str, Any]) -> str | None:
-    """Completes the sentence "f() is …"."""
-    if devices := progress.get("loading"):
-        return f"loading on {devices} device{'' if devices == 1 else 's'}"
-    reason = progress.get("waiting")
-    if reason == "no worker":
-        return "waiting for a device to connect"
-    return f"waiting for {printable(reason)}" if reason else None
+    def wait_for(self, reason: str | None) -> None:
+        """Records why nothing runs."""
+        if self.waiting is None:
+            self.waiting_since = time.monotonic()
+        self.waiting = reason
+
+    def may_be_paused(self) -> bool:
+        """Whether to ask for its status: progress lines do not mention a pause."""
+        is_idle = not self.running and self.waiting in (None, PAUSED)
+        return is_idle and time.monotonic() >= self.checked + _WORTH_TELLING_SECONDS

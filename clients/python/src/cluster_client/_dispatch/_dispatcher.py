@@ -106,7 +106,8 @@ class Dispatcher:
         with self._lock:
             jobs = [job for job in self._jobs.values() if job.sending is sending]
             reported = (len(it.tasks) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
-            return sum(max(it, 0.0) for it in reported), jobs[0].lasting_wait() if jobs else None
+            reason = next(filter(None, map(AcceptedJob.lasting_wait, jobs)), None)
+            return sum(max(it, 0.0) for it in reported), reason
 
     def show_note(self, note: object) -> None:
         """Logs the server's remark about a submission, once."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextvars
 import html
+import logging
 import sys
 import threading
 import time
@@ -100,6 +101,14 @@ def make_room() -> None:
         _TerminalBar.width = 0
         sys.stderr.write(f"\r{' ' * width}\r")
         sys.stderr.flush()
+
+
+def _erase_before_logging(_: logging.LogRecord) -> bool:
+    make_room()
+    return True
+
+
+logging.getLogger("cluster_client").addFilter(_erase_before_logging)
 
 
 class _TerminalBar:

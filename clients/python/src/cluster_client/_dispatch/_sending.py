@@ -59,8 +59,8 @@ class Sending:
         self.is_kept = False
         #: Whether `shutdown` and the end of the program wait for the tasks.
         self.is_awaited = True
-        #: Whether a progress bar shows why the tasks wait, and whether a note has.
-        self.has_bar = self.is_waiting_told = False
+        #: Whether a progress bar shows why the tasks wait.
+        self.has_bar = False
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     def files(self) -> dict[str, Blob]:

@@ -73,7 +73,7 @@ class Streams:
     def _request(
         self, follower: Follower, job: str | None, key: str, pauses: Pauses, receive: Callable[[Follower, Line], None]
     ) -> bool:
-        """Makes one request, and reads its response. Returns whether any line came."""
+        """Makes one request, and reads its response. Returns whether it brought anything new."""
         with self._lock:
             is_full = job and len(self._followers) >= _MAX_STREAMS
             previous = min(self._followers, key=lambda it: len(it.jobs)) if is_full else follower
@@ -81,18 +81,20 @@ class Streams:
         stream = follower.stream = self._open(followed, job, key, pauses)
         if stream is None:
             return False
-        has_lines = False
+        has_news = False
         with contextlib.closing(stream):
             for line in call_lines(stream):
-                has_lines = True
+                known = follower.jobs.get(line.get("jobId", ""))
+                # A response that always breaks off after the same progress line must not be repeated for ever.
+                has_news |= not (known and "progress" in line) or known.is_news(line["progress"])
                 if line.get("accepted") and follower.batch:
                     self._take_over(follower, previous)
                 receive(follower, line)
-        if follower.batch or (follower.jobs and not has_lines):
+        if follower.batch or (follower.jobs and not has_news):
             pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the results of calls"))
         elif follower.jobs:
             time.sleep(0.05)
-        return has_lines
+        return has_news
 
     def _open(self, followed: dict[str, int], job: str | None, key: str, pauses: Pauses) -> Stream | None:
         released = self._releases.take()

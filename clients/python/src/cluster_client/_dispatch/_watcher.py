@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from .._transport._calls import Calls
+from .._transport._reasons import PAUSED, Reporter, polled_reason
 from ._accepted import AcceptedJob
-
-_log = logging.getLogger("cluster_client")
 
 _WATCH_SECONDS = 0.5
 #: Logs that are read in each interval.
@@ -26,6 +24,7 @@ class Watcher:
     ) -> None:
         self._calls, self._lock, self._jobs, self._shows_output = calls, lock, jobs, shows_output
         self._is_running = False
+        self._reporter = Reporter(calls.http.url)
 
     def start(self) -> None:
         """Does nothing if the thread runs. The caller holds the lock."""
@@ -40,13 +39,29 @@ class Watcher:
             with self._lock:
                 jobs = list(self._jobs.values())
                 self._is_running = bool(jobs)
+                if not jobs:
+                    self._report(jobs)
+                    return
                 long = [it for it in jobs if it.has_long_call() and it.sending.options.is_captured]
-            if not jobs:
-                return
-            for job in jobs:
-                if (waiting := job.lasting_wait()) and not job.sending.has_bar and not job.sending.is_waiting_told:
-                    job.sending.is_waiting_told = True
-                    _log.warning("%s is %s (%s)", job.name, waiting, self._calls.http.url)
+            self._check_for_pause(jobs)
+            self._report(jobs)
             for job in sorted(long, key=lambda it: it.polled)[:_MAX_POLLS] if self._shows_output else ():
                 job.polled = time.monotonic()
-                job.output.poll(self._calls, job.tasks)
+                with contextlib.suppress(OSError, ValueError):  # The output is closed, and the reports must go on.
+                    job.output.poll(self._calls, job.tasks)
+
+    def _check_for_pause(self, jobs: Sequence[AcceptedJob]) -> None:
+        """One job in each interval."""
+        if job := min(filter(AcceptedJob.may_be_paused, jobs), key=lambda it: it.checked, default=None):
+            is_paused = polled_reason(self._calls.http, job.id) == PAUSED
+            with self._lock:
+                if job.may_be_paused():
+                    job.wait_for(PAUSED if is_paused else None)
+                job.checked = time.monotonic()
+
+    def _report(self, jobs: Sequence[AcceptedJob]) -> None:
+        waits: dict[str, str] = {}
+        for job in jobs:
+            if (reason := job.lasting_wait()) and not job.sending.has_bar:
+                waits.setdefault(reason, job.name)
+        self._reporter.report(waits)

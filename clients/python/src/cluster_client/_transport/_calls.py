@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import logging
 import random
+import ssl
 import time
 import uuid
 from collections.abc import Callable, Mapping
@@ -13,6 +15,10 @@ from typing import Any
 from .._errors import ClusterError, KeyRefused, OutOfTime, Refused, Unreachable
 from ._http import Answer, Http, Stream, packed
 
+_log = logging.getLogger("cluster_client")
+
+#: Shorter outages are not reported.
+_WORTH_TELLING_SECONDS = 3.0
 #: How long a server may be away that has answered before: it starts again, or the line is gone.
 _PATIENCE_SECONDS = 600
 #: The same for one that never has: its address may be wrong.
@@ -35,6 +41,8 @@ class Calls:
         self.has_answered = False
         #: Raises if the server is known not to come back.
         self.check_server: Callable[[], None] = lambda: None
+        #: The outages that were reported since the last success, so that several threads report one once.
+        self.outages: set[int] = set()
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
@@ -42,9 +50,9 @@ class Calls:
         limits: Mapping[str, int] = self.get("/api/public-config")["customJobLimits"]
         return limits
 
-    def get(self, path: str) -> Any:
-        """The JSON at a path."""
-        return self._json(self.insist("GET", path))
+    def get(self, path: str, until: float | None = None) -> Any:
+        """The JSON at a path. `until`, of the monotonic clock, limits the retries."""
+        return self._json(self.insist("GET", path, until=until))
 
     def post(self, path: str, body: object = None) -> Any:
         """Sends JSON, and gives what comes back. The server does it once, however often it has to be sent."""
@@ -78,6 +86,7 @@ class Calls:
                 continue
             self.has_answered = True
             if answer.status < 400:
+                self.outages.clear()
                 return answer
             after = answer.headers.get("retry-after")
             refused = refusal(self.http.url, answer.status, answer.body)
@@ -104,6 +113,7 @@ class Calls:
             return None
         self.has_answered = True
         if stream.status < 400:
+            self.outages.clear()
             return stream
         refused = refusal(self.http.url, stream.status, stream.read())
         stream.close()
@@ -135,6 +145,8 @@ class Pauses:
         self._calls, self._until = calls, until
         self._begin = time.monotonic()
         self._next = _FIRST_PAUSE
+        self._first_failure: float | None = None
+        self._reported: int | None = None
 
     def rest(self, error: Exception, after: str | None = None) -> None:
         """Waits, at least as many seconds as the server asks for.
@@ -147,12 +159,24 @@ class Pauses:
         pause = max(asked, self._next * random.uniform(0.5, 1))
         patience = _PATIENCE_SECONDS if self._calls.has_answered else _FIRST_PATIENCE_SECONDS
         now = time.monotonic()
-        if now + pause > self._begin + patience:
+        # Time does not cure a wrong certificate. After a success it may come from a captive portal.
+        is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._calls.has_answered
+        if is_misconfigured or now + pause > self._begin + patience:
             raise error
         if self._until is not None and now + pause > self._until:
             raise OutOfTime(str(error)) from error
+        self._first_failure = self._first_failure or now
+        if now + pause >= self._first_failure + _WORTH_TELLING_SECONDS or isinstance(error.__cause__, TimeoutError):
+            self._report(error)
         time.sleep(pause)
         self._next = min(self._next * 2, _LONGEST_PAUSE)
+
+    def _report(self, error: Exception) -> None:
+        outage = error.status if isinstance(error, Refused) else 0
+        if outage != self._reported and outage not in self._calls.outages:
+            self._calls.outages.add(outage)
+            _log.warning("Waiting for the server, for up to %d minutes. %s", _PATIENCE_SECONDS // 60, error)
+        self._reported = outage
 
 
 def refusal(url: str, status: int, content: bytes) -> ClusterError:

@@ -222,6 +222,9 @@ class Http:
 
     def _unreachable(self, error: Exception) -> Unreachable:
         cause = str(error) or type(error).__name__
+        if isinstance(error, ssl.SSLCertVerificationError):
+            advice = "For a private CA, set SSL_CERT_FILE to its certificate"
+            return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")
         return Unreachable(f"Cannot reach {self.url}: {cause}. Is the server running, and is this its address?")
 
 

@@ -1,0 +1,76 @@
+"""Reports why a job waits: each new reason, and each one that returns."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import logging
+import re
+import threading
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .._codec._exceptions import printable
+from .._errors import ClusterError
+from ._http import Http
+
+_log = logging.getLogger("cluster_client")
+
+_POLL_SECONDS = 3.0
+_REQUEST_SECONDS = 5.0
+PAUSED = "paused, until someone resumes its job"
+
+
+def reason_in(status: Mapping[str, Any]) -> str | None:
+    """Completes the sentence "f() is …" from a job's status or progress line."""
+    if status.get("controlState") == "paused":
+        return PAUSED
+    if devices := status.get("loading"):
+        return f"loading on {devices} device{'' if devices == 1 else 's'}"
+    reason = status.get("waiting")
+    if reason == "no worker":
+        return "waiting for a device to connect"
+    return f"waiting for {printable(reason)}" if reason else None
+
+
+def polled_reason(http: Http, job: str) -> str | None:
+    """Asks once. An outage gives None, because the request for the results reports it."""
+    with contextlib.suppress(ClusterError, ValueError):
+        response = http.ask("GET", f"/api/jobs/{job}?result=none", seconds=_REQUEST_SECONDS)
+        return reason_in(json.loads(response.body)) if response.status == 200 else None
+    return None
+
+
+class Reporter:
+    """Logs the reasons that did not hold at the previous report."""
+
+    def __init__(self, url: str) -> None:
+        self._url = url
+        self._current: set[str] = set()
+
+    def report(self, waits: Mapping[str, str]) -> None:
+        """`waits` has all reasons that hold now, each with the name of something that waits for it."""
+        previous, self._current = self._current, set()
+        for reason, name in waits.items():
+            kind = re.sub(r"\d+ (device)s?|\d+", r"\1", reason)  # Another number of devices is not a new reason.
+            if kind not in previous and kind not in self._current:
+                _log.warning("%s is %s (%s)", name, reason, self._url)
+            self._current.add(kind)
+
+
+@contextlib.contextmanager
+def reporting(http: Http, job: str) -> Iterator[None]:
+    """Polls the status of a job while the caller waits for it."""
+    is_over, reporter = threading.Event(), Reporter(http.url)
+
+    def poll() -> None:
+        while not is_over.wait(_POLL_SECONDS):
+            reason = polled_reason(http, job)
+            reporter.report({reason: f"The job {job}"} if reason else {})
+
+    with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
+        threading.Thread(target=poll, name="cluster-watch", daemon=True).start()
+    try:
+        yield
+    finally:
+        is_over.set()

@@ -1,0 +1,83 @@
+"""Every wait ends, or says why it goes on."""
+
+import contextlib
+
+import pytest
+from test_futures import until
+
+from cluster_client import Cluster, ClusterExecutor, Unreachable
+
+
+@pytest.fixture(autouse=True)
+def quick_clocks(monkeypatch):
+    monkeypatch.setattr("cluster_client._dispatch._watcher._WATCH_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 0.02)
+    monkeypatch.setattr("cluster_client._transport._reasons._POLL_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._transport._calls._WORTH_TELLING_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._transport._calls._FIRST_PAUSE", 0.01)
+
+
+@pytest.fixture
+def idle_pool(state):
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        yield pool
+        state.set(permits=None, cut_after=None)
+
+
+def test_each_new_reason_is_reported_and_one_that_returns(state, idle_pool, caplog):
+    idle_pool.submit(abs, 1)
+    expected = []
+    for progress, status, reason in [
+        ({"loading": 1}, {}, "loading on 1 device"),
+        ({"waiting": "no worker"}, {}, "waiting for a device to connect"),
+        ({}, {"controlState": "paused"}, "paused, until someone resumes its job"),
+        ({"waiting": "no worker"}, {}, "waiting for a device to connect"),
+    ]:
+        state.set(progress=progress, status=status)
+        expected.append(f"abs() is {reason} ({state.url})")
+        until(lambda: len(caplog.messages) >= len(expected))
+    assert caplog.messages == expected
+
+
+def test_later_call_reports_the_same_reason_again(state, idle_pool, caplog):
+    state.progress = {"waiting": "no worker"}
+    for count in 1, 2:
+        future = idle_pool.submit(abs, 1)
+        until(lambda count=count: len(caplog.messages) == count)
+        future.cancel()
+        until(lambda: not idle_pool._dispatcher._watcher._is_running)
+
+
+def test_each_outage_is_reported_once(state, caplog):
+    with ClusterExecutor() as pool:
+        for _ in range(2):
+            state.faults = [("POST /api/calls", (status, {})) for status in (503, 503, 429)]
+            assert pool.submit(abs, -1).result() == 1
+    reported = [f"Waiting for the server, for up to 10 minutes. status {it} of the tests" for it in (503, 429)]
+    assert caplog.messages == reported * 2
+
+
+def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, caplog, monkeypatch):
+    monkeypatch.setattr("cluster_client._transport._calls._PATIENCE_SECONDS", 1)
+    future = idle_pool.submit(abs, 1)
+    until(lambda: future.is_accepted)
+    state.set(permits=None, cut_after=0)
+    assert isinstance(future.exception(60), Unreachable)
+    assert "stopped sending the results" in caplog.text
+
+
+def test_wait_for_a_job_reports_its_reason(state, idle_pool, caplog):
+    state.status = {"waiting": "no worker"}
+    until(lambda future=idle_pool.submit(abs, 1): future.is_accepted)  # noqa: B008
+    state.jobs[0].logs = [{"seq": 1, "shard": 0, "line": "a"}]
+    with contextlib.closing(Cluster().job("0").logs(follow=True)) as lines:
+        next(lines)
+        until(lambda: caplog.messages)
+    assert caplog.messages == [f"The job 0 is waiting for a device to connect ({state.url})"]
+
+
+def test_timeout_of_a_wait_for_a_job_holds_during_an_outage(state):
+    state.faults = [("GET /api/jobs", (503, {}))] * 100
+    with pytest.raises(TimeoutError):
+        Cluster().job("0").wait(0.1)
