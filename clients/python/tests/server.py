@@ -19,7 +19,7 @@ class Job:
     def __init__(self, fields):
         self.fields = fields
         self.items = fields["items"]
-        self.started = 0
+        self.started = self.received = 0
         self.results = []
         self.logs = []
         self.is_cancelled = self.is_released = False
@@ -57,6 +57,8 @@ class State:
         #: Larger uploads get 413, unread: in answer to `Expect` if that is supported, else by closing the connection.
         self.max_upload = None
         self.supports_expect = True
+        #: Whether it knows `received`, as released servers do not.
+        self.acknowledges = True
         self.answers = {}
         self.asked = []
         self.connections = self.streams = 0
@@ -158,7 +160,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def _answer(self, body):
         state = self.state
-        state.asked.append(f"{self.command} {self.path}")
+        state.asked.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
         if (self.headers["authorization"], self.headers["x-client-token"]) not in state.accepted:
             return self._json(401, {"error": "Unauthorized"})
         for number, (pattern, fault) in enumerate(state.faults):
@@ -172,7 +174,7 @@ class Handler(BaseHTTPRequestHandler):
                 status, headers = fault
                 return self._json(status, {"error": f"status {status} of the tests"}, headers)
         status, told = self._do(body)
-        if self.path == "/api/calls" and status == 200:
+        if self.path.startswith("/api/calls") and status == 200:
             return self._stream(told, json.loads(body).get("follow", {}))
         return self._json(status, told)
 
@@ -223,6 +225,10 @@ class Handler(BaseHTTPRequestHandler):
         assert len(body) <= 8 << 20 and len(request.get("follow", ())) <= 256
         for job in request.get("release", ()):
             state.jobs[int(job)].is_cancelled = state.jobs[int(job)].is_released = True
+        if "received" in request and not state.acknowledges:
+            return 400, {"error": "unknown field `received`"}
+        for job, seq in request.get("received", {}).items():
+            state.jobs[int(job)].received = seq
         if "job" not in request:
             return 200, None
         job = request["job"]
@@ -254,7 +260,7 @@ class Handler(BaseHTTPRequestHandler):
     def _lines(self, accepted, followed):
         state, sent = self.state, {}
         if accepted is not None:
-            yield {"jobId": accepted, "accepted": True}
+            yield {"jobId": accepted, "accepted": True, **({"acknowledge": True} if state.acknowledges else {})}
             followed[accepted] = 0
 
         def news():

@@ -1,6 +1,7 @@
 """The `Executor` contract and the requests behind it, against a server whose progress the tests control."""
 
 import gc
+import hashlib
 import signal
 import subprocess
 import sys
@@ -11,7 +12,7 @@ from concurrent.futures import FIRST_EXCEPTION, CancelledError, TimeoutError, as
 import pytest
 from values import Plain
 
-from cluster_client import ClusterError, ClusterExecutor, Refused
+from cluster_client import Cluster, ClusterError, ClusterExecutor, Refused
 
 
 @pytest.fixture(autouse=True)
@@ -55,6 +56,47 @@ def test_only_the_first_map_of_a_function_stays_in_the_job_list(state):
         for _ in range(3):
             assert list(pool.map(square, range(3))) == [0, 1, 4]
     assert [job.is_released for job in state.jobs] == [False, True, True]
+
+
+def test_large_results_are_acknowledged_while_their_job_runs_and_the_rest_at_shutdown(state):
+    state.permits = 2
+    with ClusterExecutor() as pool:
+        results = pool.map(bytes, [3 << 20, 3 << 20, 1])
+        state.wait_for(lambda: state.jobs and state.jobs[0].received == 2)
+        state.set(permits=None)
+        assert [*map(len, results)] == [3 << 20, 3 << 20, 1]
+    assert [(job.received, job.is_released) for job in state.jobs] == [(3, False)]
+
+
+def test_result_is_not_acknowledged_before_its_file_has_arrived(state):
+    digest = hashlib.sha256(b"x").hexdigest()
+    state.files[digest], state.forged = b"x", {"value": [[{"$file": digest}], {}, []]}
+    state.faults = [("GET /api/files", (503, {}))] * 100
+    with Cluster() as cluster:
+        results = cluster.map(square, [1])
+        until(lambda: len(state.faults) < 99)
+        cluster._dispatcher._releases.flush()
+        received, state.faults = state.jobs[0].received, []
+        assert (received, list(results)) == (0, [b"x"])
+    assert state.jobs[0].received == 1
+
+
+def test_failed_acknowledgement_is_repeated(state, monkeypatch):
+    monkeypatch.setattr("cluster_client._dispatch._releases._DELAY_SECONDS", 0.01)
+    state.permits = 0
+    with ClusterExecutor() as pool:
+        results = pool.map(square, [1])
+        until(lambda: pool._dispatcher._jobs)
+        state.set(faults=[("POST /api/calls", (503, {}))] * 2, permits=None)
+        state.wait_for(lambda: state.jobs[0].received)
+    assert (list(results), state.faults) == ([1], [])
+
+
+def test_older_server_keeps_only_jobs_with_small_results(state):
+    state.acknowledges = False
+    with ClusterExecutor() as pool:
+        assert [*pool.map(square, [3]), *map(len, pool.map(bytes, [2 << 20]))] == [9, 2 << 20]
+    assert [job.is_released for job in state.jobs] == [False, True]
 
 
 def test_calls_that_come_while_a_request_waits_form_one_job(state):

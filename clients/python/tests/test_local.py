@@ -118,6 +118,19 @@ def test_several_clusters_run_at_once_and_stop_with_their_block():
 
 
 @pytest.mark.usefixtures("program")
+def test_calls_of_an_earlier_cluster_are_deleted_and_programs_stay(tmp_path):
+    (tmp_path / "job.js").write_text("return 1")
+    with LocalCluster(worker=False) as local:
+        client = Cluster(local.url, local.key)
+        job = client.run(tmp_path / "job.js")
+        client.map(abs, [1])
+        client.shutdown()
+        assert len(local._calls.get("/api/jobs")["jobs"]) == 2
+    with LocalCluster(worker=False) as local:
+        assert [it["jobId"] for it in local._calls.get("/api/jobs")["jobs"]] == [job.id]
+
+
+@pytest.mark.usefixtures("program")
 def test_a_failing_constructor_leaves_no_process():
     with pytest.raises(ValueError, match="max_workers"):
         LocalCluster(0, worker=False)

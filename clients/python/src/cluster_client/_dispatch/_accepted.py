@@ -11,6 +11,8 @@ from ._sending import Batch, Task
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0
+#: Unless its results are larger than this, and the server cannot free them.
+_MAX_KEPT_BYTES = 1 << 20
 #: A job may lack devices for a moment, as while a server starts, and devices usually load it faster than this.
 _WORTH_TELLING_SECONDS = 3.0
 #: The log is only read for a call that has run this long.
@@ -20,7 +22,9 @@ _LONG_CALL_SECONDS = 1.0
 class AcceptedJob:
     """The dispatcher's lock guards all fields."""
 
-    def __init__(self, job: str, batch: Batch) -> None:
+    def __init__(self, job: str, batch: Batch, *, is_acknowledged: bool) -> None:
+        #: Whether the server frees results once the client has them. Older ones keep them as long as the job.
+        self.is_acknowledged = is_acknowledged
         self.id, self.sending = job, batch.sending
         self.name = batch.tasks[0].name
         #: The tasks without a result, by index.
@@ -30,7 +34,9 @@ class AcceptedJob:
         self._is_kept, batch.sending.is_kept = batch.sending.is_kept, False
         self.begin = time.monotonic()
         self.size = len(batch.tasks)
-        self.seq = self.started = 0
+        self.seq = self.started = self.result_bytes = 0
+        #: The `seq` of the results whose files are being downloaded.
+        self.downloading: set[int] = set()
         #: When devices got the tasks that have no result yet, oldest first.
         self.running: dict[int, float] = {}
         #: The done part of the job, if running calls report their progress.
@@ -44,6 +50,8 @@ class AcceptedJob:
 
     def is_kept(self) -> bool:
         """Whether it stays in the server's job list if it ends now."""
+        if not self.is_acknowledged and self.result_bytes > _MAX_KEPT_BYTES:
+            return False
         return self._is_kept or time.monotonic() >= self.begin + _KEPT_SECONDS
 
     def lasting_wait(self) -> str | None:
@@ -59,7 +67,15 @@ class AcceptedJob:
         """The task that a result is for. None for a repeated result: during a takeover, two streams may deliver it."""
         self.running.pop(index, None)
         self.seq = max(self.seq, seq)
+        if index in self.tasks:
+            self.downloading.add(seq)
         return self.tasks.pop(index, None)
+
+    def received(self, seq: int, size: int) -> int:
+        """Records that a result and its files have arrived. Returns the `seq` up to which all have."""
+        self.downloading.discard(seq)
+        self.result_bytes += size
+        return min(self.downloading, default=self.seq + 1) - 1
 
     def update(self, progress: dict[str, Any]) -> list[Task]:
         """Applies a progress line, and returns the tasks that devices have got since the last one."""

@@ -31,6 +31,10 @@ _log = logging.getLogger("cluster_client")
 
 #: A thread without work ends after this long.
 _IDLE_SECONDS = 2.0
+#: A finished job with more results than this is deleted at once, instead of with the next submission.
+_LARGE_JOB_BYTES = 4 << 20
+#: A `seq` beyond that of any result.
+_ALL_RESULTS = 2**31 - 1
 
 
 class Dispatcher:
@@ -130,12 +134,15 @@ class Dispatcher:
     def _retire(self, job: AcceptedJob) -> None:
         del self._jobs[job.id]
         self._streams.forget(job)
-        if job.tasks:
-            self._in_flight -= len(job.tasks)
-            job.tasks.clear()
-            self._releases.stop(job.id, is_kept=job.is_kept())
-        elif not job.is_kept():
-            self._releases.delete(job.id)
+        is_unfinished = bool(job.tasks)
+        self._in_flight -= len(job.tasks)
+        job.tasks.clear()
+        if not job.is_kept():
+            self._releases.release(job.id, is_urgent=is_unfinished or job.result_bytes > _LARGE_JOB_BYTES)
+        elif is_unfinished:
+            self._releases.cancel(job.id)
+            if job.is_acknowledged:  # It may have finished meanwhile, and then keeps its results.
+                self._releases.acknowledge(job.id, _ALL_RESULTS, 0)
         self._wake()
 
     # Sending
@@ -260,7 +267,7 @@ class Dispatcher:
             batch, follower.batch = follower.batch, None
             if batch is None:
                 return
-            job = AcceptedJob(line["jobId"], batch)
+            job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
             self._jobs[job.id] = follower.jobs[job.id] = job
             for task in batch.tasks:
                 task.drop_input()
@@ -282,15 +289,25 @@ class Dispatcher:
             self._in_flight -= 1
             self._wake()
         line["shown"] = job.output.take(line["index"])
-        if task.start():
+        restorer = Restorer(self._calls, line.get("buffers", ()))
+        try:
+            if task.start() and line["hasReferences"] and "value" in line:
+                line["value"] = restorer.value(line["value"])
+        except Exception as error:
+            line["unreadable"] = error
+        # Before the task is done, because a program may end as soon as it is.
+        with self._lock:
+            size = line["size"] + restorer.downloaded
+            seq = job.received(line["seq"], size)
+            if job.is_acknowledged:
+                self._releases.acknowledge(job.id, seq, size)
+        if not task.done():
             task.context.run(self._fulfil, task, line)
 
     def _fulfil(self, task: Task, line: Line) -> None:
         try:
             if "unreadable" in line:
                 raise line["unreadable"]
-            if line["hasReferences"] and "value" in line:
-                line["value"] = Restorer(self._calls, line.get("buffers", ())).value(line["value"])
             value = task.read(line)
         except Exception as error:
             task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.

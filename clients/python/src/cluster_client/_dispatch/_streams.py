@@ -97,13 +97,13 @@ class Streams:
         return has_news
 
     def _open(self, followed: dict[str, int], job: str | None, key: str, pauses: Pauses) -> Stream | None:
-        released = self._releases.take()
-        body = json.dumps({"follow": followed, "release": released}, separators=(",", ":"))
+        taken = self._releases.take()
+        body = json.dumps({"follow": followed, **taken}, separators=(",", ":"))
         headers = {**JSON, "idempotency-key": key} if job else JSON
         stream = None
         try:
             content = (f'{body[:-1]},"job":{job}}}' if job else body).encode()
-            stream = self._calls.stream("/api/calls", pauses, None, content, headers)
+            stream = self._calls.stream("/api/calls?acknowledge=1", pauses, None, content, headers)
         except Refused as error:
             if error.status in (404, 405) and "missing" not in error.body:
                 text = f"{self._calls.http.url} has no route /api/calls: upgrade the server, or check the base path"
@@ -111,7 +111,7 @@ class Streams:
             raise
         finally:
             if stream is None:
-                self._releases.put_back(released)
+                self._releases.put_back(taken)
         return stream
 
     def _take_over(self, follower: Follower, previous: Follower) -> None:

@@ -17,6 +17,7 @@ from .._dispatch._dispatcher import Dispatcher
 from .._dispatch._sending import Files
 from .._executor import ClusterExecutor
 from .._options import JobOptions
+from .._transport._calls import Calls
 from .._transport._http import Http
 from ._managed import ManagedProcess
 from ._view import LocalView
@@ -80,6 +81,8 @@ class LocalCluster(ClusterExecutor):
                 **submission_fields,
             )
             self._calls.check_server = self._process.check
+            if data_dir is None:
+                _delete_earlier_calls(self._calls)
             self._view = LocalView(self._process, self._calls.http)
             self._view.show()
             if announced.worker_error:
@@ -129,6 +132,18 @@ class LocalCluster(ClusterExecutor):
 
     def _ipython_display_(self) -> None:
         self._view.show()
+
+
+def _delete_earlier_calls(calls: Calls) -> None:
+    """The programs that made the calls in a reused directory are gone. The server ignores jobs of other kinds."""
+    after = ""
+    while True:
+        page = calls.get(f"/api/jobs?limit=500{after}")
+        if page["jobs"]:
+            calls.post("/api/calls", {"release": [it["jobId"] for it in page["jobs"]]})
+        if not page.get("next"):
+            return
+        after = f"&after={page['next']}"
 
 
 def _server_flag(name: str, value: object) -> str:

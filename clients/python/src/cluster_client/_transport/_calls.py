@@ -9,6 +9,7 @@ import ssl
 import time
 import uuid
 from collections.abc import Callable, Mapping
+from email.message import Message
 from functools import cached_property
 from typing import Any
 
@@ -90,7 +91,7 @@ class Calls:
                 return answer
             after = answer.headers.get("retry-after")
             refused = refusal(self.http.url, answer.status, answer.body)
-            if answer.status not in _PASSING and not (answer.status == 409 and after):
+            if not is_transient(answer.status, answer.headers):
                 raise refused
             pauses.rest(refused, after)
 
@@ -118,7 +119,7 @@ class Calls:
         refused = refusal(self.http.url, stream.status, stream.read())
         stream.close()
         after = stream.headers.get("retry-after")
-        if stream.status not in _PASSING and not (stream.status == 409 and after):
+        if not is_transient(stream.status, stream.headers):
             raise refused
         pauses.rest(refused, after)
         return None
@@ -177,6 +178,11 @@ class Pauses:
             self._calls.outages.add(outage)
             _log.warning("Waiting for the server, for up to %d minutes. %s", _PATIENCE_SECONDS // 60, error)
         self._reported = outage
+
+
+def is_transient(status: int, headers: Message) -> bool:
+    """Whether the same request may succeed later."""
+    return status in _PASSING or (status == 409 and "retry-after" in headers)
 
 
 def refusal(url: str, status: int, content: bytes) -> ClusterError:

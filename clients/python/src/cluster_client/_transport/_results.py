@@ -88,7 +88,10 @@ def _envelope(text: bytes | bytearray) -> Line:
 
 
 def call_lines(stream: Stream) -> Iterator[Line]:
-    """The complete lines of a response of `POST /api/calls`. `buffers` holds the bytes that followed a line."""
+    """The complete lines of a response of `POST /api/calls`. `buffers` holds the bytes that followed a line.
+
+    `size` counts the bytes of both.
+    """
     pending = bytearray()
     searched = 0
     while True:
@@ -103,6 +106,7 @@ def call_lines(stream: Stream) -> Iterator[Line]:
         del pending[: end + 1]
         line: Line = _parsed_line(text) if text else {}
         line["hasReferences"] = b'"$' in text
+        line["size"] = len(text) + sum(line.get("buffers", ()))
         for number, length in enumerate(line.get("buffers", ())):
             while len(pending) < length:
                 if not (chunk := stream.chunk()):
