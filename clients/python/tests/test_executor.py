@@ -26,7 +26,7 @@ from random import random as draw
 import pytest
 from values import Mood, Pair, Plain, Point, check_round_trips, same
 
-from cluster_client import CannotTravel, ClusterExecutor, RemoteError
+from cluster_client import CannotTravel, ClusterExecutor, InterpreterCrashed, RemoteError
 
 T = typing.TypeVar("T")
 
@@ -276,6 +276,16 @@ def test_exceptions_that_do_not_exist_here(pool):
     assert str(pool.submit(unknown, Exception).exception()) == "Trouble: own"
     assert isinstance(pool.submit(sys.exit, 3).exception(), RemoteError)
     assert pool.submit(lambda: ValueError(1)).result().args == (1,)
+
+
+def test_crashed_interpreter_is_named_and_replaced(real_pool):
+    def own():
+        raise RuntimeError("unreachable")
+
+    for crash, cause in (os.abort, "RuntimeError"), (lambda: os._exit(3), r"exit\(3\)"):
+        with pytest.raises(InterpreterCrashed, match=f"interpreter crashed on a device .*{cause}"):
+            real_pool.submit(crash).result()
+    assert type(real_pool.submit(own).exception()) is RuntimeError
 
 
 def test_output_and_warnings_reach_the_caller(pool, capsys):

@@ -73,6 +73,16 @@ class RemoteError(ClusterError):
         return f"{self.type}: {message}" if message else self.type
 
 
+class InterpreterCrashed(RemoteError, RuntimeError):
+    """Python itself ended on a device, instead of raising an exception. `type` is the browser's name for the cause."""
+
+    def __str__(self) -> str:
+        return (
+            f"The Python interpreter crashed on a device ({super().__str__()}). "
+            "Look for os.abort() or os._exit(), very deep recursion, too much memory, or a bug in compiled code"
+        )
+
+
 class RemoteTraceback(Exception):
     """The cause of what job code raised: where that was, on the device."""
 
@@ -102,12 +112,22 @@ def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
     own: Exception | None = None
     if type_name == "Timeout":
         own = out_of_time(message)
+    elif is_python and _is_crash(type_name, message, str(error.get("stack") or "")):
+        own = InterpreterCrashed(message, type_name)
     elif is_python:
         own = _builtin(type_name, [_argument(type_name, message)])
     stack = error.get("stack")
     if not stack and error.get("line"):
         stack = f"line {error['line']}"
     return _with_cause(own or RemoteError(message, type_name), stack)
+
+
+def _is_crash(type_name: str, message: str, stack: str) -> bool:
+    """An error that unwound the interpreter's WebAssembly has the browser's stack instead of a traceback."""
+    if 'File "' in stack:
+        return False
+    has_exited = type_name == "Exit" and message.startswith("Program terminated")
+    return has_exited or message.startswith("Executor failed: ") or "wasm-function" in stack or "[wasm code]" in stack
 
 
 def out_of_time(message: str) -> Exception:

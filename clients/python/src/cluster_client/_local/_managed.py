@@ -141,8 +141,10 @@ def _program() -> Path:
 def _has_up(program: Path) -> bool:
     """Graphviz also installs a program called `cluster`."""
     try:
-        done = subprocess.run([program, "up", "--help"], input=b"", capture_output=True, check=False, **_DETACHED)
-    except OSError:
+        done = subprocess.run(
+            [program, "up", "--help"], input=b"", capture_output=True, check=False, timeout=_STOP_SECONDS, **_DETACHED
+        )
+    except (OSError, subprocess.TimeoutExpired):
         return False
     return done.returncode == 0 and b"--no-worker" in done.stdout
 
