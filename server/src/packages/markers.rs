@@ -2,6 +2,7 @@
 
 use pep440_rs::{Version, VersionSpecifier};
 
+/// The values that `platform` and `sys` report in the Pyodide that devices run.
 const ENVIRONMENT: [(&str, &str); 12] = [
     ("extra", ""),
     ("implementation_name", "cpython"),
@@ -9,9 +10,9 @@ const ENVIRONMENT: [(&str, &str); 12] = [
     ("os_name", "posix"),
     ("platform_machine", "wasm32"),
     ("platform_python_implementation", "CPython"),
-    ("platform_release", ""),
+    ("platform_release", "5.0.3"),
     ("platform_system", "Emscripten"),
-    ("platform_version", ""),
+    ("platform_version", "#1"),
     ("python_full_version", "3.14.2"),
     ("python_version", "3.14"),
     ("sys_platform", "emscripten"),
@@ -93,6 +94,23 @@ fn compare(left: &str, operator: &str, right: &str) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn environment_matches_the_shipped_runtime() {
+        let lock = include_str!("../../../worker-wasm/languages/python/pyodide-lock.json");
+        let lock: serde_json::Value = serde_json::from_str(lock).unwrap();
+        let info = |name: &str| lock["info"][name].as_str().unwrap();
+        let (platform, release) = info("platform").split_once('_').unwrap();
+        for (name, value) in [
+            ("sys_platform", platform),
+            ("platform_release", &release.replace('_', ".")),
+            ("platform_machine", info("arch")),
+            ("python_full_version", info("python")),
+            ("implementation_version", info("python")),
+        ] {
+            assert_eq!(holds(&format!("{name} == '{value}'")), Some(true), "{name}");
+        }
+    }
 
     #[test]
     fn markers_are_evaluated_for_devices() {
