@@ -119,7 +119,8 @@ impl Sessions {
         is_own
     }
 
-    /// Ends a session and discards its connection, if any. Returns its worker.
+    /// Ends a session and closes its connection. Returns its worker only if it was still connected: the disconnection of
+    /// a detached session has been counted already.
     pub(super) fn end(&mut self, session: SessionId) -> Option<WorkerId> {
         let ended = self.known.remove(&session)?;
         ended.socket?.outbox.dismiss(ByeReason::Replaced);

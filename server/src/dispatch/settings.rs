@@ -21,11 +21,11 @@ fn as_millis(sec: u64) -> Option<u64> {
 }
 
 settings! {
-    /// Maximum number of events kept per job.
+    /// Limits of the job event log.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub struct EventSettings: "Job events";
 
-    /// Limits of the job event log.
+    /// Maximum number of events kept per job.
     JOB_EVENT_BUFFER_SIZE = "4000", int(100, MAX_SAFE_INTEGER) => max_count: usize;
     /// Maximum size of the events kept per job, in bytes.
     JOB_EVENT_BUFFER_MAX_BYTES = "33554432", int(MIB, MAX_SAFE_INTEGER) => max_bytes: usize;
