@@ -94,7 +94,7 @@ impl Acme {
         issuer.resolver.clear_challenges();
         let text = text.context("the CA did not complete the order in time")??;
         let certificate = parse(&text).context("the CA's certificate is unusable")?;
-        if let Err(error) = issuer.storage.save(CERTIFICATE, &text) {
+        if let Err(error) = issuer.storage.save(CERTIFICATE, text).await {
             tracing::error!("{error:#}. A restart will have to order another certificate");
         }
         issuer.resolver.install(&certificate);

@@ -65,7 +65,7 @@ impl Issuer {
         let url = self.settings.directory_url.clone();
         let (account, credentials) = self.builder().create(&new, url, None).await?;
         let credentials = serde_json::to_string(&credentials)?;
-        self.storage.save(ACCOUNT, &credentials)?;
+        self.storage.save(ACCOUNT, credentials).await?;
         Ok(account.new_order(&order).await?)
     }
 

@@ -39,17 +39,23 @@ impl Storage {
         Ok(parsed)
     }
 
-    /// Replaces a file atomically. Only its owner can read it.
-    pub(super) fn save(&self, name: &str, text: &str) -> Result<()> {
-        let path = self.0.join(name);
-        let write = || -> io::Result<()> {
-            DataDir(&self.0).make()?;
-            let mut file = NamedTempFile::new_in(&self.0)?;
-            file.write_all(text.as_bytes())?;
-            file.as_file().sync_all()?;
-            file.persist(&path)?;
-            sync_dir(&path)
+    /// Replaces a file atomically and durably. Only its owner can read it.
+    pub(super) async fn save(&self, name: &str, text: String) -> Result<()> {
+        let (directory, path) = (self.0.clone(), self.0.join(name));
+        let write = move || {
+            replace(&directory, &path, &text)
+                .with_context(|| format!("cannot write {}", path.display()))
         };
-        write().with_context(|| format!("cannot write {}", path.display()))
+        tokio::task::spawn_blocking(write).await?
     }
+}
+
+fn replace(directory: &Path, path: &Path, text: &str) -> io::Result<()> {
+    DataDir(directory).make()?;
+    let mut file = NamedTempFile::new_in(directory)?;
+    file.write_all(text.as_bytes())?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    // The CA's directory and `acme` may be new too, and a power cut would take the file with them.
+    path.ancestors().take(3).try_for_each(sync_dir)
 }
