@@ -15,6 +15,7 @@ use store::CheckpointKey;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::body;
+use super::jobs::lookup;
 use super::upload::reject;
 use crate::api::extract::SessionWorker;
 use crate::app::App;
@@ -98,7 +99,7 @@ impl AsRef<[u8]> for Reserved {
 
 fn reserve(app: &App, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> {
     let permit = Arc::clone(&app.checkpoint_memory).try_acquire_many_owned(bytes as u32);
-    permit.map_err(|_| Overloaded::Mailbox)
+    permit.map_err(|_| Overloaded::Checkpoints)
 }
 
 /// Returns the checkpoint that the session may use, and whether it may resume from it.
@@ -109,7 +110,7 @@ async fn authorise(
     is_upload: bool,
 ) -> Result<(CheckpointKey, bool), ApiError> {
     let Path((job, shard)) = path.map_err(|_| ApiError::UnknownJob)?;
-    let job = job.parse().map_err(|_| ApiError::UnknownJob)?;
+    let job = lookup::job_id(Ok(Path(job)))?;
     let request = CheckpointRequest {
         session,
         job,

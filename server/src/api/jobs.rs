@@ -8,7 +8,7 @@ mod control;
 mod data_limits;
 mod events;
 pub(crate) mod logs;
-mod lookup;
+pub(super) mod lookup;
 pub(super) mod misspelt;
 mod request;
 mod results;

@@ -9,6 +9,7 @@ use shared::api::FileStored;
 use shared::ids::{JobId, SessionId};
 use store::blobs::FileDraft;
 
+use super::jobs::lookup;
 use super::run_to_completion;
 use super::upload::{receive, reject};
 use crate::api::extract::SessionWorker;
@@ -38,8 +39,7 @@ async fn prepare(
     session: SessionId,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<(JobId, String, FileDraft), ApiError> {
-    let job = job.ok().and_then(|Path(job)| job.parse().ok());
-    let job = job.ok_or(ApiError::UnknownJob)?;
+    let job = lookup::job_id(job)?;
     // A load balancer may have sent the worker's socket to another node.
     let question = RpcRequest::MayUpload(session, job);
     if !may_upload(app, session, job).await?

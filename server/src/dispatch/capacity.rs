@@ -42,6 +42,9 @@ pub(crate) enum Overloaded {
     /// The same, of a request that has changed something.
     #[error("too many large responses are in progress; the request may have been accepted")]
     AnswersOfChange,
+    /// The memory for checkpoints in transfer is used up.
+    #[error("too many checkpoints are being transferred")]
+    Checkpoints,
     /// Too much waits to be stored.
     #[error("the database write queue is full")]
     Store,

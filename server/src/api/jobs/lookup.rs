@@ -13,7 +13,7 @@ use crate::dispatch::LiveJob;
 use crate::http::problem::ApiError;
 
 /// The job that a path names.
-pub(super) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, ApiError> {
+pub(in crate::api) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, ApiError> {
     let Path(job) = job.map_err(|_| ApiError::UnknownJob)?;
     job.parse().map_err(|_| ApiError::UnknownJob)
 }
