@@ -181,7 +181,7 @@ pub(super) fn asks_first(headers: &HeaderMap) -> bool {
 }
 
 /// Briefly drains the rest of a body, so that the client reads the response.
-pub(super) async fn drop_rest(mut chunks: BodyDataStream) {
+async fn drop_rest(mut chunks: BodyDataStream) {
     let dropped = async {
         let mut bytes = 0;
         while let Some(Ok(chunk)) = chunks.next().await

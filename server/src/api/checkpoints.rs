@@ -57,7 +57,7 @@ pub(crate) async fn upload(
     };
     let (key, _memory) = match prepared.await {
         Ok(prepared) => prepared,
-        Err(error) => return reject(request, error).await,
+        Err(error) => return reject(request, error),
     };
     let data = body::read(request, most).await?;
     Ok(match app.store.put_checkpoint(key, data).await? {

@@ -40,7 +40,7 @@ pub(crate) async fn create(
         .map(|(name, value)| (name.as_str(), value.as_str()));
     let options = match Options::from_query(said, app.storage.max_item_bytes()) {
         Ok(options) => options,
-        Err(error) => return reject(request, BlobError::from(error).into()).await,
+        Err(error) => return reject(request, BlobError::from(error).into()),
     };
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let account = client.account(&app).await?;

@@ -26,7 +26,7 @@ pub(crate) async fn upload(
 ) -> Result<Json<FileStored>, ApiError> {
     let (job, owner, draft) = match prepare(&app, session, job).await {
         Ok(prepared) => prepared,
-        Err(error) => return reject(request, error).await,
+        Err(error) => return reject(request, error),
     };
     let file = receive(request, draft).await?;
     let storage = Arc::clone(&app.storage);

@@ -10,9 +10,9 @@ use futures_util::StreamExt;
 use store::blobs::{BlobError, Receive};
 use tokio::time::timeout;
 
-use super::body::{Encoding, announced, asks_first, drop_rest, not_gzip};
+use super::body::{Encoding, announced, asks_first, not_gzip};
 use crate::http::problem::ApiError;
-use crate::limits::input::UPLOAD_CHUNK_TIMEOUT;
+use crate::limits::input::{UPLOAD_CHUNK_TIMEOUT, UPLOAD_DISCARD_TIME};
 
 /// Bytes that are written at once, where so many come.
 const BATCH_BYTES: usize = 1 << 20;
@@ -21,34 +21,46 @@ const SHORT_BYTES: usize = 16 * 1024;
 
 /// Writes a body to `target`, which is given back.
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
-    let decoder = match Decoder::new(request.headers(), target) {
-        Ok(decoder) => decoder,
-        Err(refusal) => return reject(request, refusal).await,
-    };
     let expected = announced(request.headers());
-    let asks_first = asks_first(request.headers());
+    let decoder = Decoder::new(request.headers(), target);
+    let decoder = match decoder {
+        Ok(decoder) => decoder.then(move |it| it.expect(expected)).await,
+        Err(error) => Err(error),
+    };
+    let decoder = match decoder {
+        Ok(decoder) => decoder,
+        Err(error) => return reject(request, error),
+    };
     let mut chunks = request.into_body().into_data_stream();
-    let received = write_all(&mut chunks, expected, decoder).await;
-    if received.is_err() && !asks_first {
-        drop_rest(chunks).await;
+    let received = write_all(&mut chunks, decoder).await;
+    if received
+        .as_ref()
+        .is_err_and(|error| *error != ApiError::BodyTooSlow)
+    {
+        discard(chunks);
     }
     received
 }
 
-/// Rejects a request whose body has not been read.
-pub(super) async fn reject<T>(request: Request, refusal: ApiError) -> Result<T, ApiError> {
+/// Rejects an authenticated request whose body has not been read.
+pub(super) fn reject<T>(request: Request, error: ApiError) -> Result<T, ApiError> {
     if !asks_first(request.headers()) {
-        drop_rest(request.into_body().into_data_stream()).await;
+        discard(request.into_body().into_data_stream());
     }
-    Err(refusal)
+    Err(error)
+}
+
+/// Reads the rest of a body while the response goes out. Most clients read nothing before they have sent everything,
+/// and would take a reset for an outage and try again.
+fn discard(mut chunks: BodyDataStream) {
+    let read_all = async move { while let Some(Ok(_)) = chunks.next().await {} };
+    tokio::spawn(timeout(UPLOAD_DISCARD_TIME, read_all));
 }
 
 async fn write_all<R: Receive>(
     chunks: &mut BodyDataStream,
-    expected: Option<u64>,
-    decoder: Decoder<R>,
+    mut decoder: Decoder<R>,
 ) -> Result<R, ApiError> {
-    let mut decoder = decoder.then(move |it| it.expect(expected)).await?;
     loop {
         let batch = next_batch(chunks).await?;
         if batch.is_empty() {
@@ -106,8 +118,12 @@ impl<R: Receive> Decoder<R> {
     fn expect(&mut self, bytes: Option<u64>) -> io::Result<()> {
         match (self, bytes) {
             (Self::Plain(target), Some(bytes)) => Ok(target.expect(bytes)?),
-            // How much it is once it is decoded is not known.
-            (Self::Plain(_) | Self::Gzip(_), _) => Ok(()),
+            // The decoded size is unknown, but gzip adds less than this to what it cannot compress.
+            (Self::Gzip(decoder), Some(bytes)) => {
+                let least = bytes.saturating_sub(bytes / 64 + 1024);
+                Ok(decoder.get_mut().expect(least)?)
+            }
+            (_, None) => Ok(()),
         }
     }
 

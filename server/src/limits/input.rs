@@ -11,6 +11,9 @@ pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for the next chunk of an authenticated upload, which has no overall timeout.
 pub(crate) const UPLOAD_CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Time for which the rest of a rejected, authenticated upload is read and discarded.
+pub(crate) const UPLOAD_DISCARD_TIME: Duration = Duration::from_secs(60);
+
 /// Bytes of an oversized body that are drained. Most clients read no response before they have sent everything, and
 /// would only see a reset.
 pub(crate) const MAX_DROPPED_BYTES: usize = 8 * 1024 * 1024;

@@ -34,6 +34,7 @@ mod packages;
 mod policy;
 mod program;
 mod readiness;
+mod rejected_uploads;
 mod released;
 mod restart;
 mod retention;
