@@ -14,7 +14,7 @@ const PARTS: u64 = 8;
 /// A key's claim on a shared resource. The default is `CLIENT_API_KEY` as the only key.
 #[derive(Debug, Clone, Default)]
 pub struct Claim {
-    /// The name of the key.
+    /// Identifies the key; empty for `CLIENT_API_KEY`.
     pub key: String,
     /// Whether other keys may compete for the resource.
     pub has_rivals: bool,

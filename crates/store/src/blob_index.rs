@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use shared::api::Understood;
-use shared::ids::{DatasetId, Digest32, JobId};
+use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::time::UnixMillis;
 
 use super::idempotency::IdempotencyRecord;
 use crate::error::StoreFuture;
 
-/// What a store does for files and data sets. An owner is the name of a key, or empty where there is
-/// only one.
+/// What a store does for files and data sets. Owners are as in [`crate::StoredKey::owner`].
 pub trait BlobIndex {
     /// Notes that somebody has sent a file; whether it is the first time.
     fn add_file(&self, file: NewFile) -> StoreFuture<bool>;
@@ -21,8 +20,14 @@ pub trait BlobIndex {
     /// Bytes of a file of the owner's, which counts as used at this moment.
     fn use_file(&self, file: Digest32, owner: String) -> StoreFuture<Option<u64>>;
 
-    /// Records a file that a worker uploaded as part of a result. It is kept until the job is deleted.
-    fn add_result_file(&self, job: JobId, file: Digest32, bytes: u64) -> StoreFuture<()>;
+    /// Records a file that a worker uploaded as part of a result. It is kept as long as the result of that
+    /// shard, or without a shard as long as any result of the job.
+    fn add_result_file(
+        &self,
+        result: (JobId, Option<ShardIndex>),
+        file: Digest32,
+        bytes: u64,
+    ) -> StoreFuture<()>;
 
     /// Whether a file is part of a stored job's result.
     fn is_result_file(&self, file: Digest32) -> StoreFuture<bool>;

@@ -50,7 +50,7 @@ pub trait JobStore {
     /// Remembers how many workers have contributed to a job. Nothing depends on it.
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()>;
 
-    /// The name of the key that submitted a job, empty for `CLIENT_API_KEY`; `None` for no such job.
+    /// The [owner](crate::StoredKey::owner) of a job, empty for `CLIENT_API_KEY`; `None` for no such job.
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>>;
 
     /// Every job without an outcome, oldest first.
@@ -73,7 +73,7 @@ pub struct Arrival {
 pub struct NewJob {
     /// Its id.
     pub job: JobId,
-    /// The name of the key that submits it.
+    /// As [`crate::StoredKey::owner`].
     pub owner: String,
     /// What is answered, where that may be asked for again.
     pub answer: Option<IdempotencyRecord>,
@@ -90,7 +90,7 @@ pub struct NewJob {
 pub struct StoredJob {
     /// Its id.
     pub job: JobId,
-    /// The name of the key that submitted it.
+    /// As [`crate::StoredKey::owner`].
     pub owner: String,
     /// When it was accepted.
     pub created_at: UnixMillis,

@@ -54,7 +54,7 @@ pub use jobs::{
     Arrival, EndedJob, EndedJobs, NewJob, Outcome, OwnPart, Progress, Sharing, StoredJob,
     UnfinishedJob,
 };
-pub use keys::StoredKey;
+pub use keys::{StoredKey, key_name, new_owner};
 pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
 pub use records::state_bytes;

@@ -13,6 +13,7 @@ pub(crate) mod idempotency;
 mod invites;
 mod keys;
 mod logs;
+pub(crate) mod programs;
 mod reputation;
 mod worker_ids;
 mod workers;

@@ -49,7 +49,7 @@ impl FromRequestParts<App> for ApiClient {
             return Err(slip.map_or(ApiError::UnauthorizedClient, ApiError::MistypedKey));
         };
         attempt.forgive();
-        let claim = app.client_keys.claim_to_read(holder.name.clone());
+        let claim = app.client_keys.claim_to_read(holder.owner.clone());
         Requester::Key(claim.clone()).note(parts);
         let turn = app.client_keys.turns.take(claim).await;
         Ok(Self {
@@ -60,10 +60,10 @@ impl FromRequestParts<App> for ApiClient {
 }
 
 impl ApiClient {
-    /// The owner of the client's files, datasets and jobs: the key's name, or empty for `CLIENT_API_KEY`. Users of one
-    /// key share them.
+    /// The owner of the client's files, datasets, jobs and sessions; empty for `CLIENT_API_KEY`. Users of one key share
+    /// them.
     pub(crate) fn owner(&self) -> String {
-        self.holder.name.clone()
+        self.holder.owner.clone()
     }
 
     pub(crate) const fn role(&self) -> KeyRole {
@@ -79,7 +79,7 @@ impl ApiClient {
         })?;
         Ok(StreamPermit {
             _permit: permit,
-            removal: app.client_keys.removal_of(&self.holder.name),
+            removal: app.client_keys.removal_of(&self.holder.owner),
             ends_in: self
                 .holder
                 .until

@@ -62,7 +62,7 @@ pub(crate) async fn public_config(State(app): State<App>) -> Json<PublicConfig> 
 
 /// `GET /api/auth/check`
 pub(crate) async fn auth_check(client: ApiClient) -> Json<AuthCheck> {
-    let name = Some(client.owner()).filter(|name| !name.is_empty());
+    let name = store::key_name(&client.owner());
     Json(AuthCheck {
         ok: true,
         role: name.as_ref().map(|_| client.role()),

@@ -36,6 +36,7 @@ pub(crate) async fn create(
     let (name, role) = wish(&body)?;
     let key = mnemonic::to_base64url(&random::bytes::<32>());
     let stored = StoredKey {
+        owner: store::new_owner(&name),
         name,
         role,
         key: ClientKey::new(&key),

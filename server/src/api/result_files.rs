@@ -1,12 +1,13 @@
 //! Uploads from workers: the parts of a result that are too large for a frame.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, Query, Request, State};
 use shared::api::FileStored;
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, SessionId, ShardIndex};
 use store::blobs::FileDraft;
 
 use super::jobs::lookup;
@@ -17,20 +18,24 @@ use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
-/// `POST /api/content/results/<job>`. The file is stored before the result that names it is sent.
+/// `POST /api/content/results/<job>?shard=<index>`. The file is stored before the result that names it is sent.
 pub(crate) async fn upload(
     State(app): State<App>,
     SessionWorker { session, .. }: SessionWorker,
     job: Result<Path<String>, PathRejection>,
+    Query(query): Query<HashMap<String, String>>,
     request: Request,
 ) -> Result<Json<FileStored>, ApiError> {
+    // Tabs of earlier releases name no shard.
+    let shard = query.get("shard").and_then(|it| it.parse().ok());
+    let shard = shard.map(ShardIndex);
     let (job, owner, draft) = match prepare(&app, session, job).await {
         Ok(prepared) => prepared,
         Err(error) => return reject(request, error),
     };
     let file = receive(request, draft).await?;
     let storage = Arc::clone(&app.storage);
-    let stored = async move { Ok(storage.add_result_file(file, job, owner).await?) };
+    let stored = async move { Ok(storage.add_result_file(file, (job, shard), owner).await?) };
     run_to_completion(stored).await.map(Json)
 }
 

@@ -43,8 +43,8 @@ impl From<StoredKey> for Named {
 /// The identity behind a valid key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Holder {
-    /// Of the key; empty for `CLIENT_API_KEY`.
-    pub(crate) name: String,
+    /// As [`StoredKey::owner`]; empty for `CLIENT_API_KEY`.
+    pub(crate) owner: String,
     pub(crate) role: KeyRole,
     /// The end of one that was replaced.
     pub(crate) until: Option<UnixMillis>,
@@ -66,22 +66,19 @@ impl ClientKeys {
         let mut known = self.named.write().unwrap_or_else(PoisonError::into_inner);
         let mut before = std::mem::take(&mut *known);
         for stored in named {
-            let is_same = |it: &Named| {
-                (&it.stored.name, it.stored.created_at) == (&stored.name, stored.created_at)
-            };
-            let kept = before.iter().position(is_same);
+            let kept = before.iter().position(|it| it.stored.owner == stored.owner);
             known.push(kept.map_or_else(|| stored.into(), |place| before.remove(place)));
         }
     }
 
     /// A token that is cancelled when the named key is removed; never for the unnamed key.
-    pub(crate) fn removal_of(&self, name: &str) -> CancellationToken {
+    pub(crate) fn removal_of(&self, owner: &str) -> CancellationToken {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(key) = named.iter().find(|it| it.stored.name == name) {
+        if let Some(key) = named.iter().find(|it| it.stored.owner == owner) {
             return key.removal.token().clone();
         }
         let token = CancellationToken::new();
-        if !name.is_empty() {
+        if !owner.is_empty() {
             token.cancel();
         }
         token
@@ -111,7 +108,7 @@ impl ClientKeys {
         let previous = previous.filter(|it| it.key.is(&shown) & (now < it.until));
         let (until, is_current) = (previous.map(|it| it.until).max(), self.current.is(&shown));
         let mut holder = (is_current | until.is_some()).then(|| Holder {
-            name: String::new(),
+            owner: String::new(),
             role: KeyRole::Admin,
             until: until.filter(|_| !is_current),
         });
@@ -119,7 +116,7 @@ impl ClientKeys {
         for key in named.iter().map(|it| &it.stored) {
             if key.key.is(&shown) && holder.is_none() {
                 holder = Some(Holder {
-                    name: key.name.clone(),
+                    owner: key.owner.clone(),
                     role: key.role,
                     until: None,
                 });
@@ -158,6 +155,7 @@ mod tests {
         let now = UnixMillis(0);
         let named = StoredKey {
             name: "room-3".into(),
+            owner: "room-3#1".into(),
             role: KeyRole::Read,
             key: ClientKey::new("the key of room 3"),
             created_at: now,
@@ -165,9 +163,9 @@ mod tests {
         let keys = ClientKeys::new("the first key", Vec::new(), vec![named]);
         let role = |key| {
             keys.holder(key, now)
-                .map(|holder| (holder.name, holder.role))
+                .map(|holder| (holder.owner, holder.role))
         };
-        let read = Some(("room-3".to_owned(), KeyRole::Read));
+        let read = Some(("room-3#1".to_owned(), KeyRole::Read));
         assert_eq!(role("the key of room 3"), read);
         assert_eq!(role("the first key"), Some((String::new(), KeyRole::Admin)));
         keys.replace(Vec::new());

@@ -130,3 +130,32 @@ async fn a_data_set_names_no_file_that_only_another_key_has() {
     );
     assert_eq!(ada.post("/api/datasets", &items).await.status, 201);
 }
+
+#[tokio::test]
+async fn a_new_key_inherits_nothing_from_a_revoked_one_of_its_name() {
+    let server = TestServer::start().await;
+    let mut worker = server.worker().await;
+    let in_session = json!({"code": "return 1", "session": "s"});
+    let old = holder(&server, "room", "submit").await;
+    let file = old.post("/api/files", &json!("private")).await.json();
+    let file = format!("/api/files/{}", file["hash"].as_str().unwrap());
+    assert_eq!(old.post("/api/datasets", &json!([1])).await.status, 201);
+    let job = old.submit("/api/jobs/run", &in_session).await;
+    let old_session = worker.assigned().await.leaf.jobs[0].task.session();
+    server.client.delete("/api/keys/room").await;
+
+    let new = holder(&server, "room", "submit").await;
+    new.get(&file).await.error(404);
+    for kind in ["files", "datasets"] {
+        let listed = new.get(&format!("/api/{kind}")).await.json();
+        assert_eq!(listed[kind], json!([]));
+    }
+    let cancel = format!("/api/jobs/{job}/cancel");
+    new.post(&cancel, &json!({})).await.error(403);
+    let stopped = new.post("/api/jobs/stop-all", &json!({})).await.json();
+    assert_eq!(stopped["stopped"], 0);
+    assert_eq!(new.job(&job).await["key"], "room");
+    new.submit("/api/jobs/run", &in_session).await;
+    let new_session = worker.assigned().await.leaf.jobs[0].task.session();
+    assert!(old_session.is_some() && new_session.is_some() && old_session != new_session);
+}

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use shared::api::{FileList, FileRow, FileStored, IsoTime};
-use shared::ids::{Digest32, JobId};
+use shared::ids::{Digest32, JobId, ShardIndex};
 
 use super::draft::FileDraft;
 use super::error::BlobError;
@@ -38,13 +38,13 @@ impl BlobStore {
     pub async fn add_result_file(
         self: Arc<Self>,
         file: FileDraft,
-        job: JobId,
+        result: (JobId, Option<ShardIndex>),
         owner: String,
     ) -> Result<FileStored, BlobError> {
         let FileStored { hash, bytes } = file.stored();
         let _stays = self.changes.read().await;
         self.place_file(file).await?;
-        self.store.add_result_file(job, hash, bytes).await?;
+        self.store.add_result_file(result, hash, bytes).await?;
         self.count_file(&owner, hash, bytes);
         Ok(FileStored { hash, bytes })
     }

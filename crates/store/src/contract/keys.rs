@@ -10,6 +10,7 @@ pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Stor
     let store = home.open();
     let key = |name: &str, text, role| StoredKey {
         name: name.into(),
+        owner: crate::new_owner(name),
         role,
         key: ClientKey::new(text),
         created_at: UnixMillis(7),
@@ -66,6 +67,14 @@ pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn StoreLo
     assert_eq!(store.answer(name("ada", "three")).await, Ok(None));
     let owner = store.owner(sharded_job(2).job).await;
     assert_eq!(owner, Ok(Some("ada".into())));
-    store.remove_key("ada".into()).await.unwrap();
+    let key = StoredKey {
+        name: "her key".into(),
+        owner: "ada".into(),
+        role: KeyRole::Submit,
+        key: ClientKey::new("one"),
+        created_at: UnixMillis(7),
+    };
+    store.add_key(key).await.unwrap();
+    store.remove_key("her key".into()).await.unwrap();
     assert_eq!(store.answer(name("ada", "two")).await, Ok(None));
 }

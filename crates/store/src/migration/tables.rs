@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// Those that others refer to come first.
-const TABLES: [Table; 19] = [
+const TABLES: [Table; 21] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -68,7 +68,10 @@ const TABLES: [Table; 19] = [
         "device_strikes",
         &["device", "strikes", "confirmed", "worker"],
     ),
-    table("client_keys", &["name", "role", "digests", "created_ms"]),
+    table(
+        "client_keys",
+        &["name", "owner", "role", "digests", "created_ms"],
+    ),
     Table {
         name: "answers",
         columns: &[
@@ -91,9 +94,11 @@ const TABLES: [Table; 19] = [
         ],
     ),
     table("dataset_files", &["dataset", "file"]),
-    table("jobs", &["id", "created_ms", "owner", "spec"]),
+    table("programs", &["hash", "owner", "data"]),
+    table("jobs", &["id", "created_ms", "owner", "spec", "program"]),
+    table("job_receipts", &["job", "seq", "used_ms"]),
     table("job_needs", &["job", "dataset", "file"]),
-    table("result_files", &["job", "file"]),
+    table("result_files", &["job", "shard", "file"]),
     table("checkpoints", &["job", "shard", "device", "owner", "data"]),
     table(
         "job_logs",
@@ -187,7 +192,11 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
 fn without_removed(table: &str) -> &'static str {
     match table {
         "jobs" => "WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5)",
-        "result_files" | "checkpoints" | "job_logs" => {
+        "programs" => {
+            "WHERE (hash, owner) IN (SELECT program, owner FROM jobs \
+             WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5))"
+        }
+        "job_receipts" | "result_files" | "checkpoints" | "job_logs" => {
             "WHERE job NOT IN (SELECT job FROM job_states WHERE outcome = 5)"
         }
         _ => "",

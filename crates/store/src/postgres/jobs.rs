@@ -22,9 +22,9 @@ use crate::nodes::{Mark, NodeId};
 use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::ranges::between;
-use crate::records::{decode_spec, decode_state, encode_spec};
+use crate::records::{decode_spec, decode_state};
 use crate::sql::number;
-use crate::tables::{blob_refs, idempotency};
+use crate::tables::{blob_refs, idempotency, programs};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -81,11 +81,9 @@ impl JobStore for PostgresStore {
 
 fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
-    let sql = "INSERT INTO jobs (id, created_ms, spec, owner) VALUES ($1, $2, $3, $4)";
-    let spec = encode_spec(&job.spec);
     let node = writing.node.0.as_slice();
     let session = &mut *writing.session;
-    session.execute(sql, &[&id, &created, &spec, &job.owner])?;
+    programs::insert_job(session, job)?;
     let total = job.spec.plan().total_shards();
     let (mark, total) = (number(job.high_water.min(total)), number(total));
     let sql = "INSERT INTO job_states (job, updated_ms, seq, free, completed, failed_shards) \
@@ -104,7 +102,8 @@ fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresEr
 /// What is read of a job, the sum of all its parts but for what is folded.
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, owner, outcome, result, error, paused, checks, workers, \
      free::text AS free, reducer_state, greatest(updated_ms, last_ms) AS updated_ms, greatest(s.seq, last) AS seq, \
-     completed + coalesce(done, 0)::bigint AS completed, failed_shards + coalesce(failed, 0)::bigint AS failed_shards";
+     completed + coalesce(done, 0)::bigint AS completed, failed_shards + coalesce(failed, 0)::bigint AS failed_shards, \
+     (SELECT data FROM programs WHERE hash = jobs.program AND programs.owner = jobs.owner) AS code";
 
 /// From where.
 pub(super) const JOB_TABLES: &str = "job_states s JOIN jobs ON id = s.job LEFT JOIN LATERAL \
@@ -275,7 +274,7 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
     let state: Option<&[u8]> = row.try_get("reducer_state")?;
     let checks: Option<&[u8]> = row.try_get("checks")?;
     let workers: Option<i64> = row.value("workers")?;
-    let spec = decode_spec(row.try_get("spec")?)?;
+    let spec = programs::whole_spec(row.try_get("spec")?, row.try_get("code")?)?;
     let total = spec.plan().total_shards();
     // All below the last of the free ones may have been handed out.
     let free = row.set("free")?;

@@ -25,6 +25,7 @@ const MIGRATIONS: &[Migration] = &[
     },
     Migration::of(include_str!("schema/3.sql")),
     Migration::of(include_str!("schema/4.sql")),
+    Migration::of(include_str!("schema/5.sql")),
 ];
 
 /// The schema version that this program writes.

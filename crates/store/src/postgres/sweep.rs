@@ -1,14 +1,18 @@
 //! Incremental deletion of expired jobs and unreadable results in PostgreSQL.
 
+use shared::ids::JobId;
 use shared::time::UnixMillis;
 
 use super::errors::PostgresError;
 use super::session::{Columns, Session};
 use crate::outcomes::REMOVED;
 use crate::sql::number;
+use crate::tables::programs;
 
 /// Rows that a slice deletes.
-const SLICE_ROWS: i64 = 5_000;
+const SLICE_ROWS: u64 = 5_000;
+/// Jobs that a slice deletes.
+const SLICE_JOBS: i64 = 64;
 /// Jobs that expire together.
 const EXPIRING: i64 = 64;
 
@@ -17,25 +21,28 @@ pub(super) fn slice(
     session: &mut Session,
     expired_before: Option<UnixMillis>,
 ) -> Result<bool, PostgresError> {
-    let sql = "SELECT job, outcome FROM job_states WHERE sweep LIMIT 1";
-    let swept = session.first(sql, &[], |row| {
+    let sql = "SELECT job, outcome FROM job_states WHERE sweep LIMIT $1";
+    let swept = session.all(sql, &[&SLICE_JOBS], |row| {
         Ok((row.id::<16>("job")?, row.value::<i16>("outcome")?))
     })?;
-    let Some((job, outcome)) = swept else {
-        return match expired_before {
-            Some(before) => expire(session, before),
-            None => Ok(false),
+    if swept.is_empty() {
+        return expired_before.map_or(Ok(false), |before| expire(session, before));
+    }
+    let mut budget = SLICE_ROWS;
+    for (job, outcome) in swept {
+        let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
+                   (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";
+        budget = budget.saturating_sub(session.execute(sql, &[&job.as_slice(), &number(budget)])?);
+        if budget == 0 {
+            break;
+        }
+        let sql = if outcome == REMOVED {
+            programs::release(session, JobId::from_bytes(job))?;
+            "DELETE FROM jobs WHERE id = $1"
+        } else {
+            "UPDATE job_states SET sweep = false WHERE job = $1"
         };
-    };
-    let job = job.as_slice();
-    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
-               (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";
-    if session.execute(sql, &[&job, &SLICE_ROWS])? < SLICE_ROWS.unsigned_abs() {
-        let sql = match outcome {
-            REMOVED => "DELETE FROM jobs WHERE id = $1",
-            _ => "UPDATE job_states SET sweep = false WHERE job = $1",
-        };
-        session.execute(sql, &[&job])?;
+        session.execute(sql, &[&job.as_slice()])?;
     }
     Ok(true)
 }

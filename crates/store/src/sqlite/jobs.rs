@@ -20,9 +20,9 @@ use crate::jobs::{
 };
 use crate::outcomes;
 use crate::outcomes::REMOVED;
-use crate::records::{decode_result, decode_spec, decode_state, encode_spec};
+use crate::records::{decode_result, decode_spec, decode_state};
 use crate::sqlite::context::WriteContext;
-use crate::tables::{blob_refs, idempotency};
+use crate::tables::{blob_refs, idempotency, programs};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -81,14 +81,7 @@ impl JobStore for SqliteStore {
 fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
     let transaction = writing.transaction;
     let created = job.created_at.0;
-    transaction
-        .prepare_cached("INSERT INTO jobs (id, created_ms, spec, owner) VALUES (?1, ?2, ?3, ?4)")?
-        .execute(params![
-            job.job.as_bytes(),
-            created,
-            encode_spec(&job.spec),
-            job.owner
-        ])?;
+    programs::insert_job(&mut Db(transaction), job)?;
     let sql = "INSERT INTO job_states (job, updated_ms, seq, high_water, completed, failed_shards) \
                VALUES (?1, ?2, 0, ?3, 0, 0)";
     transaction.prepare_cached(sql)?.execute(params![
@@ -104,7 +97,8 @@ fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
 }
 
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \
-     failed_shards, reducer_state, outcome, result, error, paused, owner, checks, workers";
+     failed_shards, reducer_state, outcome, result, error, paused, owner, checks, workers, \
+     (SELECT data FROM programs WHERE hash = jobs.program AND programs.owner = jobs.owner) AS code";
 
 pub(super) fn job(connection: &Connection, job: JobId) -> rusqlite::Result<Option<StoredJob>> {
     let sql = format!(
@@ -215,7 +209,10 @@ pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
         owner: row.get("owner")?,
         created_at: UnixMillis(row.get("created_ms")?),
         updated_at: UnixMillis(row.get("updated_ms")?),
-        spec: decode_spec(row.get_ref("spec")?.as_blob()?)?,
+        spec: programs::whole_spec(
+            row.get_ref("spec")?.as_blob()?,
+            row.get_ref("code")?.as_blob_or_null()?,
+        )?,
         progress: Progress {
             seq: row.get("seq")?,
             completed: row.get("completed")?,

@@ -283,6 +283,40 @@ const MIGRATIONS: &[&str] = &[
         PRIMARY KEY (job, after_seq)
     ) STRICT;
     ",
+    "
+    -- The code of call jobs, once per key. The spec of a job with a `program` has empty code.
+    CREATE TABLE programs (
+        hash  BLOB NOT NULL,
+        owner TEXT NOT NULL,
+        data  BLOB NOT NULL,
+        PRIMARY KEY (hash, owner)
+    ) STRICT;
+    ALTER TABLE jobs ADD COLUMN program BLOB;
+    CREATE INDEX jobs_of_programs ON jobs (program, owner) WHERE program IS NOT NULL;
+
+    -- Call jobs whose client acknowledges results.
+    CREATE TABLE job_receipts (
+        job     BLOB PRIMARY KEY NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        seq     INTEGER NOT NULL,           -- results up to this position are deleted; -1: all have expired
+        used_ms INTEGER                     -- by the running time; NULL once nothing is left to free
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX open_receipts ON job_receipts (used_ms) WHERE used_ms IS NOT NULL;
+
+    CREATE TABLE shard_files (
+        job   BLOB NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        shard INTEGER NOT NULL,             -- -1 if unknown
+        file  BLOB NOT NULL REFERENCES files (hash),
+        PRIMARY KEY (job, shard, file)
+    ) STRICT, WITHOUT ROWID;
+    INSERT INTO shard_files SELECT job, -1, file FROM result_files;
+    DROP TABLE result_files;
+    ALTER TABLE shard_files RENAME TO result_files;
+    CREATE INDEX results_of_files ON result_files (file);
+
+    -- The value of `owner` in the rows that a key creates. Unlike its name, it is never reused.
+    ALTER TABLE client_keys ADD COLUMN owner TEXT NOT NULL DEFAULT '';
+    UPDATE client_keys SET owner = name;
+    ",
 ];
 
 /// Brings a database to the newest version.

@@ -4,10 +4,13 @@
 //! first slice, and its rows follow. The file does not shrink; later writes reuse the freed pages.
 
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, params};
+use shared::ids::JobId;
 use shared::time::UnixMillis;
 
+use super::sql::Db;
 use crate::outcomes::REMOVED;
 use crate::sweeper::Sweeper;
+use crate::tables::programs;
 
 /// Bytes that a slice deletes, about: a few milliseconds.
 const SLICE_BYTES: u64 = 1024 * 1024;
@@ -113,6 +116,7 @@ fn delete_rows(
 /// After the last row: the job itself, if it was removed.
 fn finish(transaction: &Transaction<'_>, job: &[u8; 16], outcome: i16) -> rusqlite::Result<u64> {
     let sql = if outcome == REMOVED {
+        programs::release(&mut Db(transaction), JobId::from_bytes(*job))?;
         "DELETE FROM jobs WHERE id = ?1 RETURNING length(spec)"
     } else {
         "UPDATE job_states SET sweep = 0 WHERE job = ?1 RETURNING 0"

@@ -1,6 +1,6 @@
 //! The index of files and datasets, and the queries that span both kinds.
 
-use shared::ids::{DatasetId, Digest32, JobId};
+use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::time::UnixMillis;
 
 use super::backend::SqlStore;
@@ -25,8 +25,13 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| files::mark_used(tx, file, &owner))
     }
 
-    fn add_result_file(&self, job: JobId, file: Digest32, bytes: u64) -> StoreFuture<()> {
-        self.update(move |tx| files::add_to_result(tx, job, file, bytes))
+    fn add_result_file(
+        &self,
+        result: (JobId, Option<ShardIndex>),
+        file: Digest32,
+        bytes: u64,
+    ) -> StoreFuture<()> {
+        self.update(move |tx| files::add_to_result(tx, result, file, bytes))
     }
 
     fn is_result_file(&self, file: Digest32) -> StoreFuture<bool> {

@@ -1,12 +1,12 @@
 //! The tables of uploaded files and their owners.
 
-use shared::ids::{Digest32, JobId};
+use shared::ids::{Digest32, JobId, ShardIndex};
 
 use super::backend::Tx;
 use super::idempotency;
 use crate::blob_index::{NewFile, Page, Removability, Removal, StoredFile};
 use crate::outcomes::REMOVED;
-use crate::sql::{Row, Sql, SqlResult};
+use crate::sql::{Row, Sql, SqlResult, number};
 
 pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
     let hash = file.hash.as_bytes();
@@ -25,19 +25,22 @@ pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
     Ok(is_new)
 }
 
-/// Adds a file without an owner, which stays as long as its job.
+/// Adds a file without an owner, which stays as long as the result.
 pub(super) fn add_to_result(
     tx: &mut Tx<'_>,
-    job: JobId,
+    (job, shard): (JobId, Option<ShardIndex>),
     file: Digest32,
     bytes: u64,
 ) -> SqlResult<()> {
     let sql = "INSERT INTO files (hash, bytes, used_ms) VALUES ($1, $2, $3) ON CONFLICT (hash) DO UPDATE SET used_ms = $3";
     tx.db
         .execute(sql, &[file.as_bytes(), &bytes, &tx.running.0])?;
-    let sql = "INSERT INTO result_files (job, file) SELECT id, $2 FROM jobs WHERE id = $1 ON CONFLICT (job, file) DO NOTHING";
+    // Once the job has ended, no result that names the file can count.
+    let sql = "INSERT INTO result_files (job, shard, file) SELECT job, $2, $3 FROM job_states \
+               WHERE job = $1 AND outcome IS NULL ON CONFLICT DO NOTHING";
+    let shard = shard.map_or(-1, |it| number(it.0));
     tx.db
-        .execute(sql, &[job.as_bytes(), file.as_bytes()])
+        .execute(sql, &[job.as_bytes(), &shard, file.as_bytes()])
         .map(drop)
 }
 

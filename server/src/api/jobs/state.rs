@@ -10,7 +10,7 @@ use shared::job::{JobSpec, RunJs};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::wire::ShardResult;
-use store::{Outcome, Progress, StoredJob};
+use store::{Outcome, Progress, StoredJob, key_name};
 
 use crate::dispatch::{LiveJob, job_status};
 
@@ -34,7 +34,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     let plan = live.spec.plan();
     let (status, control) = job_status::of_running(plan, &live.view.progress, live.has_workers);
     let mut state = unfinished(job, &live.spec, completed, failed, control);
-    state.key = named(&live.owner);
+    state.key = key_name(&live.owner);
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
@@ -69,7 +69,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         Some(ending) => job_status::of_ended(ending),
     };
     let mut state = unfinished(stored.job, &stored.spec, completed, failed_shards, control);
-    state.key = named(&stored.owner);
+    state.key = key_name(&stored.owner);
     state.status = status;
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
@@ -98,11 +98,6 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         Some(Outcome::Cancelled) => without_result(&mut state, stored, STOPPED),
     }
     state
-}
-
-/// The key that a job was submitted with, if it has a name.
-fn named(owner: &str) -> Option<String> {
-    (!owner.is_empty()).then(|| owner.to_owned())
 }
 
 /// Whether its results are those of items, which are read by themselves.
