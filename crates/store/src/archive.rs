@@ -1,6 +1,6 @@
 //! The job archive: listing jobs, removing them, and retrying their failed shards.
 
-use shared::ids::JobId;
+use shared::ids::{Digest32, JobId};
 
 use super::jobs::{StoredJob, UnfinishedJob};
 use crate::error::StoreFuture;
@@ -10,7 +10,7 @@ pub trait ArchiveStore {
     /// At most `limit` jobs, the newest first, from the one after `after` on.
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>>;
 
-    /// Makes a job that has ended unknown; what it takes is freed bit by bit.
+    /// Deletes a job that has ended, and frees its quota in the database.
     fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;
 
     /// Makes a job that has ended with a result go on with those shards that failed, as if they had never
@@ -21,8 +21,8 @@ pub trait ArchiveStore {
 /// What became of a wish to remove a job.
 #[derive(Debug, Clone, PartialEq)]
 pub enum JobRemoval {
-    /// As it was.
-    Removed(Box<StoredJob>),
+    /// The job as it was, and the files of its results.
+    Removed(Box<StoredJob>, Vec<Digest32>),
     Unfinished,
     Unknown,
 }

@@ -60,6 +60,9 @@ pub trait BlobIndex {
     /// took `bytes` or there is no more; a bounded number at a time. What was forgotten.
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>>;
 
+    /// Forgets those of these files that nothing refers to, and returns them.
+    fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
+
     /// The space that jobs and their results take in the database.
     fn job_usage(&self) -> StoreFuture<JobUsage>;
 

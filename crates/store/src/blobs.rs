@@ -12,6 +12,7 @@ mod draft;
 mod error;
 mod eviction;
 mod files;
+mod freeing;
 mod handle;
 mod inventory;
 pub mod items;

@@ -17,6 +17,7 @@ mod jobs;
 mod readers;
 mod schema;
 mod shard_sets;
+mod shrink;
 mod single_node;
 mod sql;
 mod sweep;

@@ -11,8 +11,8 @@ use shared::time::UnixMillis;
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// What a writer that has nothing else to do rests between two slices.
 const REST: Duration = Duration::from_millis(50);
-/// How long slices wait for a writer that is never without something to do.
-const MAX_DELAY: Duration = Duration::from_secs(1);
+/// How long a slice waits for a writer that is never idle. Short enough to keep up with the jobs of a loop of calls.
+const MAX_DELAY: Duration = Duration::from_millis(100);
 
 /// When to delete the next slice, and of what.
 #[derive(Debug)]

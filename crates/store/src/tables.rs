@@ -8,6 +8,7 @@ mod blob_index;
 pub(crate) mod blob_refs;
 mod checkpoints;
 mod datasets;
+pub(crate) mod deletion;
 mod files;
 pub(crate) mod idempotency;
 mod invites;

@@ -31,11 +31,11 @@ pub(super) struct Budget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
-        "Storage quota reached: files, datasets and results may take {max} bytes in total. Files and datasets are kept while an unfinished job needs them, and for an hour after their last use. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: jobs, their results, files and datasets may take {max} bytes in total. Finished jobs keep their results until they are deleted, and unused files and datasets stay for an hour. Delete jobs that you no longer need (in the dashboard, or with DELETE /api/jobs/<id>), or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Budget { max: u64 },
     #[error(
-        "Storage quota reached: the files and datasets of this key may currently take {max} bytes; the rest is reserved for other keys. Delete some, try again later, or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the files, datasets and job results of this key may currently take {max} bytes; the rest is reserved for other keys. Delete jobs, files or datasets that you no longer need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Share { max: u64 },
     #[error(

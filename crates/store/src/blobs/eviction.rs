@@ -12,6 +12,7 @@ use super::budget::Exhausted;
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use super::usage::Account;
+use crate::blob_index::JobUsage;
 use crate::{StoreError, Stored};
 
 /// Whoever asked whether a file is there may count on it for so long.
@@ -38,6 +39,7 @@ impl BlobStore {
         }
         // Room may have been made through another server a moment ago.
         self.take_stock().await?;
+        self.measure_results().await?;
         while let Err(exhausted) = self.take(bytes, account) {
             let could_fit = self.budget.could_take(bytes, account);
             if !could_fit || self.remove_unused(GRACE_MS, bytes).await? == 0 {
@@ -45,6 +47,13 @@ impl BlobStore {
             }
         }
         Ok(())
+    }
+
+    /// Updates the budget from the database. Returns its usage, the bytes of all results, and the free quota if any.
+    pub(super) async fn measure_results(&self) -> Result<(JobUsage, u64, Option<u64>), StoreError> {
+        let usage = self.store.job_usage().await?;
+        let (stored, free) = self.budget.space_for_results(&usage, self.folder.path());
+        Ok((usage, stored, free))
     }
 
     /// For whose results there is no room, even after what nobody needs is gone.
@@ -56,8 +65,7 @@ impl BlobStore {
         claim: impl Fn(&str) -> Claim,
     ) -> Result<QuotaExceeded, StoreError> {
         loop {
-            let usage = self.store.job_usage().await?;
-            let (stored, free) = self.budget.space_for_results(&usage, self.folder.path());
+            let (usage, stored, free) = self.measure_results().await?;
             let space = (stored, free.unwrap_or_default());
             let keys = self.results.over_quota(usage, space, &claim);
             self.results

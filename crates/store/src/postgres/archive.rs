@@ -14,7 +14,7 @@ use crate::error::StoreFuture;
 use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::sql::number;
-use crate::tables::blob_refs;
+use crate::tables::{blob_refs, deletion};
 
 impl ArchiveStore for PostgresStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -49,7 +49,8 @@ fn remove(session: &mut Session, id: JobId) -> Result<JobRemoval, PostgresError>
     }
     let sql = "UPDATE job_states SET outcome = $2, sweep = true WHERE job = $1";
     session.execute(sql, &[&id.as_bytes().as_slice(), &REMOVED])?;
-    Ok(JobRemoval::Removed(Box::new(stored)))
+    let files = deletion::free(session, id)?;
+    Ok(JobRemoval::Removed(Box::new(stored), files))
 }
 
 /// Shards whose last result is a failure, kept as a row or left out.

@@ -1,20 +1,25 @@
 //! The job archive in SQLite. Failed shards are found by their result rows and in the set of skipped shards.
 
+use std::time::{Duration, Instant};
+
 use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use shared::ids::JobId;
 
-use super::arrivals;
 use super::handle::SqliteStore;
 use super::jobs::{JOB_COLUMNS, job, stored_job};
 use super::shard_sets::{insert_completed, skipped};
 use super::sql::Db;
+use super::{arrivals, sweep};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::{StoredJob, UnfinishedJob};
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
-use crate::tables::blob_refs;
+use crate::tables::{blob_refs, deletion};
+
+/// After this time, or an error, the sweeper deletes the remaining rows of a deleted job.
+const MAX_DELETION_TIME: Duration = Duration::from_secs(10);
 
 impl ArchiveStore for SqliteStore {
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
@@ -22,7 +27,19 @@ impl ArchiveStore for SqliteStore {
     }
 
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
-        self.write(move |writing| remove(writing.transaction, id))
+        let removed = self.write(move |writing| remove(writing.transaction, id));
+        let writes = self.writes.clone();
+        Box::pin(async move {
+            // The quota counts used pages, so the rows cannot wait for the sweeper.
+            let (removal, mut has_rows) = removed.await?;
+            let deadline = Instant::now() + MAX_DELETION_TIME;
+            while has_rows && Instant::now() < deadline {
+                let slice: StoreFuture<bool> =
+                    writes.write(move |writing| sweep::delete_some_rows(writing.transaction, id));
+                has_rows = slice.await.unwrap_or(false);
+            }
+            Ok(removal)
+        })
     }
 
     fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
@@ -56,17 +73,24 @@ fn jobs(
     jobs.collect()
 }
 
-fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<JobRemoval> {
+/// Also returns whether rows are left.
+fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<(JobRemoval, bool)> {
     let Some(stored) = job(transaction, id)? else {
-        return Ok(JobRemoval::Unknown);
+        return Ok((JobRemoval::Unknown, false));
     };
     if stored.outcome.is_none() {
-        return Ok(JobRemoval::Unfinished);
+        return Ok((JobRemoval::Unfinished, false));
     }
+    let sql = "UPDATE job_states SET outcome = ?2, sweep = 1, result = NULL, reducer_state = NULL WHERE job = ?1";
     transaction
-        .prepare_cached("UPDATE job_states SET outcome = ?2, sweep = 1 WHERE job = ?1")?
+        .prepare_cached(sql)?
         .execute(params![id.as_bytes(), REMOVED])?;
-    Ok(JobRemoval::Removed(Box::new(stored)))
+    transaction
+        .prepare_cached("UPDATE jobs SET spec = x'' WHERE id = ?1")?
+        .execute((id.as_bytes(),))?;
+    let files = deletion::free(&mut Db(transaction), id)?;
+    let has_rows = sweep::delete_some_rows(transaction, id)?;
+    Ok((JobRemoval::Removed(Box::new(stored), files), has_rows))
 }
 
 /// Shards whose last result is a failure, kept as a row or left out.

@@ -10,7 +10,7 @@ use crate::pool::Connector;
 use crate::sqlite::file_guard::FileGuard;
 
 /// Bytes that the write-ahead log keeps on the disk after it was large.
-const MAX_LOG_BYTES: u32 = 64 * 1024 * 1024;
+const MAX_LOG_BYTES: u32 = 16 * 1024 * 1024;
 /// How long a statement waits for another program that holds the database.
 pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -3,6 +3,7 @@
 use rusqlite::{Connection, TransactionBehavior};
 
 use super::errors::OpenError;
+use super::shrink;
 
 /// Marks our files: "clus" in ASCII.
 const APPLICATION_ID: i32 = 0x636c_7573;
@@ -321,6 +322,7 @@ const MIGRATIONS: &[&str] = &[
 
 /// Brings a database to the newest version.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
+    shrink::enable(connection)?;
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     let version = version(&transaction)?;
     for migration in &MIGRATIONS[version..] {

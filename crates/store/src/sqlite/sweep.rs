@@ -1,12 +1,13 @@
 //! Incremental deletion of expired jobs and unreadable results in SQLite.
 //!
 //! Age is measured on the running clock, so setting the wall clock expires nothing. A job becomes unknown with the
-//! first slice, and its rows follow. The file does not shrink; later writes reuse the freed pages.
+//! first slice, and its rows follow. Then the file shrinks.
 
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior, params};
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
+use super::shrink;
 use super::sql::Db;
 use crate::outcomes::REMOVED;
 use crate::sweeper::Sweeper;
@@ -29,12 +30,12 @@ impl Sweeper {
     fn slice(&self, connection: &mut Connection, now: UnixMillis) -> rusqlite::Result<bool> {
         let expired_before = self.expired_before(now);
         if !is_due(connection, expired_before)? {
-            return Ok(false);
+            return shrink::slice(connection);
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let more = delete_slice(&transaction, expired_before)?;
         transaction.commit()?;
-        Ok(more)
+        Ok(more || shrink::is_due(connection)?)
     }
 }
 
@@ -88,6 +89,14 @@ fn expire(transaction: &Transaction<'_>, before: UnixMillis) -> rusqlite::Result
     transaction
         .prepare_cached(&sql)?
         .execute(params![before.0, EXPIRING, REMOVED])
+}
+
+/// Deletes a slice of a job's rows; whether there may be more.
+pub(super) fn delete_some_rows(
+    transaction: &Transaction<'_>,
+    job: JobId,
+) -> rusqlite::Result<bool> {
+    Ok(delete_rows(transaction, job.as_bytes(), SLICE_BYTES)? >= SLICE_BYTES)
 }
 
 /// Deletes rows of a job up to about `budget` bytes; how many bytes. Fewer than the budget: all.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use rusqlite::Connection;
 
 use super::batch::WriterState;
+use super::shrink;
 use crate::clock_state::SaveInterval;
 use crate::error::StoreError;
 use crate::queue::{Queue, Write};
@@ -148,7 +149,8 @@ impl Transactor<Sqlite> for Writer {
         });
         self.health
             .note(attempt.as_ref().map(|_| ()).map_err(Clone::clone));
-        if self.writer_state.deltas.take_garbage() {
+        let has_free_pages = attempt.is_ok() && shrink::is_due(&self.connection).unwrap_or(false);
+        if self.writer_state.deltas.take_garbage() || has_free_pages {
             self.sweeper.wake();
         }
         attempt

@@ -78,6 +78,16 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| remove_unused(tx.db, before, bytes))
     }
 
+    fn remove_orphans(&self, candidates: Vec<Digest32>) -> StoreFuture<Vec<Stored>> {
+        self.update(move |tx| {
+            let mut removed = Vec::new();
+            for &file in &candidates {
+                removed.extend(files::remove_orphan(tx.db, file)?.then_some(Stored::File(file)));
+            }
+            Ok(removed)
+        })
+    }
+
     fn put_chunk(&self, chunk: BlobChunk, bytes: Vec<u8>) -> StoreFuture<()> {
         self.update(move |tx| {
             if tx.db.is_shared() {

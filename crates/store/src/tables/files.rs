@@ -44,8 +44,25 @@ pub(super) fn add_to_result(
         .map(drop)
 }
 
+/// Detaches the files from all results of a job, and returns them.
+pub(super) fn release_results(db: &mut dyn Sql, job: JobId) -> SqlResult<Vec<Digest32>> {
+    let sql = "DELETE FROM result_files WHERE job = $1 RETURNING file";
+    db.all(sql, &[job.as_bytes()], |row| {
+        row.get("file").map(Digest32::from_bytes)
+    })
+}
+
+/// Deletes the row of a file that nothing refers to. Returns whether it did.
+pub(super) fn remove_orphan(db: &mut dyn Sql, file: Digest32) -> SqlResult<bool> {
+    let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1) \
+               AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = $1) \
+               AND NOT EXISTS (SELECT 1 FROM job_needs WHERE file = $1) \
+               AND NOT EXISTS (SELECT 1 FROM dataset_files WHERE file = $1)";
+    Ok(db.execute(sql, &[file.as_bytes()])? > 0)
+}
+
 pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32) -> SqlResult<bool> {
-    // A deleted job keeps its rows until the sweeper comes.
+    // An expired job keeps its rows until the sweeper comes.
     let sql = "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job \
                WHERE r.file = $1 AND CAST(coalesce(s.outcome, 0) AS BIGINT) <> $2 LIMIT 1";
     db.has(sql, &[file.as_bytes(), &i64::from(REMOVED)])

@@ -165,11 +165,8 @@ pub(crate) async fn remove(
 
 pub(super) async fn delete(app: App, job: JobId) -> Result<(), ApiError> {
     run_to_completion(async move {
-        match app.store.remove_job(job).await? {
-            JobRemoval::Removed(stored) => {
-                app.storage.results.forget(job, &stored.owner);
-                Ok(app.dispatch.forget(&stored).await?)
-            }
+        match app.storage.remove_job(job).await? {
+            JobRemoval::Removed(stored, _) => Ok(app.dispatch.forget(&stored).await?),
             JobRemoval::Unfinished => Err(ApiError::Conflict(
                 "The job has not ended; cancel it first.",
             )),

@@ -72,10 +72,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     tell: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
     let claim = app.client_keys.claim_to_make(origin.client.owner());
-    app.storage
-        .results
-        .check_share(&claim.key)
-        .map_err(ApiError::Exhausted)?;
+    check_share(app, &claim.key).await?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     run_to_completion(async move {
@@ -109,6 +106,16 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         Ok((StatusCode::CREATED, Json(told)))
     })
     .await
+}
+
+/// Fails if the key has used up its share of the storage. It may have deleted jobs since the last periodic check.
+async fn check_share(app: &App, key: &str) -> Result<(), ApiError> {
+    let check = || app.storage.results.check_share(key);
+    if check().is_err() {
+        let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
+        app.storage.lack_of_room(claim).await?;
+    }
+    check().map_err(ApiError::Exhausted)
 }
 
 /// Passes a stored job to the dispatcher and returns its status.
