@@ -6,6 +6,7 @@
 mod account;
 mod backup;
 mod budget;
+mod checkpoints;
 mod datasets;
 mod directory;
 mod draft;
@@ -24,6 +25,7 @@ mod usage;
 
 pub use crate::blobs::directory::BlobDir;
 pub use budget::Exhausted;
+pub use checkpoints::CheckpointSpace;
 pub use draft::{Draft, FileDraft, Receive};
 pub use error::BlobError;
 pub use handle::BlobStore;

@@ -12,6 +12,9 @@ pub trait CheckpointStore {
 
     fn checkpoint(&self, key: CheckpointKey) -> StoreFuture<Option<Vec<u8>>>;
 
+    /// The size of a checkpoint; 0 if there is none.
+    fn checkpoint_bytes(&self, key: CheckpointKey) -> StoreFuture<u64>;
+
     /// All checkpoints, without their bytes.
     fn checkpoints(&self) -> StoreFuture<Vec<ListedCheckpoint>>;
 

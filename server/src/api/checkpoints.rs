@@ -49,18 +49,17 @@ pub(crate) async fn upload(
             .owner(key.job)
             .await?
             .ok_or(ApiError::UnknownJob)?;
-        app.storage
-            .results
-            .check_room(&owner)
-            .map_err(ApiError::Exhausted)?;
-        Ok((key, reserve(&app, most)?))
+        let memory = reserve(&app, most)?;
+        let claim = app.client_keys.claim_to_make(owner);
+        let space = app.storage.reserve_checkpoint(key, claim, most as u64);
+        Ok((space.await?, memory))
     };
-    let (key, _memory) = match prepared.await {
+    let (space, _memory) = match prepared.await {
         Ok(prepared) => prepared,
         Err(error) => return reject(request, error),
     };
     let data = body::read(request, most).await?;
-    Ok(match app.store.put_checkpoint(key, data).await? {
+    Ok(match space.fill(data).await? {
         true => StatusCode::CREATED,
         false => StatusCode::OK,
     })

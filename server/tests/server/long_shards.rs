@@ -153,3 +153,35 @@ async fn progress_and_output_are_shown_while_a_shard_runs_and_each_line_once() {
     server.client.delete(&format!("/api/jobs/{id}")).await;
     assert_eq!(server.client.get(&path).await.status, 404);
 }
+
+#[tokio::test]
+async fn checkpoints_stay_within_the_share_of_their_key() {
+    let server = TestServer::with(&[("STORAGE_MAX_BYTES", "24mb")]).await;
+    let mut worker = server.worker().await;
+    let ada = crate::keys::holder(&server, "ada", "submit").await;
+    let mut jobs = Vec::new();
+    for _ in 0..3 {
+        jobs.push(
+            ada.submit("/api/jobs/run", &json!({"code": "return 1"}))
+                .await,
+        );
+        worker.assigned().await;
+    }
+    for (job, bytes, status) in [
+        (0, 16_000_000, 201),
+        (1, 16_000_000, 507),
+        (2, 1_000_000, 201),
+    ] {
+        let response = checkpoint(&server, &worker, &jobs[job], &vec![1; bytes]).await;
+        assert_eq!(response.status, status, "{}", response.text);
+    }
+    let other = server
+        .client
+        .send("POST", "/api/files", &[], vec![2; 100_000]);
+    assert_eq!(other.await.status, 201);
+
+    // A shard may save one checkpoint a second. Replacing one needs no further quota.
+    tokio::time::sleep(Duration::from_millis(1100)).await;
+    let replaced = checkpoint(&server, &worker, &jobs[0], &vec![3; 16_000_000]).await;
+    assert_eq!(replaced.status, 201, "{}", replaced.text);
+}

@@ -76,7 +76,7 @@ impl Budget {
         }
         let others = self.results.load(Ordering::Relaxed) + self.elsewhere().bytes;
         let Some(free) = self.max.checked_sub(sum.saturating_add(others)) else {
-            return Err(Exhausted::Budget { max: self.max });
+            return Err(self.exhausted());
         };
         if let Some(holding) = &account.holding {
             let mut held = holding.held();
@@ -105,6 +105,10 @@ impl Budget {
         let blobs = taken.saturating_add(self.elsewhere().bytes);
         let free = self.max.checked_sub(blobs.saturating_add(results));
         (results, free.min(of_disk))
+    }
+
+    pub(super) const fn exhausted(&self) -> Exhausted {
+        Exhausted::Budget { max: self.max }
     }
 
     /// Whether so many bytes could be taken if nothing else was.

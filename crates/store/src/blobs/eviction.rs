@@ -1,7 +1,6 @@
 //! Eviction of unused blobs, after their retention time or when space is needed.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quota::Claim;
@@ -68,9 +67,6 @@ impl BlobStore {
             let (usage, stored, free) = self.measure_results().await?;
             let space = (stored, free.unwrap_or_default());
             let keys = self.results.over_quota(usage, space, &claim);
-            self.results
-                .is_total_full
-                .store(free.is_none(), Ordering::Relaxed);
             let lack = match free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::Total,

@@ -51,9 +51,20 @@ impl Reservation {
                 Err(_) => self.storage.take(more, &self.account)?,
             }
         }
-        self.taken += more;
-        self.counted += more;
+        self.add(more);
         Ok(())
+    }
+
+    /// Reserves `bytes` more, and evicts unused blobs if necessary.
+    pub(super) async fn grow(&mut self, bytes: u64) -> Result<(), BlobError> {
+        self.storage.reserve_or_evict(bytes, &self.account).await?;
+        self.add(bytes);
+        Ok(())
+    }
+
+    fn add(&mut self, bytes: u64) {
+        self.taken += bytes;
+        self.counted += bytes;
     }
 
     /// What was written stays, and takes so many bytes.

@@ -4,7 +4,6 @@
 //! counts them itself.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -24,7 +23,6 @@ pub struct Results {
     counted: Mutex<Counted>,
     /// The keys that have had their share, as of the last look.
     full: Mutex<Vec<Arc<str>>>,
-    pub(super) is_total_full: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -112,12 +110,18 @@ impl Results {
         }
     }
 
-    /// Fails if the last quota check found the storage or the share of `key` full. For data that may be dropped: checkpoints.
-    pub fn check_room(&self, key: &str) -> Result<(), Exhausted> {
-        match self.is_total_full.load(Ordering::Relaxed) {
-            true => Err(Exhausted::Jobs),
-            false => self.check_share(key),
+    /// The bytes of each key's jobs, if all take `stored` bytes.
+    pub(super) fn by_key(&self, usage: JobUsage, stored: u64) -> BTreeMap<Arc<str>, u64> {
+        let mut keys = match usage {
+            JobUsage::File(_) => self.counted().bytes(),
+            JobUsage::ByKey(keys) => keys,
+        };
+        // Short results take less on the disk than they count for.
+        let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
+        for bytes in keys.values_mut() {
+            *bytes = (*bytes as f64 * part) as u64;
         }
+        keys
     }
 
     /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
@@ -127,16 +131,10 @@ impl Results {
         (stored, free): (u64, u64),
         claim: impl Fn(&str) -> Claim,
     ) -> Vec<Arc<str>> {
-        let mut keys = match usage {
-            JobUsage::File(_) => self.counted().bytes(),
-            JobUsage::ByKey(keys) => keys,
-        };
-        // Short results take less on the disk than they count for.
-        let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
-        keys.retain(|key, bytes| {
-            let own = (*bytes as f64 * part) as u64;
-            // Where nothing is free, who has little is not to blame.
-            own > claim(key).most_of(own + free) && own > stored / BLAMED_PART
+        let mut keys = self.by_key(usage, stored);
+        // Where nothing is free, who has little is not to blame.
+        keys.retain(|key, own| {
+            *own > claim(key).most_of(*own + free) && *own > stored / BLAMED_PART
         });
         let full: Vec<_> = keys.into_keys().collect();
         self.full().clone_from(&full);

@@ -30,6 +30,19 @@ impl<S: SqlStore> CheckpointStore for S {
         })
     }
 
+    fn checkpoint_bytes(&self, key: CheckpointKey) -> StoreFuture<u64> {
+        self.query(move |db| {
+            let sql = "SELECT CAST(length(data) AS BIGINT) AS bytes FROM checkpoints \
+                       WHERE job = $1 AND shard = $2 AND device = $3";
+            let bytes = db.first(
+                sql,
+                &[key.job.as_bytes(), &key.shard, &device(key)],
+                |row| row.get("bytes"),
+            )?;
+            Ok(bytes.unwrap_or(0))
+        })
+    }
+
     fn checkpoints(&self) -> StoreFuture<Vec<ListedCheckpoint>> {
         self.query(|db| {
             let sql = "SELECT c.job, c.shard, CAST(length(c.data) AS BIGINT) AS bytes, \
