@@ -4,6 +4,7 @@
 //! without a row is deleted at the next start.
 
 mod account;
+mod backpressure;
 mod backup;
 mod budget;
 mod checkpoints;

@@ -41,10 +41,11 @@ pub trait JobStore {
 
     /// What a job has collected, in order of the shards from `from` on: a page of about 256 KiB, at
     /// least one row. Empty where there is no more; [`StoreError::UnknownJob`] for a job that was
-    /// removed.
+    /// removed, or of which results were acknowledged.
     fn rows(&self, job: JobId, from: ShardIndex) -> StoreFuture<Vec<(ShardIndex, ShardResult)>>;
 
-    /// The same in the order in which it came, from the result after the first `after` on.
+    /// The same in the order in which it came, from the result after the first `after` on. Acknowledged
+    /// results are skipped.
     fn arrivals(&self, job: JobId, after: u64) -> StoreFuture<Vec<Arrival>>;
 
     /// Remembers how many workers have contributed to a job. Nothing depends on it.
@@ -83,6 +84,8 @@ pub struct NewJob {
     pub spec: JobSpec,
     /// Shards below it may be handed out at once.
     pub high_water: u64,
+    /// Whether its client acknowledges results, which are then deleted.
+    pub is_acknowledged: bool,
 }
 
 /// A job as it is stored.

@@ -31,6 +31,7 @@ pub mod postgres;
 mod queue;
 pub mod random;
 mod ranges;
+mod receipts;
 mod records;
 mod reputation;
 mod sql;
@@ -57,6 +58,7 @@ pub use jobs::{
 pub use keys::{StoredKey, key_name, new_owner};
 pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
+pub use receipts::Receipt;
 pub use records::state_bytes;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
@@ -71,6 +73,7 @@ use jobs::JobStore;
 use keys::KeyStore;
 use logs::LogStore;
 use nodes::NodeStore;
+use receipts::ReceiptStore;
 use reputation::ReputationStore;
 use workers::WorkerStore;
 
@@ -79,6 +82,7 @@ use workers::WorkerStore;
 pub trait Store:
     JobStore
     + ArchiveStore
+    + ReceiptStore
     + WorkerStore
     + InviteStore
     + AdminActionStore

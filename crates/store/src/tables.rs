@@ -15,10 +15,11 @@ mod invites;
 mod keys;
 mod logs;
 pub(crate) mod programs;
+pub(crate) mod receipts;
 mod reputation;
 mod worker_ids;
 mod workers;
 
 pub(crate) use crate::tables::worker_ids::WorkerIds;
-pub(crate) use backend::{ADMIN_ACTIONS, INVITES, KEYS, SqlStore, Tx};
+pub(crate) use backend::{ADMIN_ACTIONS, DeleteRows, INVITES, KEYS, SqlStore, Tx};
 pub(crate) use blob_index::all_blobs;

@@ -176,6 +176,8 @@ pub(crate) struct Submission {
 /// The submitter of a request, and its idempotency key.
 pub(crate) struct Origin {
     pub(super) client: Submitter,
+    /// Whether the client will acknowledge the job's results.
+    pub(super) acknowledges: bool,
     request: Digest32,
     attempt: Attempt,
 }
@@ -185,6 +187,7 @@ impl Origin {
     pub(super) const fn new(client: Submitter, request: Digest32, attempt: Attempt) -> Self {
         Self {
             client,
+            acknowledges: false,
             request,
             attempt,
         }
@@ -241,6 +244,7 @@ impl FromRequest<App> for Submission {
         Ok(Self {
             body: body::parse(kind, &bytes)?,
             origin: Origin {
+                acknowledges: false,
                 client,
                 request: hash,
                 attempt,

@@ -10,12 +10,14 @@ use shared::api::FileStored;
 use shared::ids::{JobId, SessionId, ShardIndex};
 use store::blobs::FileDraft;
 
+use super::body::announced;
 use super::jobs::lookup;
 use super::run_to_completion;
 use super::upload::{receive, reject};
 use crate::api::extract::SessionWorker;
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
+use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
 
 /// `POST /api/content/results/<job>?shard=<index>`. The file is stored before the result that names it is sent.
@@ -29,7 +31,8 @@ pub(crate) async fn upload(
     // Tabs of earlier releases name no shard.
     let shard = query.get("shard").and_then(|it| it.parse().ok());
     let shard = shard.map(ShardIndex);
-    let (job, owner, draft) = match prepare(&app, session, job).await {
+    let bytes = announced(request.headers()).unwrap_or(0);
+    let (job, owner, draft) = match prepare(&app, session, job, bytes).await {
         Ok(prepared) => prepared,
         Err(error) => return reject(request, error),
     };
@@ -43,6 +46,7 @@ async fn prepare(
     app: &App,
     session: SessionId,
     job: Result<Path<String>, PathRejection>,
+    bytes: u64,
 ) -> Result<(JobId, String, FileDraft), ApiError> {
     let job = lookup::job_id(job)?;
     // A load balancer may have sent the worker's socket to another node.
@@ -58,7 +62,8 @@ async fn prepare(
         .account(app.client_keys.claim_to_make(owner.clone()))
         .await?;
     let draft = FileDraft::new(&app.storage, account)?.with_limit(app.jobs.max_output_bytes);
-    Ok((job, owner, draft))
+    let draft = app.storage.reserve_result_file(draft, job, bytes).await?;
+    Ok((job, owner, draft.ok_or(Overloaded::Results)?))
 }
 
 /// Whether the session holds an attempt, on this node, of a job whose results may have files.

@@ -67,6 +67,11 @@ fn jobs_and_results() -> Vec<Route> {
         at("/api/calls").post(
             jobs::calls,
             Operation::submit("Runs a program over inline items, and streams the results")
+                .query(
+                    "acknowledge",
+                    json!({"type": "integer", "enum": [0, 1]}),
+                    "1 if the client will name the job in 'received', which frees its results",
+                )
                 .takes::<CallsRequest>(json!({"job": {"code": "return 2 * item", "items": [21]}}))
                 .repeatable()
                 .gives_bytes(200, CALLS_CONTENT_TYPE)

@@ -45,6 +45,9 @@ pub(crate) enum Overloaded {
     /// The memory for checkpoints in transfer is used up.
     #[error("too many checkpoints are being transferred")]
     Checkpoints,
+    /// The storage quota is full until clients acknowledge results.
+    #[error("the storage is full of results that clients have yet to fetch")]
+    Results,
     /// Too much waits to be stored.
     #[error("the database write queue is full")]
     Store,

@@ -269,6 +269,7 @@ mod tests {
                 job: id(number),
                 owner: String::new(),
                 answer: None,
+                is_acknowledged: false,
                 created_at: UnixMillis(0),
                 spec: parse_run_js(&body, &limits, 7).unwrap(),
                 high_water: 1,

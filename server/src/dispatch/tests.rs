@@ -54,6 +54,7 @@ async fn a_mailbox_that_stays_full_is_told_and_takes_no_job_in_vain() {
         NewJob {
             owner: String::new(),
             answer: None,
+            is_acknowledged: false,
             job: JobId::from_random([1; 16]),
             created_at: UnixMillis(0),
             spec: add(),

@@ -20,6 +20,9 @@ pub struct CallsRequest {
     pub follow: BTreeMap<String, u64>,
     /// Jobs from this route that are no longer needed. They are cancelled and deleted.
     pub release: Vec<String>,
+    /// Jobs submitted with `acknowledge=1`, each with the `seq` up to which its results and their files may be deleted.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub received: BTreeMap<String, u64>,
 }
 
 /// The state of a followed job.

@@ -105,6 +105,11 @@ impl BlobStore {
         let Some(before) = now.0.checked_sub(unused_ms).map(UnixMillis) else {
             return Ok(0);
         };
+        let expired = self.expire_results(before).await?;
+        if expired > 0 {
+            self.measure_results().await?;
+            return Ok(expired);
+        }
         let _alone = self.changes.write().await;
         let removed = self.store.remove_unused(before, bytes).await?;
         let count = removed.len();

@@ -1,9 +1,10 @@
 //! Deletion of jobs and results together with their files, so that their quota is free when the call returns.
 
 use shared::ids::{Digest32, JobId};
+use shared::time::UnixMillis;
 
 use super::handle::BlobStore;
-use crate::{JobRemoval, StoreError};
+use crate::{JobRemoval, Receipt, StoreError};
 
 impl BlobStore {
     /// Deletes a job that has ended.
@@ -17,6 +18,37 @@ impl BlobStore {
             self.remove_orphans(files.clone()).await;
         }
         Ok(removal)
+    }
+
+    /// Deletes results of a call job of `owner`.
+    ///
+    /// # Errors
+    /// The store cannot be written.
+    pub async fn acknowledge(
+        &self,
+        job: JobId,
+        owner: String,
+        receipt: Receipt,
+    ) -> Result<(), StoreError> {
+        let freed = self.store.acknowledge(job, owner, receipt).await?;
+        let bytes = if freed.is_complete {
+            u64::MAX
+        } else {
+            freed.row_bytes
+        };
+        self.results.subtract(job, bytes);
+        self.remove_orphans(freed.files).await;
+        Ok(())
+    }
+
+    /// Deletes the results of some call jobs that have been abandoned since `before`. Returns the number of jobs.
+    pub(super) async fn expire_results(&self, before: UnixMillis) -> Result<usize, StoreError> {
+        let abandoned = self.store.abandoned_results(before).await?;
+        for (job, owner) in &abandoned {
+            self.acknowledge(*job, owner.clone(), Receipt::Expired)
+                .await?;
+        }
+        Ok(abandoned.len())
     }
 
     /// Files that this fails to delete are evicted later.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quota::KeyedSemaphore;
@@ -50,6 +51,8 @@ pub struct BlobStore {
     /// For reading people's files, which takes a whole core each.
     turns: Arc<Semaphore>,
     pub(super) waiting_for_space: Semaphore,
+    /// Uploads in progress that have reserved quota.
+    pub(super) receiving: AtomicUsize,
     /// What is being copied from the store that servers share.
     pub(super) copying: KeyedSemaphore<Stored>,
     /// By key. No budget bounds them: results can be taken away when it is used up.
@@ -93,6 +96,7 @@ impl BlobStore {
             changed: Notify::new(),
             turns: Arc::new(Semaphore::new(MAX_READING)),
             waiting_for_space: Semaphore::new(MAX_WAITING_FOR_SPACE),
+            receiving: AtomicUsize::new(0),
             copying: KeyedSemaphore::default(),
             workbooks: KeyedSemaphore::new(MAX_WORKBOOKS),
             open: Mutex::default(),

@@ -1,6 +1,7 @@
 //! The quota reserved for a blob while it is being written.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::runtime::Handle;
 
@@ -63,6 +64,9 @@ impl Reservation {
     }
 
     fn add(&mut self, bytes: u64) {
+        if self.counted == 0 && bytes > 0 {
+            self.storage.receiving.fetch_add(1, Ordering::Relaxed);
+        }
         self.taken += bytes;
         self.counted += bytes;
     }
@@ -85,6 +89,9 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.storage.budget.release(self.taken);
+        if self.counted > 0 {
+            self.storage.receiving.fetch_sub(1, Ordering::Relaxed);
+        }
         if let Some(holding) = &self.account.holding {
             holding.held().bytes -= self.counted;
         }

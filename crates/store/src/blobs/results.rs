@@ -18,6 +18,9 @@ const MAX_JOBS: usize = 1 << 16;
 /// A key is held back only once it has one in so many parts of what all jobs take.
 const BLAMED_PART: u64 = 64;
 
+/// The size of a job without results.
+const EMPTY_JOB_BYTES: u64 = 512;
+
 #[derive(Debug, Default)]
 pub struct Results {
     counted: Mutex<Counted>,
@@ -86,6 +89,13 @@ impl Results {
         counted.apart.insert(job, written);
         if counted.apart.len() > MAX_JOBS {
             counted.merge_small();
+        }
+    }
+
+    /// Results of a job were deleted.
+    pub(super) fn subtract(&self, job: JobId, bytes: u64) {
+        if let Some(written) = self.counted().apart.get_mut(&job) {
+            written.bytes = written.bytes.saturating_sub(bytes).max(EMPTY_JOB_BYTES);
         }
     }
 

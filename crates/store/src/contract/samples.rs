@@ -55,6 +55,7 @@ pub(crate) fn sharded_job(number: u8) -> NewJob {
         created_at: UnixMillis(1_000 + u64::from(number)),
         spec: parse_run_js(&body, &LIMITS, u64::MAX).unwrap(),
         high_water: 100,
+        is_acknowledged: false,
     }
 }
 

@@ -10,7 +10,7 @@ use super::connect::Database;
 use super::errors::PostgresError;
 use super::reducers::Reducers;
 use super::session::Session;
-use super::usage;
+use super::{rows, usage};
 use crate::blob_index::JobUsage;
 use crate::change::Backend;
 use crate::clock::Clock;
@@ -20,7 +20,7 @@ use crate::nodes::NodeId;
 use crate::pool::Pool;
 use crate::queue::Queue;
 use crate::sql::{Sql, SqlResult};
-use crate::tables::{SqlStore, Tx, WorkerIds};
+use crate::tables::{DeleteRows, SqlStore, Tx, WorkerIds};
 
 /// A database on a server.
 #[derive(Debug)]
@@ -82,6 +82,8 @@ impl PostgresStore {
 }
 
 impl SqlStore for PostgresStore {
+    const DELETE_ROWS: DeleteRows = rows::delete_through;
+
     fn running(&self) -> UnixMillis {
         self.clock.running()
     }

@@ -24,7 +24,7 @@ use crate::outcomes::REMOVED;
 use crate::ranges::between;
 use crate::records::{decode_spec, decode_state};
 use crate::sql::number;
-use crate::tables::{blob_refs, idempotency, programs};
+use crate::tables::{blob_refs, idempotency, programs, receipts};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -93,6 +93,7 @@ fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresEr
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
     session.execute(sql, &[&id, &node, &created, &mark])?;
     blob_refs::hold(session, job.job, &job.spec)?;
+    receipts::insert(session, job, writing.running)?;
     match &job.answer {
         Some(answer) => Ok(idempotency::keep(session, answer, writing.running)?),
         None => Ok(()),

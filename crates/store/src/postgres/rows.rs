@@ -10,7 +10,8 @@ use super::usage::ROW_OVERHEAD_BYTES;
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, encode_result};
-use crate::sql::number;
+use crate::sql::{Sql, SqlResult, number};
+use crate::tables::receipts;
 
 /// Bytes of rows that are read at once; one more row is, so that there is always one.
 const PAGE_BYTES: i64 = 256 * 1024;
@@ -48,6 +49,28 @@ pub(super) fn add(
     Ok(())
 }
 
+/// A [`DeleteRows`](crate::tables::DeleteRows).
+pub(super) fn delete_through(
+    db: &mut dyn Sql,
+    job: JobId,
+    seq: u64,
+) -> SqlResult<(u64, Vec<(u64, u64)>)> {
+    let id = job.as_bytes();
+    // The lock keeps other nodes from adding rows meanwhile.
+    let sql = "SELECT arrived FROM job_states WHERE job = $1 FOR NO KEY UPDATE";
+    let arrived = db.first(sql, &[id], |row| row.get("arrived"))?.unwrap_or(0);
+    let sql = "DELETE FROM job_rows WHERE job = $1 AND place <= $2 RETURNING shard, length(result) AS bytes";
+    let deleted: Vec<(u64, u64)> = db.all(sql, &[id, &seq], |row| {
+        Ok((row.get("shard")?, row.get("bytes")?))
+    })?;
+    let bytes = deleted
+        .iter()
+        .map(|(_, bytes)| number(*bytes) + ROW_OVERHEAD_BYTES);
+    let sql = "UPDATE job_states SET row_bytes = row_bytes - $2 WHERE job = $1";
+    db.execute(sql, &[id, &bytes.sum::<i64>()])?;
+    Ok((arrived, deleted))
+}
+
 /// A page in order of the shards from `from` on; at least one row, if there is one. `None` for a job that is not
 /// known after that: rows may have gone meanwhile.
 pub(super) fn by_shard(
@@ -55,10 +78,12 @@ pub(super) fn by_shard(
     job: JobId,
     from: ShardIndex,
 ) -> Result<Option<Vec<(ShardIndex, ShardResult)>>, PostgresError> {
-    page(session, job, "shard", from.0, |row| {
+    let page = page(session, job, "shard", from.0, |row| {
         let shard = ShardIndex(row.count("shard")?);
         Ok((shard, decode_result(row.try_get("result")?)?))
-    })
+    })?;
+    let is_whole = receipts::deleted_through(session, job)? == 0;
+    Ok(page.filter(|_| is_whole))
 }
 
 /// The same in the order in which they came, from the one after the first `after` on.

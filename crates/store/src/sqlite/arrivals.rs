@@ -7,12 +7,15 @@ use range_set_blaze::RangeSetBlaze;
 use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{JobId, ShardIndex};
 
-use crate::error::corrupt;
+use super::sql::Db;
+use crate::error::{Corrupt, corrupt};
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
 use crate::ranges;
 use crate::ranges::Union;
 use crate::records::decode_result;
+use crate::sql::{Sql, SqlResult};
+use crate::tables::receipts;
 
 /// Bytes of rows that are read at once.
 pub(super) const PAGE_BYTES: usize = 256 * 1024;
@@ -23,7 +26,9 @@ pub(super) fn note(
     job: JobId,
     shards: &RangeSetBlaze<u64>,
 ) -> rusqlite::Result<()> {
-    let sql = "INSERT INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
+    // A migration from PostgreSQL marks the next position with an empty row.
+    let sql =
+        "INSERT OR REPLACE INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
     transaction.prepare_cached(sql)?.execute(params![
         job.as_bytes(),
         next_position(transaction, job)?,
@@ -47,6 +52,43 @@ pub(super) fn reset_order(transaction: &Transaction<'_>, job: JobId) -> rusqlite
             .execute(params![job.as_bytes(), count])?;
     }
     Ok(())
+}
+
+/// A [`DeleteRows`](crate::tables::DeleteRows). Acknowledged jobs are never retried, so all their rows have ranges.
+pub(super) fn delete_through(
+    db: &mut dyn Sql,
+    job: JobId,
+    seq: u64,
+) -> SqlResult<(u64, Vec<(u64, u64)>)> {
+    let id = job.as_bytes();
+    let sql = "SELECT first + count - 1 AS last FROM job_arrivals WHERE job = $1 ORDER BY first DESC LIMIT 1";
+    let arrived = db.first(sql, &[id], |row| row.get("last"))?.unwrap_or(0);
+    let seq = seq.min(arrived);
+    let sql = "SELECT first, ranges FROM job_arrivals WHERE job = $1 AND first <= $2";
+    let groups: Vec<(u64, Vec<u8>)> = db.all(sql, &[id, &seq], |row| {
+        Ok((row.get("first")?, row.get("ranges")?))
+    })?;
+    let mut deleted = Vec::new();
+    for (first, ranges) in groups {
+        let sql =
+            "DELETE FROM job_rows WHERE job = $1 AND shard = $2 RETURNING length(result) AS bytes";
+        for (_, shard) in (first..=seq).zip(decode_ranges(&ranges)?) {
+            let bytes = db.first(sql, &[id, &shard], |row| row.get::<u64>("bytes"))?;
+            deleted.extend(bytes.map(|bytes| (shard, bytes)));
+        }
+    }
+    // The last row stays, because it gives the next position.
+    let sql = "DELETE FROM job_arrivals WHERE job = $1 AND first <= $2 AND first + count - 1 <= $2 \
+               AND first + count - 1 < $3";
+    db.execute(sql, &[id, &seq, &arrived])?;
+    Ok((arrived, deleted))
+}
+
+fn decode_ranges(bytes: &[u8]) -> Result<RangeSetBlaze<u64>, Corrupt> {
+    let mut set = Union::default();
+    let added = set.add(bytes);
+    added.map_err(|_| corrupt("ranges cannot be decoded"))?;
+    Ok(set.into_set())
 }
 
 pub(super) fn next_position(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
@@ -86,16 +128,10 @@ fn group_at(connection: &Connection, job: JobId, place: u64) -> rusqlite::Result
 
 fn group(row: &Row<'_>) -> rusqlite::Result<Group> {
     let ranges = row.get_ref("ranges")?.as_blob_or_null()?;
-    let shards = ranges.map(|bytes| {
-        let mut set = Union::default();
-        set.add(bytes)
-            .map_err(|_| corrupt("ranges cannot be decoded"))?;
-        Ok::<_, rusqlite::Error>(set.into_set())
-    });
     Ok(Group {
         first: row.get("first")?,
         count: row.get("count")?,
-        shards: shards.transpose()?,
+        shards: ranges.map(decode_ranges).transpose()?,
     })
 }
 
@@ -112,7 +148,8 @@ pub(super) fn page(
         arrivals: Vec::new(),
         bytes: 0,
     };
-    let mut next = after.saturating_add(1);
+    let deleted = receipts::deleted_through(&mut Db(connection), job)?;
+    let mut next = after.max(deleted).saturating_add(1);
     while !page.is_full()
         && let Some(group) = group_at(connection, job, next)?
     {

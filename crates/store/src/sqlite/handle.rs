@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rusqlite::Connection;
 use shared::time::UnixMillis;
 
+use super::arrivals;
 use super::readers::Readers;
 use super::sql::Db;
 use crate::blob_index::JobUsage;
@@ -15,7 +16,7 @@ use crate::pool::Pool;
 use crate::queue::Queue;
 use crate::sql::{Sql, SqlResult};
 use crate::sqlite::context::{Sqlite, WriteContext};
-use crate::tables::{SqlStore, Tx};
+use crate::tables::{DeleteRows, SqlStore, Tx};
 
 /// A database that is open.
 #[derive(Debug)]
@@ -54,6 +55,8 @@ impl SqliteStore {
 }
 
 impl SqlStore for SqliteStore {
+    const DELETE_ROWS: DeleteRows = arrivals::delete_through;
+
     fn running(&self) -> UnixMillis {
         self.clock.running()
     }

@@ -22,7 +22,7 @@ use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::records::{decode_result, decode_spec, decode_state};
 use crate::sqlite::context::WriteContext;
-use crate::tables::{blob_refs, idempotency, programs};
+use crate::tables::{blob_refs, idempotency, programs, receipts};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -90,6 +90,7 @@ fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
         job.high_water
     ])?;
     blob_refs::hold(&mut Db(transaction), job.job, &job.spec)?;
+    receipts::insert(&mut Db(transaction), job, writing.running)?;
     if let Some(record) = &job.answer {
         idempotency::keep(&mut Db(transaction), record, writing.running)?;
     }
@@ -200,7 +201,8 @@ fn rows(
         bytes += encoded.len();
         page.push((ShardIndex(row.get(0)?), decode_result(encoded)?));
     }
-    Ok(is_known(connection, job)?.then_some(page))
+    let is_whole = receipts::deleted_through(&mut Db(connection), job)? == 0;
+    Ok((is_whole && is_known(connection, job)?).then_some(page))
 }
 
 pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {

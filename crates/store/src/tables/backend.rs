@@ -1,5 +1,6 @@
 //! The interface that each database provides to the shared tables.
 
+use shared::ids::JobId;
 use shared::time::UnixMillis;
 
 use crate::blob_index::JobUsage;
@@ -12,7 +13,13 @@ pub(crate) const ADMIN_ACTIONS: &str = "orders";
 pub(crate) const KEYS: &str = "keys";
 pub(crate) const INVITES: &str = "invites";
 
+/// Deletes a job's result rows up to a position in their order of arrival. Returns the position of the job's latest
+/// result, and the shard and size of each deleted row.
+pub(crate) type DeleteRows = fn(&mut dyn Sql, JobId, u64) -> SqlResult<(u64, Vec<(u64, u64)>)>;
+
 pub(crate) trait SqlStore {
+    const DELETE_ROWS: DeleteRows;
+
     /// The current time on the running clock.
     fn running(&self) -> UnixMillis;
 

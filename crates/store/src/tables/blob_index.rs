@@ -4,7 +4,7 @@ use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::time::UnixMillis;
 
 use super::backend::SqlStore;
-use super::{datasets, files};
+use super::{datasets, files, receipts};
 use crate::blob_index::{
     BlobChunk, BlobIndex, JobUsage, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
     StoredDataset, StoredFile,
@@ -31,7 +31,10 @@ impl<S: SqlStore> BlobIndex for S {
         file: Digest32,
         bytes: u64,
     ) -> StoreFuture<()> {
-        self.update(move |tx| files::add_to_result(tx, result, file, bytes))
+        self.update(move |tx| {
+            receipts::touch(tx, result.0)?;
+            files::add_to_result(tx, result, file, bytes)
+        })
     }
 
     fn is_result_file(&self, file: Digest32) -> StoreFuture<bool> {

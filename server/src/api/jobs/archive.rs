@@ -185,6 +185,11 @@ pub(crate) async fn retry(
     let job = lookup::job_id(job)?;
     lookup::check_owner(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
+    if app.store.receipt(job).await?.is_some() {
+        return Err(ApiError::Gone(
+            "This job holds function calls from a client program; run that program again instead.",
+        ));
+    }
     let claim = app.client_keys.claim_to_make(stored.owner.clone());
     let permit = app.dispatch.for_key(claim).reserve(&stored.spec).await?;
     run_to_completion(async move {

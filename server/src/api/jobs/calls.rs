@@ -2,28 +2,29 @@
 //!
 //! The server keeps no state for a session. A client that reconnects names the jobs to follow, and where it stopped.
 
+mod cleanup;
 mod results;
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, HashMap};
 
-use axum::extract::{Request, State};
+use axum::extract::{Query, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use scheduler::Command;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use shared::api::{CALLS_CONTENT_TYPE, CallsRequest, JobCreated};
 use shared::ids::{Digest32, JobId};
 use shared::job::{InlineItems, ProgramRequest};
 
-use super::{archive, control, run};
-use crate::api::body;
+use super::results::flag;
+use super::run;
 use crate::api::extract::Submitter;
 use crate::api::idempotency::{Attempt, Origin};
+use crate::api::{body, run_to_completion};
 use crate::app::App;
 use crate::http::problem::ApiError;
+use cleanup::Cleanup;
 
 const MAX_BODY_BYTES: usize = 8 << 20;
 const MAX_ITEMS: usize = 100_000;
@@ -31,57 +32,55 @@ const MAX_ITEMS: usize = 100_000;
 /// Jobs that one request may follow.
 const MAX_FOLLOWED: usize = 256;
 
-/// Jobs that one request may release.
+/// Jobs that one request may release, and that it may acknowledge.
 const MAX_RELEASED: usize = 4096;
-
-/// Deletions wait for the next multiple of this, so that they share a commit and rarely delay a call.
-const RELEASE_TICK_MS: u64 = 500;
 
 /// `POST /api/calls`
 pub(crate) async fn calls(
     State(app): State<App>,
     client: Submitter,
+    Query(query): Query<HashMap<String, String>>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let body = body::read(request, MAX_BODY_BYTES).await?;
     let request: CallsRequest = serde_json::from_slice(&body).map_err(malformed)?;
-    if request.follow.len() > MAX_FOLLOWED || request.release.len() > MAX_RELEASED {
+    let acknowledges = flag(&query, "acknowledge")?;
+    if request.follow.len() > MAX_FOLLOWED
+        || request.release.len().max(request.received.len()) > MAX_RELEASED
+    {
         return Err(ApiError::BadRequest(format!(
-            "One request may follow {MAX_FOLLOWED} jobs and release {MAX_RELEASED}; send the others in another."
+            "One request may follow {MAX_FOLLOWED} jobs, and release or acknowledge {MAX_RELEASED}; send the others in another."
         )));
     }
-    let follow = request
-        .follow
-        .iter()
-        .map(|(job, after)| Ok((job_id(job)?, *after)));
-    let mut follow = follow.collect::<Result<BTreeMap<_, _>, ApiError>>()?;
-    let released = request
-        .release
-        .iter()
-        .map(|job| job_id(job))
-        .collect::<Result<Vec<_>, _>>()?;
+    let mut follow = cursors(&request.follow)?;
+    let released = request.release.iter().map(|job| job_id(job));
+    let cleanup = Cleanup {
+        app: app.clone(),
+        owner: client.owner(),
+        released: released.collect::<Result<_, _>>()?,
+        received: cursors(&request.received)?,
+    };
     let permit = client.stream(&app)?;
 
-    // A client that only releases is shutting down, and can wait. Otherwise the quota may depend on it, so it is not
-    // skipped if the submission fails.
+    // A client that only cleans up can wait. Otherwise the quota may depend on it, so it is not skipped if the
+    // submission fails.
     if request.job.is_none() && follow.is_empty() {
-        release(&app, &client.owner(), released).await;
-    } else if !released.is_empty() {
-        let (app, owner) = (app.clone(), client.owner());
-        tokio::spawn(async move {
-            let wait_ms = RELEASE_TICK_MS - app.clock.mono().0 % RELEASE_TICK_MS;
-            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
-            release(&app, &owner, released).await;
-        });
+        run_to_completion(cleanup.run()).await?;
+    } else {
+        cleanup.defer();
     }
 
     let mut accepted = None;
     if let Some(job) = request.job {
-        let JobCreated { job_id, note, .. } = submit(&app, client, attempt, &job).await?;
+        let JobCreated { job_id, note, .. } =
+            submit(&app, client, attempt, &job, acknowledges).await?;
         let mut line = json!({"jobId": job_id.to_string(), "accepted": true});
         if let Some(note) = note {
             line["note"] = note.into();
+        }
+        if acknowledges {
+            line["acknowledge"] = true.into();
         }
         accepted = Some(Ok(format!("{line}\n").into()));
         follow.entry(job_id).or_insert(0);
@@ -101,6 +100,7 @@ async fn submit(
     client: Submitter,
     attempt: Attempt,
     job: &RawValue,
+    acknowledges: bool,
 ) -> Result<JobCreated, ApiError> {
     let hash = Digest32::of(job.get().as_bytes());
     if let Some(earlier) = attempt.stored_response(hash)? {
@@ -120,8 +120,9 @@ async fn submit(
         ));
     }
     let request = ProgramRequest::read_with_items(&fields, Some(items), &app.jobs.limits())?;
-    let (_, created) =
-        run::submit(app, Origin::new(client, hash, attempt), &fields, request).await?;
+    let mut origin = Origin::new(client, hash, attempt);
+    origin.acknowledges = acknowledges;
+    let (_, created) = run::submit(app, origin, &fields, request).await?;
     Ok(created.0)
 }
 
@@ -146,33 +147,14 @@ fn read_items(items: Option<&RawValue>, max_bytes: usize) -> Result<InlineItems,
     Ok(InlineItems(lines.join("\n").into()))
 }
 
-/// Cancels and deletes the owner's call jobs among these. One that cannot be deleted now expires like any other job.
-async fn release(app: &App, owner: &str, jobs: Vec<JobId>) {
-    let release_one = async |job| {
-        let Some(stored) = app.store.job(job).await? else {
-            return Ok(());
-        };
-        if stored.owner != owner || !stored.spec.is_calls() {
-            return Ok(());
-        }
-        if stored.outcome.is_none() {
-            app.dispatch.control(job, Command::Cancel).await?;
-            control::settled(app, job, u64::MAX).await?;
-        }
-        archive::delete(app.clone(), job).await
-    };
-    for jobs in jobs.chunks(32) {
-        let outcomes =
-            futures_util::future::join_all(jobs.iter().map(|job| release_one(*job))).await;
-        for error in outcomes.into_iter().filter_map(Result::err) {
-            tracing::debug!(?error, "cannot release a job");
-        }
-    }
+fn cursors(jobs: &BTreeMap<String, u64>) -> Result<BTreeMap<JobId, u64>, ApiError> {
+    let parsed = jobs.iter().map(|(job, seq)| Ok((job_id(job)?, *seq)));
+    parsed.collect()
 }
 
 fn job_id(text: &str) -> Result<JobId, ApiError> {
     text.parse()
-        .map_err(|_| ApiError::BadRequest("follow and release must name job ids.".into()))
+        .map_err(|_| ApiError::BadRequest("follow, release and received must name job ids.".into()))
 }
 
 fn malformed(error: serde_json::Error) -> ApiError {

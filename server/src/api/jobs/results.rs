@@ -22,7 +22,7 @@ use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
-use store::{Arrival, Outcome, StoreError, StoredJob};
+use store::{Arrival, Outcome, Receipt, StoreError, StoredJob};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
 
@@ -156,6 +156,12 @@ pub(crate) async fn results(
     if !keeps_rows && stored.spec.reducer().is_some() {
         return Err(refused(
             "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
+        ));
+    }
+    let receipt = app.store.receipt(job).await?;
+    if receipt.is_some_and(|it| it != Receipt::Through(0)) {
+        return Err(ApiError::Gone(
+            "The results of these function calls went to the program that made them, and the server keeps no copy; run that program again.",
         ));
     }
     let permit = client.stream(&app)?;

@@ -98,6 +98,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
             answer,
             created_at: app.clock.wall(),
             high_water,
+            is_acknowledged: origin.acknowledges,
             spec,
         };
         app.store.insert_job(job.clone()).await?;

@@ -10,7 +10,7 @@ use serde_json::json;
 use shared::api::CallsProgress;
 use shared::ids::JobId;
 use shared::wire::buffers;
-use store::{Arrival, Outcome, StoreError};
+use store::{Arrival, Outcome, Receipt, StoreError};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::api::jobs::results::lines;
@@ -185,7 +185,12 @@ impl Follower {
         {
             None => json!({"status": "unknown"}),
             Some(None) => return Ok(None),
-            Some(Some(Outcome::Single(_) | Outcome::Reduced)) => json!({"status": "done"}),
+            Some(Some(Outcome::Single(_) | Outcome::Reduced)) => {
+                match self.app.store.receipt(self.job).await? {
+                    Some(Receipt::Expired) => json!({"status": "unknown"}),
+                    Some(Receipt::Through(_)) | None => json!({"status": "done"}),
+                }
+            }
             Some(Some(Outcome::Failed(error))) => json!({"status": "failed", "error": error}),
             Some(Some(Outcome::Cancelled)) => json!({"status": "cancelled"}),
         };
