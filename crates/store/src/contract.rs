@@ -2,6 +2,7 @@
 
 pub(super) mod admin_actions;
 pub(super) mod blob_index;
+pub(super) mod calls;
 pub(super) mod invites;
 pub(super) mod jobs;
 pub(super) mod keys;
@@ -29,6 +30,12 @@ macro_rules! with_contract {
                 ended_jobs_are_counted_and_the_newest_are_listed,
                 deltas_that_are_sent_together_are_all_stored,
                 nothing_is_stored_after_closing;
+            calls:
+                a_program_is_stored_once_and_goes_with_its_last_job,
+                acknowledged_results_go_with_their_files,
+                a_job_outlives_its_acknowledged_results,
+                only_results_that_await_acknowledgement_expire,
+                a_deleted_job_frees_its_quota_at_once;
             workers:
                 a_worker_id_belongs_to_its_first_secret,
                 an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_once,

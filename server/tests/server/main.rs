@@ -17,6 +17,7 @@ mod events;
 mod faults;
 mod files;
 mod frames;
+mod freed_results;
 mod gone_clients;
 mod hostile;
 mod https;

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::Delta;
-use shared::ids::{Digest32, JobId, WorkerId};
-use shared::job::{JobLimits, parse_run_js};
+use shared::ids::{Digest32, JobId, ShardIndex, WorkerId};
+use shared::job::{InlineItems, JobLimits, JobSpec, ProgramRequest, parse_run_js};
 use shared::time::UnixMillis;
+use shared::wire::{ResultStatus, ShardResult};
 use tokio::sync::oneshot;
 
 use crate::jobs::Sharing;
@@ -34,6 +35,48 @@ pub(crate) fn collecting_job(number: u8, shards: u64) -> NewJob {
         spec: parse_run_js(&body, &LIMITS, 1).unwrap(),
         ..sharded_job(number)
     }
+}
+
+/// Four calls, whose client acknowledges their results.
+pub(crate) fn call_job(number: u8, code: &str) -> NewJob {
+    let items = InlineItems(vec!["7".repeat(10_000); 4].join("\n").into());
+    let request =
+        ProgramRequest::read_with_items(&serde_json::json!({"code": "1"}), Some(items), &LIMITS);
+    let mut program = request
+        .unwrap()
+        .understood(Default::default(), &LIMITS, 1)
+        .unwrap();
+    program.run.code = code.to_owned().into();
+    NewJob {
+        spec: JobSpec::Program(program.into()),
+        is_acknowledged: true,
+        ..sharded_job(number)
+    }
+}
+
+/// Stores a result of `bytes` for each shard, as the job's delta `seq`.
+pub(crate) async fn add_rows(
+    store: &dyn Store,
+    number: u8,
+    seq: u64,
+    shards: &[u64],
+    bytes: usize,
+) {
+    let result = ShardResult {
+        status: ResultStatus::Returned,
+        duration_us: 1,
+        value: Some("1".repeat(bytes)),
+        details: None,
+    };
+    let rows = Delta {
+        rows: shards
+            .iter()
+            .map(|it| (ShardIndex(*it), result.clone()))
+            .collect(),
+        completed: shards.iter().copied().collect(),
+        ..delta(job_id(number), seq, 0..=0)
+    };
+    persist(store, rows).await.unwrap();
 }
 
 const LIMITS: JobLimits = JobLimits {

@@ -6,11 +6,12 @@ use testkit::postgres::Postgres;
 
 use super::*;
 use crate::contract::samples::{
-    collecting_job, delta, entry, invite, job_id, named, persist, sharded_job,
+    add_rows, call_job, collecting_job, delta, entry, invite, job_id, named, persist, sharded_job,
 };
 use crate::invites::InviteStore;
 use crate::jobs::JobStore;
 use crate::postgres::PostgresStore;
+use crate::receipts::{Receipt, ReceiptStore};
 use crate::sqlite::SqliteStore;
 use crate::workers::WorkerStore;
 use crate::{Store, nobody};
@@ -21,7 +22,8 @@ async fn told(store: &dyn Store) -> String {
     // How far shards may have been handed out tells the two databases nothing of each other.
     jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
     let mut told = format!("{jobs:?}");
-    for number in 1..=3 {
+    for number in 1..=5 {
+        told += &format!("\n{:?}", store.receipt(job_id(number)).await);
         told += &format!("\n{:?}", store.arrivals(job_id(number), 0).await);
         told += &format!("\n{:?}", store.owner(job_id(number)).await);
     }
@@ -50,6 +52,19 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
         };
         persist(&store, rows).await.unwrap();
     }
+    // Two call jobs share a program. One has a result left, and the other none.
+    for (number, received) in [(4, 1), (5, 2)] {
+        store
+            .insert_job(call_job(number, "return item"))
+            .await
+            .unwrap();
+        add_rows(&store, number, 1, &[0, 1], 10).await;
+        let receipt = Receipt::Through(received);
+        store
+            .acknowledge(job_id(number), String::new(), receipt)
+            .await
+            .unwrap();
+    }
     store
         .record_invite(invite("a", &["ABC"], &["one two"]))
         .await
@@ -70,7 +85,7 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
     assert!(
         moved
             .to_string()
-            .starts_with("Moved 2 jobs with 10 completed shards and 3 results")
+            .starts_with("Moved 4 jobs with 14 completed shards and 4 results")
     );
     let (from, to) = (folder.path().to_owned(), url.clone());
     let again = run(Box::new(move || into_server(&from, &to)));
@@ -89,6 +104,9 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
     run(Box::new(move || into_file(&from, &to))).unwrap();
     let store = SqliteStore::open(home.path(), None, nobody()).unwrap();
     assert_eq!(told(&store).await, before);
+    let seq = store.job(job_id(5)).await.unwrap().unwrap().progress.seq;
+    add_rows(&store, 5, seq + 1, &[2], 10).await;
+    assert_eq!(store.arrivals(job_id(5), 0).await.unwrap()[0].place, 3);
 }
 
 #[test]

@@ -518,7 +518,12 @@ async fn what_a_server_alone_has_written_opens_whole() {
     let sum: u64 = going.completed.iter().sum();
     assert_eq!(folded.fields[0].nearest, Some(sum as f64));
 
-    assert_eq!(store.keys().await.unwrap()[0].name, "room-3");
+    let key = store.keys().await.unwrap().remove(0);
+    assert_eq!(
+        [key.name, key.owner],
+        ["room-3"; 2],
+        "a key keeps what it owns"
+    );
     let invites = store.invites(10).await.unwrap();
     assert_eq!((invites.len(), invites[0].uses), (1, 1));
 }

@@ -400,6 +400,20 @@ mod tests {
     }
 
     #[test]
+    fn existing_keys_keep_what_they_own() {
+        let mut connection = Connection::open_in_memory().unwrap();
+        let sql = format!(
+            "{} PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = 15; \
+             INSERT INTO client_keys VALUES ('ada', 'submit', '', 1)",
+            MIGRATIONS[..15].concat()
+        );
+        connection.execute_batch(&sql).unwrap();
+        migrate(&mut connection).unwrap();
+        let owner = connection.query_row("SELECT owner FROM client_keys", (), |row| row.get(0));
+        assert_eq!(owner, Ok("ada".to_owned()));
+    }
+
+    #[test]
     fn the_database_of_another_program_is_refused() {
         let mut connection = Connection::open_in_memory().unwrap();
         connection.execute_batch("CREATE TABLE theirs (x)").unwrap();

@@ -197,6 +197,29 @@ async fn freed_pages_are_used_again() {
     assert!(after <= once + once / 10, "{once} pages, then {after}");
 }
 
+#[tokio::test]
+async fn the_file_shrinks_after_a_deletion() {
+    use crate::archive::ArchiveStore;
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(&folder, None);
+    let size = || folder.path().join(DATABASE).metadata().unwrap().len();
+    for number in 1..=3 {
+        collected(&store, number, JobEnd::Reduced).await;
+    }
+    assert!(size() > 24 << 20, "{}", size());
+    for number in 1..=3 {
+        store.remove_job(job_id(number)).await.unwrap();
+    }
+    let shrunk = async {
+        while size() > 17 << 20 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), shrunk)
+        .await
+        .unwrap();
+}
+
 #[test]
 fn looking_for_something_to_delete_reads_nothing_else() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,0 +1,118 @@
+//! The storage quota is freed by acknowledging the results of calls, and by deleting jobs.
+
+use serde_json::{Value, json};
+use shared::ids::Digest32;
+
+use crate::support::{Answer, Assigned, TestServer, Worker, returned};
+
+const PATH: &str = "/api/calls";
+/// Holds two of the tests' files, but not three.
+const QUOTA: &[(&str, &str)] = &[("STORAGE_MAX_BYTES", "10mb")];
+
+fn file(number: u8) -> Vec<u8> {
+    vec![number; 4 << 20]
+}
+
+async fn upload(server: &TestServer, token: &str, job: &str, shard: u8) -> Answer {
+    let path = format!("/api/content/results/{job}?shard={shard}");
+    let client = server.client.without_key();
+    client
+        .send("POST", &path, &[("x-worker-token", token)], file(shard))
+        .await
+}
+
+async fn is_stored(server: &TestServer, number: u8) -> bool {
+    let path = format!("/api/files/{}", Digest32::of(&file(number)));
+    server
+        .client
+        .send("HEAD", &path, &[], Vec::new())
+        .await
+        .status
+        == 200
+}
+
+/// Submits three calls, of which the worker gets all. The task returns the response.
+async fn calls(
+    server: &TestServer,
+    worker: &mut Worker,
+    query: &str,
+) -> (String, Assigned, tokio::task::JoinHandle<Answer>) {
+    let (client, path) = (server.client.clone(), format!("{PATH}{query}"));
+    let body = json!({"job": {"code": "return item", "items": [0, 1, 2]}});
+    let response = tokio::spawn(async move { client.post(&path, &body).await });
+    let assigned = worker.assigned().await;
+    assert_eq!(assigned.attempts(), 3);
+    (assigned.leaf.jobs[0].job.to_string(), assigned, response)
+}
+
+fn first_line(response: &Answer) -> Value {
+    serde_json::from_str(response.text.lines().next().unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn acknowledged_calls_may_return_more_than_the_quota() {
+    let server = TestServer::with(QUOTA).await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let token = worker.welcome().token.clone();
+    let (id, assigned, response) = calls(&server, &mut worker, "?acknowledge=1").await;
+    for shard in [0, 1] {
+        assert_eq!(upload(&server, &token, &id, shard).await.status, 200);
+    }
+    worker.compute_first(&assigned, 1).await;
+    worker.all_disposed(1).await;
+
+    // The third file waits for a client that is slower than the server's minimum wait.
+    let (third, _) = tokio::join!(upload(&server, &token, &id, 2), async {
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        client.post(PATH, &json!({"received": {&id: 1}})).await
+    });
+    assert_eq!(third.status, 200, "{}", third.text);
+    assert!(!is_stored(&server, 0).await && is_stored(&server, 1).await);
+
+    worker.finish(&assigned, |_| returned("1")).await;
+    assert_eq!(first_line(&response.await.unwrap())["acknowledge"], true);
+    let again = client.post(PATH, &json!({"follow": {&id: 1}})).await;
+    assert_eq!(first_line(&again)["seq"], 2);
+    client.post(PATH, &json!({"received": {&id: 3}})).await;
+    assert!(!is_stored(&server, 1).await && !is_stored(&server, 2).await);
+    let state = client.job(&id).await;
+    assert_eq!(
+        (&state["status"], &state["result"]["items"]),
+        (&json!("done"), &json!(3))
+    );
+    let gone = client.get(&format!("/api/jobs/{id}/results")).await;
+    assert!(gone.error(410).contains("run that program again"));
+    client
+        .post(&format!("/api/jobs/{id}/retry"), &json!({}))
+        .await
+        .error(410);
+}
+
+#[tokio::test]
+async fn other_calls_keep_their_results_until_the_job_is_deleted() {
+    let server = TestServer::with(QUOTA).await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let token = worker.welcome().token.clone();
+    let (id, assigned, response) = calls(&server, &mut worker, "").await;
+    for shard in [0, 1] {
+        assert_eq!(upload(&server, &token, &id, shard).await.status, 200);
+    }
+    let full = upload(&server, &token, &id, 2).await.error(507);
+    assert!(
+        full.contains("Delete jobs") && full.contains("STORAGE_MAX_BYTES"),
+        "{full}"
+    );
+    worker.finish(&assigned, |_| returned("1")).await;
+    assert_eq!(
+        first_line(&response.await.unwrap()).get("acknowledge"),
+        None
+    );
+
+    client.post(PATH, &json!({"received": {&id: 3}})).await;
+    let results = client.get(&format!("/api/jobs/{id}/results")).await;
+    assert_eq!(results.text.lines().count(), 3);
+    let store = || client.send("POST", "/api/files", &[], file(9));
+    store().await.error(507);
+    assert_eq!(client.delete(&format!("/api/jobs/{id}")).await.status, 204);
+    assert_eq!(store().await.status, 201);
+}
