@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use flate2::read::GzDecoder;
 use rusqlite::Connection;
 use serde_json::{Value, json};
+use shared::ids::Digest32;
 
 use crate::support::{Client, FakeClock, Offer, Process, Worker};
 
@@ -144,8 +145,13 @@ fn put_name_before_message(state: &mut Value) {
 /// What people had sent; the first release knew nothing of it.
 async fn assert_data(client: &Client, said: &Value) {
     for file in said["files"].as_array().into_iter().flatten() {
-        let path = format!("/api/files/{}", file["hash"].as_str().unwrap());
-        assert_eq!(client.get(&path).await.text, file["text"].as_str().unwrap());
+        if let Some(path) = file["path"].as_str() {
+            let hash = Digest32::of(&client.download(path).await);
+            assert_eq!(hash.to_string(), file["sha256"]);
+        } else {
+            let path = format!("/api/files/{}", file["hash"].as_str().unwrap());
+            assert_eq!(client.get(&path).await.text, file["text"].as_str().unwrap());
+        }
     }
     for dataset in said["datasets"].as_array().into_iter().flatten() {
         let path = format!(

@@ -10,6 +10,7 @@ mod answer;
 mod mutate;
 mod pattern;
 mod record;
+mod released;
 mod row;
 mod script;
 mod table;

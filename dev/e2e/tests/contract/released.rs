@@ -1,0 +1,36 @@
+//! A job that a released server left running finishes from its checkpoint, in a real tab of this version.
+//!
+//! The rest of `must-be-found.json` needs no browser, and is checked in `server/tests/server/released.rs`.
+
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab, artifacts};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_job_resumes_from_its_checkpoint() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let archive = artifacts::root().join("server/tests/released/data-1322653.tar.gz");
+    let mut tar = Command::new("tar");
+    tar.arg("xzf").arg(archive).current_dir(directory.path());
+    ensure!(tar.status()?.success(), "cannot unpack the archive");
+    let home = directory.path().join("data-1322653");
+    let expected: Value = serde_json::from_slice(&std::fs::read(home.join("must-be-found.json"))?)?;
+    let text = |pointer| expected.pointer(pointer).unwrap().as_str().unwrap();
+
+    let program = artifacts::program("cluster-server")?;
+    let setup = ServerSetup::new(program, &home.join("data"), text("/key"))?;
+    let server = setup.env("RECLAIM_SEC", "0").start()?;
+    let (api, browser) = (server.api(), Browser::launch(BrowserKind::Chromium).await?);
+    let _tab = WorkerTab::join(&browser, &api.invite_url()?).await?;
+    let result = api
+        .result(text("/resumes/id"), Duration::from_secs(180))
+        .await?;
+    ensure!(
+        result.to_string().contains(text("/resumes/contains")),
+        "{result}"
+    );
+    browser.close().await
+}
