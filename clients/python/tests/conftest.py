@@ -70,6 +70,14 @@ def pool(account):
         yield pool
 
 
+@pytest.fixture
+def real_pool(request):
+    """The same for tests that need a browser."""
+    if not all(REAL.values()):
+        pytest.skip("needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY")
+    return request.getfixturevalue("pool")
+
+
 @pytest.fixture(scope="session")
 def science(account):
     """The same with the scientific packages."""
