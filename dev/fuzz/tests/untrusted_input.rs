@@ -60,30 +60,6 @@ fn ten_times_the_input_takes_ten_times_the_memory() {
     }
 }
 
-#[test]
-fn ten_times_the_input_takes_ten_times_the_instructions() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    if std::env::var_os(COUNTING).is_some() {
-        for (target, _, inputs) in worst_cases() {
-            // Uncounted, so that lazy initialisation does not inflate the smaller count.
-            (target.run)(&inputs[0]);
-            inputs.iter().for_each(|input| counted(target, input));
-        }
-        return;
-    }
-    let mut counts =
-        count_instructions("ten_times_the_input_takes_ten_times_the_instructions").into_iter();
-    for (target, index, [_, large]) in worst_cases() {
-        let (one, ten) = (counts.next().unwrap(), counts.next().unwrap());
-        let most = MAX_INSTRUCTIONS.0 + MAX_INSTRUCTIONS.1 * large.len() as u64;
-        assert!(
-            one > 0 && ten <= most.min(20 * one + NEGLIGIBLE_INSTRUCTIONS),
-            "{} {index}: {one} instructions, then {ten}",
-            target.name
-        );
-    }
-}
-
 /// Each target's worst-case inputs with their index, at [`BYTES`] and at ten times that.
 fn worst_cases() -> impl Iterator<Item = (&'static Target, usize, [Vec<u8>; 2])> {
     TARGETS.iter().flat_map(|target| {
@@ -126,4 +102,32 @@ fn count_instructions(test: &str) -> Vec<u64> {
         line.unwrap().parse().unwrap()
     };
     (1..).map_while(read).map(total).collect()
+}
+
+mod valgrind {
+    use super::*;
+
+    #[test]
+    fn instructions_grow_linearly_with_input() {
+        let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::env::var_os(COUNTING).is_some() {
+            for (target, _, inputs) in worst_cases() {
+                // Uncounted, so that lazy initialisation does not inflate the smaller count.
+                (target.run)(&inputs[0]);
+                inputs.iter().for_each(|input| counted(target, input));
+            }
+            return;
+        }
+        let mut counts =
+            count_instructions("valgrind::instructions_grow_linearly_with_input").into_iter();
+        for (target, index, [_, large]) in worst_cases() {
+            let (one, ten) = (counts.next().unwrap(), counts.next().unwrap());
+            let most = MAX_INSTRUCTIONS.0 + MAX_INSTRUCTIONS.1 * large.len() as u64;
+            assert!(
+                one > 0 && ten <= most.min(20 * one + NEGLIGIBLE_INSTRUCTIONS),
+                "{} {index}: {one} instructions, then {ten}",
+                target.name
+            );
+        }
+    }
 }

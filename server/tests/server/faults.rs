@@ -163,51 +163,6 @@ async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_stops_acknowledgements_and_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    let disk = SmallDisk::mount(&data, "size=16m,mode=700").unwrap();
-    let log = folder.path().join("log");
-    assert_survives(folder.path(), &log, "the disk is full", || {
-        let filler = disk.fill().unwrap();
-        move || std::fs::remove_file(filler).unwrap()
-    })
-    .await;
-}
-
-/// A quota holds for whoever may not ignore it, as root may.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
-async fn a_quota_that_is_used_up_is_a_full_disk_too() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    let quota = "size=64m,mode=700,usrquota,usrquota_block_hardlimit=16m";
-    let _disk = SmallDisk::mount(&data, quota).unwrap();
-    let program = folder.path().join("server");
-    let start = format!(
-        "#!/bin/sh\nexec setpriv --bounding-set=-sys_resource {} \"$@\"\n",
-        env!("CARGO_BIN_EXE_cluster-server")
-    );
-    std::fs::write(&program, start).unwrap();
-    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o700);
-    std::fs::set_permissions(&program, executable).unwrap();
-    let server = Process::start_program(&program, folder.path(), &[]);
-    let filler = data.join("filler");
-    std::fs::write(&filler, vec![7; 17 << 20]).unwrap();
-    let error = refusal(&server).await;
-    assert_eq!(
-        error,
-        "The server cannot use its database: the disk is full."
-    );
-    std::fs::remove_file(filler).unwrap();
-    let add = json!({"a": 1, "b": 1});
-    while server.client.post("/api/jobs", &add).await.status != 201 {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    server.kill();
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_database_that_another_program_holds_stops_acknowledgements_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
@@ -248,20 +203,6 @@ async fn a_slow_disk_is_waited_for_and_nothing_is_refused() {
     working.task.abort();
     let state = server.client.job_without_result(&job).await;
     assert_ne!(state["status"], "failed");
-}
-
-#[test]
-fn a_folder_that_cannot_be_written_keeps_it_from_starting_with_one_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();
-    let output = run_to_end(folder.path(), &[], &[]);
-    assert!(!output.status.success() && output.stdout.is_empty());
-    let said = String::from_utf8(output.stderr).unwrap();
-    let line = said.lines().find(|it| it.starts_with("cluster-server: "));
-    let line = line.expect(&said);
-    assert!(line.contains("cannot use the data directory"), "{line}");
-    assert!(line.contains("Read-only file system"), "{line}");
 }
 
 #[tokio::test]
@@ -509,4 +450,67 @@ async fn a_job_that_cannot_even_be_ended_says_so_and_ends_once_it_can_be() {
     assert_eq!(state["status"], "failed");
     assert_eq!(server.client.get("/readyz").await.status, 200);
     working.task.abort();
+}
+
+mod root {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_full_disk_stops_acknowledgements_and_loses_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        let disk = SmallDisk::mount(&data, "size=16m,mode=700").unwrap();
+        let log = folder.path().join("log");
+        assert_survives(folder.path(), &log, "the disk is full", || {
+            let filler = disk.fill().unwrap();
+            move || std::fs::remove_file(filler).unwrap()
+        })
+        .await;
+    }
+
+    /// A quota holds for whoever may not ignore it, as root may.
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
+    async fn a_quota_that_is_used_up_is_a_full_disk_too() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        let quota = "size=64m,mode=700,usrquota,usrquota_block_hardlimit=16m";
+        let _disk = SmallDisk::mount(&data, quota).unwrap();
+        let program = folder.path().join("server");
+        let start = format!(
+            "#!/bin/sh\nexec setpriv --bounding-set=-sys_resource {} \"$@\"\n",
+            env!("CARGO_BIN_EXE_cluster-server")
+        );
+        std::fs::write(&program, start).unwrap();
+        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+        std::fs::set_permissions(&program, executable).unwrap();
+        let server = Process::start_program(&program, folder.path(), &[]);
+        let filler = data.join("filler");
+        std::fs::write(&filler, vec![7; 17 << 20]).unwrap();
+        let error = refusal(&server).await;
+        assert_eq!(
+            error,
+            "The server cannot use its database: the disk is full."
+        );
+        std::fs::remove_file(filler).unwrap();
+        let add = json!({"a": 1, "b": 1});
+        while server.client.post("/api/jobs", &add).await.status != 201 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        server.kill();
+    }
+
+    #[test]
+    fn a_folder_that_cannot_be_written_keeps_it_from_starting_with_one_line() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();
+        let output = run_to_end(folder.path(), &[], &[]);
+        assert!(!output.status.success() && output.stdout.is_empty());
+        let said = String::from_utf8(output.stderr).unwrap();
+        let line = said.lines().find(|it| it.starts_with("cluster-server: "));
+        let line = line.expect(&said);
+        assert!(line.contains("cannot use the data directory"), "{line}");
+        assert!(line.contains("Read-only file system"), "{line}");
+    }
 }

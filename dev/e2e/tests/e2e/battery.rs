@@ -31,11 +31,6 @@ async fn no_attack_on_the_sandbox_gets_anywhere_in_chromium() -> Result<()> {
     battery(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn no_attack_on_the_sandbox_gets_anywhere_in_firefox() -> Result<()> {
-    battery(BrowserKind::Firefox).await
-}
-
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_attack_on_the_sandbox_gets_anywhere_in_webkit() -> Result<()> {
@@ -62,4 +57,13 @@ async fn battery(kind: BrowserKind) -> Result<()> {
     let faults: Faults = try_join_all(tabs).await?.into_iter().flatten().collect();
     assert!(faults.is_empty(), "{faults:#?}");
     browser.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_attack_escapes_the_sandbox() -> Result<()> {
+        battery(BrowserKind::Firefox).await
+    }
 }

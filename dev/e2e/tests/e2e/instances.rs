@@ -50,11 +50,6 @@ async fn instances_are_fresh_in_chromium() -> Result<()> {
     no_shard_finds_traces(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn instances_are_fresh_in_firefox() -> Result<()> {
-    no_shard_finds_traces(BrowserKind::Firefox).await
-}
-
 async fn no_shard_finds_traces(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
@@ -149,4 +144,13 @@ async fn only_usual_memories_are_taken_out_of_their_programs() -> Result<()> {
         assert_eq!(given(&parts.concat()).await?, Value::Null, "{parts:?}");
     }
     browser.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn instances_are_fresh() -> Result<()> {
+        no_shard_finds_traces(BrowserKind::Firefox).await
+    }
 }

@@ -76,11 +76,6 @@ async fn python_runs_in_chromium() -> Result<()> {
     python(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn python_runs_in_firefox() -> Result<()> {
-    python(BrowserKind::Firefox).await
-}
-
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
 async fn python_runs_in_webkit() -> Result<()> {
@@ -374,4 +369,13 @@ async fn what_nobody_can_compile_ends_its_job_at_once() -> Result<()> {
         assert!(error.contains(words), "{error}");
     }
     net.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn python_runs() -> Result<()> {
+        python(BrowserKind::Firefox).await
+    }
 }

@@ -195,11 +195,6 @@ async fn each_layer_alone_is_missed_or_covered_in_chromium() -> Result<()> {
     each_layer_is_missed_or_covered(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn each_layer_alone_is_missed_or_covered_in_firefox() -> Result<()> {
-    each_layer_is_missed_or_covered(BrowserKind::Firefox).await
-}
-
 async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
     for layer in LAYERS {
         // One of its own, since what gets out of its sandbox may leave a browser in any state.
@@ -234,4 +229,13 @@ async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<
     let failed: BTreeSet<&str> = faults.keys().map(String::as_str).collect();
     assert_eq!(failed, fails, "without the {}: {faults:#?}", layer.name);
     Ok(())
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn removing_a_layer_fails_only_its_attack_cases() -> Result<()> {
+        each_layer_is_missed_or_covered(BrowserKind::Firefox).await
+    }
 }

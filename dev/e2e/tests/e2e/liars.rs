@@ -51,33 +51,6 @@ async fn a_tab_that_lies_is_found_out_and_nothing_of_it_counts() -> Result<()> {
     net.close().await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn browsers_that_calculate_differently_are_no_liars() -> Result<()> {
-    let net = Cluster::start().await?;
-    let _tabs = net.join_two().await?;
-    let firefox = Browser::launch(BrowserKind::Firefox).await?;
-    let _other = WorkerTab::join(&firefox, &net.api().invite_url()?).await?;
-    net.api().joined(3, Duration::from_secs(30)).await?;
-    let code = "let sum = 0; for (let i = 1; i < 200; i += 1) sum += Math.tan(i * 0.37) + Math.pow(i, 0.3);
-        return { sum: sum + shard };";
-    let code = code.replace("shard", "index");
-    let state = run(
-        &net,
-        &json!({
-            "code": code, "units": 300, "unitsPerShard": 1, "redundancy": "quorum",
-            "reducer": {"type": "count"},
-        }),
-    )
-    .await?;
-    assert_eq!(state["status"], "done", "{state}");
-    let checks = &state["checks"];
-    assert_eq!(checks["checked"], 300, "{checks}");
-    assert_eq!(checks["refuted"], 0, "{checks}");
-    assert_eq!(checks["differing"], 0, "{checks}");
-    firefox.close().await?;
-    net.close().await
-}
-
 /// Programs that read clocks, with what each of three items gives. The module reads one, too, but only once a device.
 const CLOCKS: [(&str, &str, &str); 2] = [
     (
@@ -121,4 +94,35 @@ async fn clocks_follow_from_what_a_program_does_where_it_wants_that() -> Result<
         }
     }
     net.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn numeric_differences_between_browsers_are_not_penalised() -> Result<()> {
+        let net = Cluster::start().await?;
+        let _tabs = net.join_two().await?;
+        let firefox = Browser::launch(BrowserKind::Firefox).await?;
+        let _other = WorkerTab::join(&firefox, &net.api().invite_url()?).await?;
+        net.api().joined(3, Duration::from_secs(30)).await?;
+        let code = "let sum = 0; for (let i = 1; i < 200; i += 1) sum += Math.tan(i * 0.37) + Math.pow(i, 0.3);
+        return { sum: sum + shard };";
+        let code = code.replace("shard", "index");
+        let state = run(
+            &net,
+            &json!({
+                "code": code, "units": 300, "unitsPerShard": 1, "redundancy": "quorum",
+                "reducer": {"type": "count"},
+            }),
+        )
+        .await?;
+        assert_eq!(state["status"], "done", "{state}");
+        let checks = &state["checks"];
+        assert_eq!(checks["checked"], 300, "{checks}");
+        assert_eq!(checks["refuted"], 0, "{checks}");
+        assert_eq!(checks["differing"], 0, "{checks}");
+        firefox.close().await?;
+        net.close().await
+    }
 }

@@ -84,31 +84,6 @@ async fn a_browser_that_keeps_nothing_works_as_long_as_its_tab_is_open() -> Resu
     cluster.close().await
 }
 
-/// Tor Browser has one, and Firefox where it is asked to: whoever divides by a short time divides by none there.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_author_hears_of_a_clock_of_coarse_steps() -> Result<()> {
-    let cluster = Cluster::start().await?;
-    let code = "const from = performance.now(); const took = performance.now() - from; \
-                return took < 1 ? 1 / 0 : took";
-    let note = async || -> Result<String> {
-        let job = cluster.api().run_js(&single(code))?;
-        let run = cluster.api().result(&job, JOB_LIMIT).await?;
-        let note = run["notes"][0].as_str();
-        Ok(note.with_context(|| run.to_string())?.to_owned())
-    };
-    let hides = [r#""privacy.resistFingerprinting", true"#];
-    let firefox = Browser::launch_with(BrowserKind::Firefox, &hides, &[]).await?;
-    let _hidden = WorkerTab::join(&firefox, &cluster.api().invite_url()?).await?;
-    let told = note().await?;
-    let lost = "Changed in the result: Infinity to null";
-    let clock = "; the clock of this device has steps of ";
-    assert!(told.starts_with(&format!("{lost}{clock}")), "{told}");
-    firefox.close().await?;
-    let _usual = cluster.join().await?;
-    assert_eq!(note().await?, lost);
-    cluster.close().await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn two_tabs_of_a_browser_are_two_workers_and_each_keeps_its_name() -> Result<()> {
     let cluster = Cluster::start().await?;
@@ -157,4 +132,33 @@ async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invite_is_used_up() -> R
     );
     works(&cluster).await?;
     cluster.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    /// Tor Browser has one, and Firefox where it is asked to: whoever divides by a short time divides by none there.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn coarse_clock_is_reported_to_the_submitter() -> Result<()> {
+        let cluster = Cluster::start().await?;
+        let code = "const from = performance.now(); const took = performance.now() - from; \
+                return took < 1 ? 1 / 0 : took";
+        let note = async || -> Result<String> {
+            let job = cluster.api().run_js(&single(code))?;
+            let run = cluster.api().result(&job, JOB_LIMIT).await?;
+            let note = run["notes"][0].as_str();
+            Ok(note.with_context(|| run.to_string())?.to_owned())
+        };
+        let hides = [r#""privacy.resistFingerprinting", true"#];
+        let firefox = Browser::launch_with(BrowserKind::Firefox, &hides, &[]).await?;
+        let _hidden = WorkerTab::join(&firefox, &cluster.api().invite_url()?).await?;
+        let told = note().await?;
+        let lost = "Changed in the result: Infinity to null";
+        let clock = "; the clock of this device has steps of ";
+        assert!(told.starts_with(&format!("{lost}{clock}")), "{told}");
+        firefox.close().await?;
+        let _usual = cluster.join().await?;
+        assert_eq!(note().await?, lost);
+        cluster.close().await
+    }
 }

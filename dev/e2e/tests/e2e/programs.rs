@@ -82,11 +82,6 @@ async fn programs_get_their_items_and_give_results_in_chromium() -> Result<()> {
     programs(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn programs_get_their_items_and_give_results_in_firefox() -> Result<()> {
-    programs(BrowserKind::Firefox).await
-}
-
 async fn programs(kind: BrowserKind) -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
@@ -177,5 +172,14 @@ fn outcome(result: &ShardResult) -> String {
             error.message
         ),
         None => result.value.clone().unwrap_or_default(),
+    }
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn programs_receive_items_and_return_results() -> Result<()> {
+        programs(BrowserKind::Firefox).await
     }
 }

@@ -30,11 +30,6 @@ async fn numpy_and_pandas_run_in_chromium() -> Result<()> {
     numpy_and_pandas(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn numpy_and_pandas_run_in_firefox() -> Result<()> {
-    numpy_and_pandas(BrowserKind::Firefox).await
-}
-
 /// The command names neither the packages nor the program's other files.
 async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
     let mirror = PackageMirror::scientific()?;
@@ -96,4 +91,13 @@ fn the_runtime_passes_its_tests_in_node() -> Result<()> {
         String::from_utf8_lossy(&output.stdout)
     );
     Ok(())
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn numpy_and_pandas_run() -> Result<()> {
+        numpy_and_pandas(BrowserKind::Firefox).await
+    }
 }

@@ -23,16 +23,6 @@ async fn a_job_survives_two_kills_of_its_server() -> Result<()> {
     survives_two_kills(BrowserKind::Chromium, "1").await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_job_survives_two_kills_with_the_default_time_to_reclaim() -> Result<()> {
-    survives_two_kills(BrowserKind::Chromium, "15").await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_job_in_firefox_survives_two_kills_of_its_server() -> Result<()> {
-    survives_two_kills(BrowserKind::Firefox, "1").await
-}
-
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_job_in_webkit_survives_two_kills_of_its_server() -> Result<()> {
@@ -72,37 +62,6 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
         json!({"hits": hits, "samples": units}),
         "{result}"
     );
-    assert_eq!(result["completedShards"], units / per_shard);
-    check_tabs(&tabs)?;
-    cluster.close().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_job_in_postgres_survives_kills_of_its_server_and_of_the_database() -> Result<()> {
-    let mut postgres = Postgres::start();
-    let url = postgres.create_database()?;
-    let mut cluster = Cluster::start_with(|setup| {
-        let setup = setup.env("DATABASE_URL", &url);
-        setup.env("RECLAIM_SEC", "1")
-    })
-    .await?;
-    let tabs = cluster.join_two().await?;
-    let (units, per_shard) = (80_000_000, 100_000);
-    let job = cluster
-        .api()
-        .run_js(&sharded(&pi_script()?, units, per_shard))?;
-    let before = completed_more(&cluster.api(), &job, 0).await?;
-    cluster.server.kill()?;
-    cluster.server.start_again()?;
-    assert!(shards_done(&cluster.api(), &job)? >= before);
-    completed_more(&cluster.api(), &job, before).await?;
-    postgres.kill()?;
-    let away = cluster.api().post("/api/jobs", &json!({"a": 1, "b": 2}))?;
-    assert_eq!(away.status, 503, "{away:?}");
-    postgres.start_again()?;
-    let result = cluster.api().result(&job, JOB_LIMIT).await?;
-    let hits = pi_hits(0, units);
-    assert_eq!(result["aggregate"], json!({"hits": hits, "samples": units}));
     assert_eq!(result["completedShards"], units / per_shard);
     check_tabs(&tabs)?;
     cluster.close().await
@@ -161,4 +120,57 @@ fn shards_done(api: &ApiClient, job: &str) -> Result<u64> {
 
 fn check_tabs(tabs: &[WorkerTab]) -> Result<()> {
     tabs.iter().try_for_each(|tab| tab.check_console(AWAY))
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn job_survives_two_server_kills() -> Result<()> {
+        survives_two_kills(BrowserKind::Firefox, "1").await
+    }
+}
+
+mod postgres {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn job_survives_server_and_database_kills() -> Result<()> {
+        let mut postgres = Postgres::start();
+        let url = postgres.create_database()?;
+        let mut cluster = Cluster::start_with(|setup| {
+            let setup = setup.env("DATABASE_URL", &url);
+            setup.env("RECLAIM_SEC", "1")
+        })
+        .await?;
+        let tabs = cluster.join_two().await?;
+        let (units, per_shard) = (80_000_000, 100_000);
+        let job = cluster
+            .api()
+            .run_js(&sharded(&pi_script()?, units, per_shard))?;
+        let before = completed_more(&cluster.api(), &job, 0).await?;
+        cluster.server.kill()?;
+        cluster.server.start_again()?;
+        assert!(shards_done(&cluster.api(), &job)? >= before);
+        completed_more(&cluster.api(), &job, before).await?;
+        postgres.kill()?;
+        let away = cluster.api().post("/api/jobs", &json!({"a": 1, "b": 2}))?;
+        assert_eq!(away.status, 503, "{away:?}");
+        postgres.start_again()?;
+        let result = cluster.api().result(&job, JOB_LIMIT).await?;
+        let hits = pi_hits(0, units);
+        assert_eq!(result["aggregate"], json!({"hits": hits, "samples": units}));
+        assert_eq!(result["completedShards"], units / per_shard);
+        check_tabs(&tabs)?;
+        cluster.close().await
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn job_survives_two_server_kills_with_default_reclaim_time() -> Result<()> {
+        survives_two_kills(BrowserKind::Chromium, "15").await
+    }
 }

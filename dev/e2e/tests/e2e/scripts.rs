@@ -189,11 +189,6 @@ async fn scripts_are_understood_in_chromium() -> Result<()> {
     scripts(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn scripts_are_understood_in_firefox() -> Result<()> {
-    scripts(BrowserKind::Firefox).await
-}
-
 async fn scripts(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
@@ -320,4 +315,13 @@ async fn the_command_tells_what_a_result_keeps_to_itself() -> Result<()> {
     let state: Value = serde_json::from_str(&json.stdout)?;
     assert_eq!(state["result"]["ok"], false);
     net.close().await
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn scripts_run() -> Result<()> {
+        scripts(BrowserKind::Firefox).await
+    }
 }

@@ -51,11 +51,6 @@ async fn code_that_is_given_up_leaves_the_processor_free_in_chromium() -> Result
     leaves_the_processor_free(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn code_that_is_given_up_leaves_the_processor_free_in_firefox() -> Result<()> {
-    leaves_the_processor_free(BrowserKind::Firefox).await
-}
-
 /// It ends loops with their worker, but none of WebAssembly, whatever is done to worker, frame and page.
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
@@ -159,5 +154,14 @@ pub(crate) async fn becomes_calm(browser: &Browser) -> Result<()> {
             Instant::now() < deadline,
             "still uses {share:.2} processors after {CALM_LIMIT:?}"
         );
+    }
+}
+
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn terminated_code_stops_using_cpu() -> Result<()> {
+        leaves_the_processor_free(BrowserKind::Firefox).await
     }
 }

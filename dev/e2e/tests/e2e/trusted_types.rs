@@ -54,7 +54,11 @@ async fn pages_make_no_markup_or_script_of_texts_in_chromium() -> Result<()> {
     nothing_is_made_of_texts(BrowserKind::Chromium).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pages_make_no_markup_or_script_of_texts_in_firefox() -> Result<()> {
-    nothing_is_made_of_texts(BrowserKind::Firefox).await
+mod firefox {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn pages_enforce_trusted_types() -> Result<()> {
+        nothing_is_made_of_texts(BrowserKind::Firefox).await
+    }
 }
