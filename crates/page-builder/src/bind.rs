@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use wasm_bindgen_cli_support::Bindgen;
 
 use crate::assets::Assets;
-use crate::compact::compact;
+use crate::compact::{Syntax, compact};
 
 /// Older releases of the optimiser make modules that validate and then fail in the browser.
 const OLDEST_WASM_OPT: u32 = 120;
@@ -44,7 +44,7 @@ pub(crate) fn add_program(
     }
     let script = fs::read_to_string(folder.join(format!("{name}.js")))?;
     let module = fs::read(module)?;
-    let script = compact(&script);
+    let script = compact(&script, Syntax::JavaScript).with_context(|| format!("{name}.js"))?;
     ensure!(
         !script.lines().any(|line| line.starts_with("import ")),
         "{name} imports something that browsers do not have"

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 use crate::assets::{Assets, Page};
-use crate::compact::compact;
+use crate::compact::{Syntax, compact};
 use crate::gallery;
 use crate::licences;
 
@@ -86,12 +86,11 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
                 _ if RUNTIME_PARTS.contains(&&*name_of(&file)) => {}
                 _ if name_of(&file) == RUNTIME_SCRIPT => {
                     let names = RUNTIME_PARTS.into_iter().chain([RUNTIME_SCRIPT]);
-                    let parts = names.map(|name| fs::read_to_string(file.with_file_name(name)));
-                    let script = parts.collect::<Result<String, _>>()?;
-                    assets.add_template(RUNTIME_SCRIPT, compact(&script))?;
+                    let parts = names.map(|name| read_compact(&file.with_file_name(name)));
+                    assets.add_template(RUNTIME_SCRIPT, parts.collect::<Result<String>>()?)?;
                 }
                 "css" | "js" => {
-                    assets.add_template(name_of(&file), compact(&fs::read_to_string(&file)?))?;
+                    assets.add_template(name_of(&file), read_compact(&file)?)?;
                 }
                 "webmanifest" => {
                     assets.add_template(name_of(&file), fs::read_to_string(&file)?)?;
@@ -131,33 +130,41 @@ pub(crate) fn pages(
 }
 
 fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
-    let read = |name: &str| {
-        let path = folder.join(name);
-        fs::read_to_string(&path).with_context(|| path.display().to_string())
-    };
     let mut trampoline = String::from("(() => {\n'use strict';\n");
     for name in TRAMPOLINE {
-        trampoline += &compact(&read(&format!("trampoline/{name}.js"))?);
+        trampoline += &read_compact(&folder.join(format!("trampoline/{name}.js")))?;
     }
     trampoline += "})();\n";
-    ensure!(
-        !trampoline.contains('`'),
-        "a line of a template could look like a comment"
-    );
     // As text, which compresses; the broker makes base64 of it, which knows ASCII only.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
-    let broker = compact(&read("broker.js")?);
+    let broker = read_compact(&folder.join("broker.js"))?;
     let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
         "the sandbox's script would not end where its element does"
     );
-    let page = assets.page(&substitute(&read("sandbox.html")?, "{{broker}}", "\u{0}")?)?;
+    let page = assets.page(&substitute(
+        &read(&folder.join("sandbox.html"))?,
+        "{{broker}}",
+        "\u{0}",
+    )?)?;
     Ok(Page {
         html: page.html.replace('\u{0}', &broker),
         ..page
     })
+}
+
+fn read(file: &Path) -> Result<String> {
+    fs::read_to_string(file).with_context(|| file.display().to_string())
+}
+
+fn read_compact(file: &Path) -> Result<String> {
+    let syntax = match extension(file) {
+        "css" => Syntax::Css,
+        _ => Syntax::JavaScript,
+    };
+    compact(&read(file)?, syntax).with_context(|| file.display().to_string())
 }
 
 fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
@@ -231,7 +238,7 @@ mod tests {
             ("'</script>'", false),
             ("'<!--'", false),
             ("'\u{e9}'", false),
-            ("`// text`", false),
+            ("`// text`", true),
         ] {
             write("trampoline/text.js", script);
             let page = sandbox(folder.path(), &mut Assets::default());
