@@ -9,6 +9,8 @@ mod heartbeat;
 #[cfg(target_family = "wasm")]
 mod numeric_class;
 mod pool;
+#[cfg(test)]
+mod protocol_vectors;
 mod report;
 mod self_test;
 mod traffic;

@@ -32,6 +32,7 @@ mod editor;
 mod endurance;
 mod error_pages;
 mod examples;
+mod executor_protocol;
 mod first_use;
 mod gallery;
 mod gpu;
