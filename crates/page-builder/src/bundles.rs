@@ -18,6 +18,8 @@ use crate::digest::hex_sha256;
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script of the WASI runtime that returns it, and therefore comes last.
 const WASM_ENTRY: &str = "run.js";
+/// The Brotli quality of the Pyodide bundle. The highest would take seven minutes, and save a tenth.
+const PYTHON_QUALITY: &str = "9";
 
 /// The file name and bytes of a bundle.
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
@@ -25,10 +27,10 @@ pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
 /// Builds the bundles, or takes them from the cache in `target`.
 pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
-    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"))?)];
+    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), demand)?)];
     if has_node() {
         let folder = target.join("python");
-        let bundle = python(root, &folder, demand)?;
+        let bundle = python(root, &folder)?;
         bundles.push(("python.pack", bundle));
     } else {
         println!(
@@ -38,7 +40,7 @@ pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<Runti
     Ok(bundles)
 }
 
-fn wasm(sources: &Path) -> Result<Vec<u8>> {
+fn wasm(sources: &Path, mode: Mode) -> Result<Vec<u8>> {
     let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
     let paths = entries.map(|entry| Ok(entry?.path()));
     let mut paths = paths.collect::<Result<Vec<_>>>()?;
@@ -46,7 +48,7 @@ fn wasm(sources: &Path) -> Result<Vec<u8>> {
     paths.sort_by_key(|path| (path.ends_with(WASM_ENTRY), path.clone()));
     let script = paths.iter().map(read).collect::<Result<Vec<_>>>()?.concat();
     let head = format!("{:08}", script.len()).into_bytes();
-    brotli(&[head, script].concat())
+    brotli(&[head, script].concat(), mode)
 }
 
 fn has_node() -> bool {
@@ -55,7 +57,7 @@ fn has_node() -> bool {
 }
 
 /// `folder` is for what it is made of, and for what came out.
-fn python(root: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
+fn python(root: &Path, folder: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));
     let mut hash = Sha256::new();
@@ -63,14 +65,9 @@ fn python(root: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
         hash.update(Sha256::digest(read(path)?));
     }
     let key = &hex_sha256(&hash.finalize())[..16];
-    let kept = |quality| folder.join(format!("{key}-{quality}.pack"));
-    // The best takes seven minutes, and gives a tenth less.
-    let (quick, small) = (5, 9);
-    let quality = if demand == Mode::Quick { quick } else { small };
-    for quality in [small, quality] {
-        if let Ok(bundle) = fs::read(kept(quality)) {
-            return Ok(bundle);
-        }
+    let cached = folder.join(format!("{key}-{PYTHON_QUALITY}.pack"));
+    if let Ok(bundle) = fs::read(&cached) {
+        return Ok(bundle);
     }
     println!("preparing Python");
     fs::create_dir_all(folder)?;
@@ -87,10 +84,10 @@ fn python(root: &Path, folder: &Path, demand: Mode) -> Result<Vec<u8>> {
     run(Command::new(NPM).args(install).current_dir(folder))?;
     let mut prepare = Command::new("node");
     prepare.arg(sources.join("prepare.mjs")).arg(folder);
-    run(prepare.arg(quality.to_string()).args(client_modules))?;
+    run(prepare.arg(PYTHON_QUALITY).args(client_modules))?;
     let made = folder.join("python.pack");
-    fs::rename(&made, kept(quality))?;
-    read(&kept(quality))
+    fs::rename(&made, &cached)?;
+    read(&cached)
 }
 
 /// The files directly in `directory`, sorted by name.
@@ -127,7 +124,7 @@ mod tests {
         ] {
             fs::write(folder.path().join(name), text).unwrap();
         }
-        let bundle = wasm(folder.path()).unwrap();
+        let bundle = wasm(folder.path(), Mode::Quick).unwrap();
         let mut plain = Vec::new();
         let mut reader = brotli::Decompressor::new(&bundle[..], 4096);
         std::io::Read::read_to_end(&mut reader, &mut plain).unwrap();

@@ -33,6 +33,7 @@ pub(crate) fn write(
     pages: &[(String, Page)],
     assets: &mut Assets,
     bundles: &[RuntimeBundle],
+    mode: Mode,
 ) -> Result<Sizes> {
     let fresh = dist.with_extension("new");
     remove(&fresh)?;
@@ -41,7 +42,7 @@ pub(crate) fn write(
         let path = fresh.join(name);
         fs::write(&path, &page.html)?;
         if name == licences::PAGE {
-            fs::write(with_br(&path), brotli(page.html.as_bytes())?)?;
+            fs::write(with_br(&path), brotli(page.html.as_bytes(), mode)?)?;
         }
     }
     for (name, bundle) in bundles {
@@ -50,7 +51,7 @@ pub(crate) fn write(
     let mut sizes = Sizes::new();
     for (name, asset) in assets.all()? {
         let path = fresh.join(&asset.file_name);
-        let compressed = brotli(&asset.bytes)?;
+        let compressed = brotli(&asset.bytes, mode)?;
         fs::write(&path, &asset.bytes)?;
         fs::write(with_br(&path), &compressed)?;
         sizes.insert(name.clone(), compressed.len());
@@ -84,7 +85,7 @@ fn page_size(pages: &[(String, Page)], sizes: &Sizes, files: &[&str]) -> Result<
     for file in files {
         let page = pages.iter().find(|(name, _)| name == file);
         let (_, page) = page.with_context(|| format!("there is no page {file}"))?;
-        bytes += brotli(page.html.as_bytes())?.len();
+        bytes += brotli(page.html.as_bytes(), Mode::Small)?.len();
         bytes += page.needs.iter().map(|name| sizes[name]).sum::<usize>();
     }
     Ok(bytes)
@@ -249,7 +250,7 @@ mod tests {
         assets.add("a.css", "body{}").unwrap();
         let pages = [("p.html".into(), page("p", &[]))];
         let bundles = [("x.pack", b"packed".to_vec())];
-        write(&dist, &pages, &mut assets, &bundles).unwrap();
+        write(&dist, &pages, &mut assets, &bundles, Mode::Small).unwrap();
         assert_eq!(fs::read(dist.join("x.pack")).unwrap(), b"packed");
         let name = &assets.all().unwrap()["a.css"].file_name;
         assert_eq!(fs::read(dist.join(name)).unwrap(), b"body{}");

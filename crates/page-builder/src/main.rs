@@ -55,7 +55,9 @@ fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }
     let pages = sources::pages(root, &mut assets, &licences)?;
-    let sizes = dist::write(dist, &pages, &mut assets, &bundles)?;
-    dist::check_budgets(&pages, &sizes, demand)?;
+    let sizes = dist::write(dist, &pages, &mut assets, &bundles, demand)?;
+    if demand != Mode::Quick {
+        dist::check_budgets(&pages, &sizes, demand)?;
+    }
     stamp.leave(dist)
 }
