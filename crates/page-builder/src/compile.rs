@@ -22,28 +22,23 @@ pub(crate) fn programs(
         Mode::Quick => ("dev", "debug"),
         Mode::Small | Mode::WithinBudget => ("wasm", "wasm"),
     };
-    let compile = |packages: &[&str]| compile(root, target, profile, packages);
-    compile(&[
-        "--package=worker-wasm",
-        "--package=client-wasm",
-        "--package=unpacker",
-    ])?;
-    if demand == Mode::WithinBudget {
-        // For a test. By itself, as what it wants of `shared` would come into the pages.
-        compile(&["--package=wasm-check"])?;
-    }
+    compile(root, target, profile)?;
     let folder = target.join(WASM_TARGET).join(folder);
     Ok(PROGRAMS
         .map(|(name, file)| (name, folder.join(file).with_extension("wasm")))
         .into())
 }
 
-fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Result<()> {
+fn compile(root: &Path, target: &Path, profile: &str) -> Result<()> {
     let mut cargo = inner_cargo();
     cargo
         .args(["build", "--locked", "--target", WASM_TARGET])
         .args(["--profile", profile])
-        .args(packages)
+        .args([
+            "--package=worker-wasm",
+            "--package=client-wasm",
+            "--package=unpacker",
+        ])
         .arg("--target-dir")
         .arg(target)
         .env("CARGO_ENCODED_RUSTFLAGS", remapped_paths(root));

@@ -81,22 +81,45 @@ pub fn venv_program(venv: &Path, name: &str) -> PathBuf {
 /// The target of the programs that run under Wine.
 pub const WINDOWS_TARGET: &str = "x86_64-pc-windows-gnu";
 
-/// A program for Windows, as `cargo xtask cross` builds it.
-///
-/// # Errors
-/// It has not been built.
+/// Returns the path of a program that was built for Windows.
 pub fn windows_program(name: &str) -> Result<PathBuf> {
     let folder = target_dir()?.join(WINDOWS_TARGET).join("debug");
-    existing(folder.join(name).with_extension("exe"), "cargo xtask cross")
+    existing(
+        folder.join(name).with_extension("exe"),
+        "cargo xtask test windows::",
+    )
 }
 
-/// A program for wasm32, as `cargo xtask wasm` builds it.
-///
-/// # Errors
-/// It has not been built.
+/// The target directory of `shared/wasm-check`.
+pub fn wasm_check_directory(target: &Path) -> PathBuf {
+    target.join("wasm-check")
+}
+
+/// Returns the path of a program of `shared/wasm-check`.
 pub fn wasm_program(name: &str) -> Result<PathBuf> {
-    let folder = target_dir()?.join("wasm/wasm32-unknown-unknown/wasm");
-    existing(folder.join(name).with_extension("wasm"), "cargo xtask wasm")
+    let directory = wasm_check_directory(&target_dir()?).join("wasm32-unknown-unknown/wasm");
+    existing(
+        directory.join(name).with_extension("wasm"),
+        "cargo xtask test wasm32",
+    )
+}
+
+/// The oldest and the newest Python that the client is tested with.
+pub const PYTHON_VERSIONS: [&str; 2] = ["3.10", "3.14"];
+
+pub fn python_interpreter_directory(target: &Path, version: &str) -> PathBuf {
+    target.join(format!("python{version}"))
+}
+
+/// Returns the interpreter that was fetched into `target`, or else its name for a search of the `PATH`.
+pub fn python_interpreter(target: &Path, version: &str) -> PathBuf {
+    let name = format!("python{version}");
+    let fetched = venv_program(&python_interpreter_directory(target, version), &name);
+    if fetched.exists() {
+        fetched
+    } else {
+        name.into()
+    }
 }
 
 /// The accessibility checker of the browser tests (npm's `axe-core`): MPL-2.0, never shipped.
@@ -114,7 +137,7 @@ pub fn axe_folder(target: &Path) -> PathBuf {
 pub fn axe() -> Result<PathBuf> {
     existing(
         axe_folder(&target_dir()?).join("axe.min.js"),
-        "cargo xtask test",
+        "cargo xtask test --tier extended",
     )
 }
 
@@ -134,7 +157,10 @@ pub fn python_wheels_folder(target: &Path) -> PathBuf {
 /// The wheels have not been fetched.
 pub fn python_wheels() -> Result<PathBuf> {
     let folder = python_wheels_folder(&target_dir()?);
-    existing(folder.join("pyodide-lock.json"), "cargo xtask test")?;
+    existing(
+        folder.join("pyodide-lock.json"),
+        "cargo xtask test --tier extended",
+    )?;
     Ok(folder)
 }
 
@@ -152,7 +178,7 @@ pub fn old_clients_folder(target: &Path) -> PathBuf {
 /// It has not been filled.
 pub fn old_clients() -> Result<PathBuf> {
     let folder = old_clients_folder(&target_dir()?);
-    existing(folder.join("cluster"), "cargo xtask test")?;
+    existing(folder.join("cluster"), "cargo xtask test --tier extended")?;
     Ok(folder)
 }
 

@@ -1,6 +1,6 @@
 //! The verifier as wasm32, run by an interpreter: golden vectors hold there as they do natively.
 //!
-//! `cargo xtask wasm` builds the two programs; they need no imports, and a trap is a failure.
+//! The two programs are in `shared/wasm-check`. They need no imports, and a trap is a failure.
 
 use testkit::artifacts;
 use wasmi::{Engine, Instance, Linker, Module, Store};

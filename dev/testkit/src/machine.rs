@@ -45,7 +45,7 @@ pub fn require_packages(packages: &[&str]) {
     for package in packages {
         assert!(
             archive(&target, package).is_some(),
-            "package {package} is not in {}: run `cargo xtask test` or `cargo xtask deploy-matrix` as root",
+            "package {package} is not in {}: run `cargo xtask test --all` or `cargo xtask deploy-matrix` as root",
             artifacts::packages_folder(&target).display()
         );
     }

@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use anyhow::Result;
+use build_pages::Mode;
 use devenv::artifacts::dask_folder;
 
 use crate::{tools, wasm};
@@ -27,7 +28,8 @@ impl Args {
 
 /// Builds and measures.
 pub(crate) fn run(args: &Args) -> Result<()> {
-    tools::step("pages", || wasm::run(&wasm::Args::default()))?;
+    tools::step("pages", || wasm::build(Mode::WithinBudget))?;
+    wasm::build_check()?;
     tools::step("programs", || {
         let build = [
             "build",

@@ -3,6 +3,7 @@
 use std::thread;
 
 use anyhow::Result;
+use build_pages::Mode;
 use devenv::artifacts::executable;
 
 use crate::{tools, wasm};
@@ -42,19 +43,20 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
-/// Builds the pages and every program that tests drive.
+/// Builds the pages and every program that tests drive. With less than the whole workspace, features would differ and
+/// most crates would compile twice.
 pub(crate) fn for_tests() -> Result<()> {
-    tools::step("pages", || wasm::run(&wasm::Args::default()))?;
-    tools::step("programs", programs_for_tests)
+    let mut cargo = tools::cargo(["test", "--locked", "--workspace", "--no-run"])?;
+    tools::step("programs", || {
+        wasm::build_beside(Mode::Quick, || tools::run(&mut cargo))
+    })
 }
 
-/// Builds the binaries that tests run, with the test profile and the whole workspace. Otherwise features
-/// would differ and most crates would compile twice.
-fn programs_for_tests() -> Result<()> {
-    tools::run(&mut tools::cargo([
-        "test",
-        "--locked",
-        "--workspace",
-        "--no-run",
-    ])?)
+/// Builds the pages and both programs in the least time, into `target/debug`.
+pub(crate) fn for_demo() -> Result<()> {
+    let mut cargo = tools::cargo(["build", "--locked"])?;
+    cargo.args(PROGRAMS.map(|name| format!("--package={name}")));
+    tools::step("programs", || {
+        wasm::build_beside(Mode::Quick, || tools::run(&mut cargo))
+    })
 }

@@ -22,14 +22,12 @@ pub(crate) fn ensure() -> Result<()> {
     tools::ensure_python_program(&environment, program, &own, &folder("python")).map(drop)
 }
 
-/// Runs their linters and type checkers, and the unit tests of the worker's scripts.
-///
-/// # Errors
-/// They find something.
+/// Runs the linters and type checkers of all Python and JavaScript.
 pub(crate) fn lint() -> Result<()> {
+    ensure()?;
     let mut npm = Command::new("npm");
     tools::run(npm.args(["run", "lint"]).current_dir(folder("js")))?;
-    for script in ["lint", "types", "test"] {
+    for script in ["lint", "types"] {
         let mut npm = Command::new("npm");
         tools::run(npm.args(["run", script]).current_dir(worker_scripts()))?;
     }

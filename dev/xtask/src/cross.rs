@@ -1,7 +1,7 @@
-//! `cargo xtask cross`: compiles the programs for macOS and Windows on Linux.
+//! `cargo xtask cross`: checks on Linux that the programs compile for macOS and Windows.
 //!
-//! The Windows programs are linked, for the tests under Wine. Linking for macOS needs Apple's SDK, so that target is
-//! only checked. Warnings are errors on both, because clippy does not see the code of other systems.
+//! Warnings are errors, because clippy does not see the code of other systems. The Windows programs are also linked
+//! for the tests under Wine. Linking for macOS would need Apple's SDK.
 
 use std::process::Command;
 
@@ -10,16 +10,35 @@ use devenv::artifacts::WINDOWS_TARGET;
 
 use crate::{build, tools};
 
-const MACOS_TARGET: &str = "aarch64-apple-darwin";
-/// A C compiler with the macOS headers, for SQLite and ring.
+/// The checked targets, as Rust and as Zig name them.
+const TARGETS: [(&str, &str); 2] = [
+    ("aarch64-apple-darwin", "aarch64-macos"),
+    (WINDOWS_TARGET, "x86_64-windows-gnu"),
+];
+/// A C compiler with the headers of both systems, for SQLite and ring.
 const ZIG: &str = "ziglang==0.15.2";
 /// These builds only have to work, and optimising them would double their time.
 const RUSTFLAGS: &str = "-Copt-level=0 -Cdebuginfo=0 -Dwarnings";
+const CFLAGS: &str = "-O0 -g0";
 
-/// Runs `cargo xtask cross`.
-pub(crate) fn run() -> Result<()> {
-    tools::step("macOS", check_macos)?;
-    tools::step("Windows", build_windows)
+pub(crate) fn check() -> Result<()> {
+    let venv = tools::target_dir()?.join("zig");
+    let zig = tools::ensure_python_program(&venv, "python-zig", &[ZIG], &tools::root())?;
+    let mut cargo = cargo("check", &TARGETS.map(|(target, _)| target))?;
+    for (target, zig_target) in TARGETS {
+        cargo
+            .env(format!("CC_{target}"), format!("{} cc", zig.display()))
+            .env(format!("AR_{target}"), format!("{} ar", zig.display()))
+            .env(
+                format!("CFLAGS_{target}"),
+                format!("-target {zig_target} {CFLAGS}"),
+            );
+    }
+    // The `cc` crate names targets as LLVM does, which Zig rejects, so it must not add its own flags.
+    cargo
+        .env("CRATE_CC_NO_DEFAULTS", "1")
+        .env("ZIG_GLOBAL_CACHE_DIR", venv.join("cache"));
+    tools::step("macOS and Windows", || tools::run(&mut cargo))
 }
 
 /// Builds the programs that the tests run under Wine, and installs Wine.
@@ -33,36 +52,19 @@ pub(crate) fn build_windows() -> Result<()> {
             "the Windows build and its tests need {program}: install `{package}`"
         );
     }
-    tools::run(&mut cargo("build", WINDOWS_TARGET, "-O0 -g0")?)
+    let mut cargo = cargo("build", &[WINDOWS_TARGET])?;
+    tools::run(cargo.env(format!("CFLAGS_{WINDOWS_TARGET}"), CFLAGS))
 }
 
-fn check_macos() -> Result<()> {
-    let venv = tools::target_dir()?.join("zig");
-    let zig = tools::ensure_python_program(&venv, "python-zig", &[ZIG], &tools::root())?;
-    // The `cc` crate names the target as LLVM does, which Zig rejects, so it must not add its own flags.
-    let mut cargo = cargo("check", MACOS_TARGET, "-target aarch64-macos -O0 -g0")?;
-    cargo
-        .env(
-            format!("CC_{MACOS_TARGET}"),
-            format!("{} cc", zig.display()),
-        )
-        .env(
-            format!("AR_{MACOS_TARGET}"),
-            format!("{} ar", zig.display()),
-        )
-        .env("CRATE_CC_NO_DEFAULTS", "1")
-        .env("ZIG_GLOBAL_CACHE_DIR", venv.join("cache"));
-    tools::run(&mut cargo)
-}
-
-fn cargo(command: &str, target: &str, c_flags: &str) -> Result<Command> {
-    let mut rustup = Command::new("rustup");
-    tools::run(rustup.args(["target", "add", target]))?;
-    let mut cargo = tools::cargo([command, "--locked", "--target", target])?;
-    let upper = target.to_uppercase().replace('-', "_");
-    cargo
-        .args(build::PROGRAMS.map(|name| format!("--package={name}")))
-        .env(format!("CARGO_TARGET_{upper}_RUSTFLAGS"), RUSTFLAGS)
-        .env(format!("CFLAGS_{target}"), c_flags);
+fn cargo(command: &str, targets: &[&str]) -> Result<Command> {
+    tools::run(Command::new("rustup").args(["target", "add"]).args(targets))?;
+    let mut cargo = tools::cargo([command, "--locked"])?;
+    cargo.args(build::PROGRAMS.map(|name| format!("--package={name}")));
+    for target in targets {
+        let upper = target.to_uppercase().replace('-', "_");
+        cargo
+            .args(["--target", target])
+            .env(format!("CARGO_TARGET_{upper}_RUSTFLAGS"), RUSTFLAGS);
+    }
     Ok(cargo)
 }

@@ -31,9 +31,9 @@ pub(crate) struct Args {
 /// The cluster stops when its input closes, so it also ends if this function fails or the process is killed.
 pub(crate) fn run(args: &Args) -> Result<()> {
     tools::ensure_browser(BrowserKind::Chromium)?;
-    build::run()?;
+    build::for_demo()?;
     let target = tools::target_dir()?;
-    let cluster = executable(&target.join("release"), "cluster");
+    let cluster = executable(&target.join("debug"), "cluster");
     let data_dir = args.data_dir.clone().unwrap_or(target.join("demo-data"));
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
     let port = args.port.or(Some(USUAL_PORT).filter(is_free));
@@ -51,7 +51,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         drop(input);
     } else {
         println!(
-            "The cluster keeps running until Ctrl-C. The command is {}.",
+            "The cluster keeps running until Ctrl-C. The command is {}.\n\
+             This build is not optimised. For real work, run `cargo xtask build`.",
             cluster.display()
         );
     }

@@ -1,7 +1,7 @@
 //! `cargo xtask deny`: checks dependencies against `deny.toml`.
 //!
 //! Licences, sources and bans depend only on the lock file. Advisories come from a database on GitHub that
-//! changes on its own, which must not fail a commit, so `cargo xtask test` uses a committed snapshot
+//! changes on its own, which must not fail a commit, so `cargo xtask lint` uses a committed snapshot
 //! (`advisories`).
 
 mod advisories;
@@ -26,7 +26,7 @@ const MADE_UP: (&str, &str) = ("anyhow", "RUSTSEC-2020-9999");
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Regenerate dev/xtask/advisories.txt from GitHub or from this clone of the database, then check as
-    /// `test` does.
+    /// `lint` does.
     #[arg(long, value_name = "CLONE", num_args = 0..=1, default_missing_value = advisories::SOURCE)]
     keep: Option<String>,
 }

@@ -17,6 +17,7 @@ mod deploy_matrix;
 mod editor;
 mod fuzz;
 mod fuzz_api;
+mod lint;
 mod newer_caddy;
 mod old_clients;
 mod package;
@@ -54,11 +55,13 @@ enum Command {
     Package(package::Args),
     /// Run the demo: a local cluster that computes pi.
     Demo(demo::Args),
-    /// Check the programs for macOS, and build them for Windows.
+    /// Check that the programs compile for macOS and Windows.
     Cross,
-    /// The five-minute tier: formatting, lints, unit and server tests, short model runs, Chromium smoke tests.
+    /// The quick loop after an edit: formatting, clippy, unit and server tests, Chromium smoke tests.
     Check,
-    /// Run formatting, lints and every test, installing what they need.
+    /// Run formatting, linters, type checkers and dependency checks.
+    Lint,
+    /// Test every main path once, or another tier of tests.
     Test(test::Args),
     /// Run the benchmarks in release mode, against baselines from the same run.
     Bench(bench::Args),
@@ -97,7 +100,8 @@ fn main() -> Result<()> {
         Command::Build => build::run(),
         Command::Package(args) => package::run(&args),
         Command::Demo(args) => demo::run(&args),
-        Command::Cross => cross::run(),
+        Command::Cross => cross::check(),
+        Command::Lint => lint::run(),
         Command::Check => test::check(),
         Command::Test(args) => test::run(&args),
         Command::Bench(args) => bench::run(&args),

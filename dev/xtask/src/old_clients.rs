@@ -9,9 +9,6 @@ use devenv::artifacts::{OLD_COMMIT, old_clients_folder};
 
 use crate::tools;
 
-/// The tests that need them.
-pub(crate) const TESTS: &str = "compatibility::";
-
 /// Whether this checkout has the commit. A shallow clone or a source archive does not.
 pub(crate) fn are_available() -> bool {
     let found = git().args(["cat-file", "-e", OLD_COMMIT]).output();

@@ -1,153 +1,183 @@
-//! `cargo xtask test` and `cargo xtask check`: formatting, lints and tests, cheapest first.
-//!
-//! The test runner comes last, so that its summary ends the output.
+//! `cargo xtask test` and `cargo xtask check`: builds the tests, selects some, prepares what they need and runs them.
 
+mod listing;
 mod prerequisites;
 mod selection;
+mod tiers;
 
-use std::process::Command;
+use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+use build_pages::Mode;
 
-use crate::{build, clients, cross, deny, editor, old_clients, tidy, tools, wasm};
-use selection::Target;
+use crate::{cross, lint, tools, wasm};
+use listing::Test;
+use prerequisites::Need;
+use tiers::Tier;
 
-/// Arguments of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Build and run only the tests whose names contain this text, without formatting and lints.
+    /// Run only the tests whose names contain this text, from any tier.
+    #[arg(conflicts_with_all = ["tier", "all"])]
     filter: Option<String>,
+    /// Run this tier only.
+    #[arg(long, value_enum, default_value = "default", conflicts_with = "all")]
+    tier: Tier,
+    /// Run the lints and every tier.
+    #[arg(long)]
+    all: bool,
 }
 
-/// Crates that are also compiled for browsers.
-const PAGE_CRATES: [&str; 2] = ["--package=worker-wasm", "--package=client-wasm"];
+/// With the whole workspace selected, dependencies have the same features in every build and compile once.
+const ALL_TARGETS: [&str; 2] = ["--workspace", "--tests"];
 
-/// The integration tests of `check`. Its profile in `.config/nextest.toml` picks among their tests.
-const QUICK_TARGETS: [&str; 3] = ["--test=server", "--test=joined", "--test=e2e"];
-
-/// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
-const QUICK_SIZES: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
-
-/// Tests that mount a disk or create a machine. Other users than root get them reported as skipped.
-const NEED_ROOT: [&str; 11] = [
-    "a_folder_that_cannot_be_written_keeps_it_from_starting",
-    "a_full_disk_stops_acknowledgements",
-    "location_with_dead_upstream_can_be_rolled_back",
-    "an_operator_installs_",
-    "doctor::fronts::",
-    "low_disk::",
-    "nodes::upgrade::",
-    "_proxies_base_path_without_disturbing_the_site",
-    "base_path_of_another_installation_is_rejected",
-    "what_compose_starts_",
-    "failed_nginx_config_check_rolls_back",
+const QUICK_TARGETS: [&str; 6] = [
+    "--workspace",
+    "--lib",
+    "--bins",
+    "--test=server",
+    "--test=joined",
+    "--test=e2e",
 ];
 
-/// Runs `cargo xtask test`.
+/// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
+const SHORT_MODELS: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
+
+/// The choice of tests for one run.
+struct Plan<'a> {
+    /// Cargo's arguments for the targets to build.
+    targets: Vec<String>,
+    includes: &'a dyn Fn(&Test) -> bool,
+    pages: Mode,
+    has_short_models: bool,
+}
+
 pub(crate) fn run(args: &Args) -> Result<()> {
-    args.filter.as_deref().map_or_else(everything, matching)
-}
-
-/// Runs `cargo xtask check`.
-pub(crate) fn check() -> Result<()> {
+    if let Some(filter) = &args.filter {
+        return matching(filter);
+    }
+    tools::step("prerequisites", prerequisites::ensure_basics)?;
+    if args.all {
+        lint::run()?;
+    }
+    if args.all || args.tier == Tier::Extended {
+        cross::check()?;
+    }
+    let is_full = args.all || args.tier == Tier::Full;
+    let plan = Plan {
+        targets: ALL_TARGETS.map(String::from).into(),
+        includes: &|test| args.all || tiers::runs_in(&test.path, args.tier),
+        pages: if is_full {
+            Mode::WithinBudget
+        } else {
+            Mode::Quick
+        },
+        has_short_models: !is_full,
+    };
+    let tests = wasm::build_beside(plan.pages, || plan.build())?;
+    let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
+    let stale = tiers::stale_modules(&paths);
     ensure!(
-        has_nextest(),
-        "`check` needs cargo-nextest: cargo install --locked cargo-nextest"
+        stale.is_empty(),
+        "there are no tests in {stale:?}: update dev/xtask/src/test/tiers.rs"
     );
-    tools::step("prerequisites", prerequisites::for_check)?;
-    tools::step("formatting", formatting)?;
-    tools::step("tidy", tidy::run)?;
-    tools::step("lints", native_lints)?;
-    tools::step("pages", || wasm::run(&wasm::Args::default()))?;
-    let mut command = tools::cargo(["nextest", "run", "--profile=check", "--locked"])?;
-    command
-        .args(["--workspace", "--lib", "--bins"])
-        .args(QUICK_TARGETS);
-    tools::run(skip_what_cannot_run(&mut command).envs(QUICK_SIZES))
+    let outcome = plan.run(&tests);
+    report_left_out(&tests, plan.includes);
+    outcome
 }
 
-fn everything() -> Result<()> {
-    tools::step("prerequisites", prerequisites::for_everything)?;
-    tools::step("formatting", formatting)?;
-    tools::step("tidy", tidy::run)?;
-    tools::step("dependencies", deny::check_with_kept)?;
-    tools::step("lints of the clients", clients::lint)?;
-    tools::step("dashboard editor", editor::check)?;
-    tools::step("lints", native_lints)?;
-    tools::step("lints for wasm32", wasm_lints)?;
-    build::for_tests()?;
-    cross::run()?;
-    println!("== tests");
-    tools::run(&mut runner(&["--workspace".into()], None)?)
+pub(crate) fn check() -> Result<()> {
+    tools::step("prerequisites", prerequisites::ensure_basics)?;
+    lint::quick()?;
+    let plan = Plan {
+        targets: QUICK_TARGETS.map(String::from).into(),
+        includes: &|test| tiers::is_quick(&test.path),
+        pages: Mode::Quick,
+        has_short_models: true,
+    };
+    plan.run(&plan.build()?)
 }
 
 fn matching(filter: &str) -> Result<()> {
     let targets = selection::containing(filter)?;
     ensure!(!targets.is_empty(), "no test has {filter:?} in its name");
-    let is_in = |packages: &[&str]| targets.iter().any(|it| packages.contains(&&*it.package));
-    if is_in(&["e2e", "benchmarks", "installer", "xtask"]) {
-        prerequisites::for_everything()?;
-    } else if is_in(&["cluster-server", "store", "fuzz"]) {
-        prerequisites::for_server()?;
-    }
-    if is_in(&["e2e", "benchmarks", "cluster-server"]) {
-        wasm::run(&wasm::Args::default())?;
-    }
-    if filter.contains("wine") || filter.contains("windows::") {
-        cross::build_windows()?;
-    }
-    let arguments = selection::cargo_arguments(&targets);
-    if targets.iter().any(Target::drives_binaries) {
-        let mut build = tools::cargo(["build", "--locked", "--bins"])?;
-        tools::run(build.args(&arguments))?;
-    }
-    tools::run(&mut runner(&arguments, Some(filter))?)
-}
-
-fn formatting() -> Result<()> {
-    tools::run(&mut tools::cargo(["fmt", "--all", "--check"])?)
-}
-
-fn native_lints() -> Result<()> {
-    clippy(&["--workspace", "--all-targets"])
-}
-
-fn wasm_lints() -> Result<()> {
-    clippy(&[["--target", tools::WASM_TARGET], PAGE_CRATES].concat())
-}
-
-fn clippy(selection: &[&str]) -> Result<()> {
-    let mut command = tools::cargo(["clippy", "--locked"])?;
-    tools::run(command.args(selection).args(["--", "--deny=warnings"]))
-}
-
-fn has_nextest() -> bool {
-    tools::is_installed("cargo-nextest")
-}
-
-/// The command that runs the tests of the selected cargo targets.
-fn runner(selection: &[String], filter: Option<&str>) -> Result<Command> {
-    let runner: &[&str] = if has_nextest() {
-        &["nextest", "run"]
-    } else {
-        &["test"]
+    let plan = Plan {
+        targets: selection::cargo_arguments(&targets),
+        includes: &|test| test.name().contains(filter),
+        pages: Mode::Quick,
+        has_short_models: false,
     };
-    let mut command = tools::cargo(runner)?;
-    command.args(["--no-fail-fast", "--locked"]);
-    skip_what_cannot_run(command.args(selection).args(filter));
-    Ok(command)
+    if targets.iter().any(selection::Target::drives_binaries) {
+        let mut build = tools::cargo(["build", "--locked", "--bins"])?;
+        tools::run(build.args(&plan.targets))?;
+    }
+    plan.run(&plan.build()?)
 }
 
-fn skip_what_cannot_run(command: &mut Command) -> &mut Command {
-    command.arg("--");
-    if !old_clients::are_available() {
-        println!("skipping the compatibility tests, which need the history: git fetch --unshallow");
-        command.args(["--skip", old_clients::TESTS]);
+impl Plan<'_> {
+    fn build(&self) -> Result<Vec<Test>> {
+        tools::step("test binaries", || listing::build(&self.targets))
     }
-    if !devenv::is_root() {
-        println!("skipping the tests that mount disks or create machines, which need root");
-        let skipped = NEED_ROOT.map(|name| ["--skip", name]);
-        command.args(skipped.concat());
+
+    fn run(&self, tests: &[Test]) -> Result<()> {
+        let (mut chosen, mut unavailable) = (Vec::new(), BTreeMap::<_, usize>::new());
+        for test in tests.iter().filter(|test| (self.includes)(test)) {
+            match tiers::needs_of(&test.path).find_map(Need::unavailable) {
+                Some(reason) if !test.is_ignored => *unavailable.entry(reason).or_default() += 1,
+                _ => chosen.push(test),
+            }
+        }
+        let outcome = self.prepare_and_run(&chosen);
+        for (reason, count) in unavailable {
+            println!("Skipped: {count} tests that {reason}.");
+        }
+        outcome
     }
-    command
+
+    fn prepare_and_run(&self, tests: &[&Test]) -> Result<()> {
+        // Without names, the runners would run every test.
+        ensure!(!tests.is_empty(), "there is no test to run");
+        let running = tests.iter().filter(|test| !test.is_ignored);
+        let needs: BTreeSet<Need> = running.flat_map(|it| tiers::needs_of(&it.path)).collect();
+        for need in needs {
+            tools::step(&format!("{need:?}"), || need.prepare(self.pages))?;
+        }
+        let runner: &[&str] = match tools::is_installed("cargo-nextest") {
+            true => &["nextest", "run"],
+            false => &["test"],
+        };
+        let mut command = tools::cargo(runner)?;
+        command
+            .args(["--no-fail-fast", "--locked"])
+            .args(&self.targets)
+            .args(["--", "--exact"])
+            .args(tests.iter().map(|test| test.name()));
+        if self.has_short_models {
+            command.envs(SHORT_MODELS);
+        }
+        tools::step("tests", || {
+            let status = command.status().context("cannot start cargo")?;
+            ensure!(status.success(), "tests failed");
+            Ok(())
+        })
+    }
+}
+
+fn report_left_out(tests: &[Test], includes: &dyn Fn(&Test) -> bool) {
+    let (ignored, others): (Vec<&Test>, Vec<&Test>) = tests.iter().partition(|it| it.is_ignored);
+    for (tier, command) in [
+        (Tier::Default, "cargo xtask test"),
+        (Tier::Extended, "cargo xtask test --tier extended"),
+        (Tier::Full, "cargo xtask test --all"),
+    ] {
+        let is_left_out = |test: &&&Test| !includes(test) && tiers::tier_of(&test.path) == tier;
+        match others.iter().filter(is_left_out).count() {
+            0 => {}
+            count => println!("Left out: {count} tests that `{command}` runs."),
+        }
+    }
+    println!(
+        "Left out: {} ignored tests, whose commands are in docs/TESTING.md.",
+        ignored.len()
+    );
 }

@@ -48,20 +48,20 @@ pub(crate) fn exec(command: &mut Command) -> Result<()> {
 }
 
 /// Runs one step of several and says how long it took.
-pub(crate) fn step(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(crate) fn step<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
     println!("== {name}");
     let start = Instant::now();
-    work().with_context(|| format!("step failed: {name}"))?;
+    let value = work().with_context(|| format!("step failed: {name}"))?;
     println!("== {name}: {:.1} s", start.elapsed().as_secs_f64());
-    Ok(())
+    Ok(value)
 }
 
 /// Whether a program is installed and accepts `--version`.
-pub(crate) fn is_installed(program: &str) -> bool {
+pub(crate) fn is_installed(program: impl AsRef<OsStr>) -> bool {
     succeeds(program, "--version")
 }
 
-fn succeeds(program: &str, argument: &str) -> bool {
+fn succeeds(program: impl AsRef<OsStr>, argument: &str) -> bool {
     let asked = Command::new(program)
         .arg(argument)
         .stdin(Stdio::null())
@@ -144,7 +144,7 @@ pub(crate) fn ensure_python_program(
 }
 
 /// Installs Python's venv support if it is missing and we can. Returns whether it is available.
-fn ensure_python() -> Result<bool> {
+pub(crate) fn ensure_python() -> Result<bool> {
     let can = || succeeds(PYTHON, "-cimport ensurepip");
     Ok(can() || (install("python3-venv")? && can()))
 }

@@ -3,32 +3,58 @@
 //! A development build of the server reads them from there, and any other build does with `--assets-dir
 //! dist`. Release binaries embed their own; see `server/build.rs`.
 
+use std::thread;
+
 use anyhow::Result;
 use build_pages::{BuildRequest, Mode};
+use devenv::artifacts::wasm_check_directory;
 
 use crate::tools;
 
-/// Arguments of `cargo xtask wasm`.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Optimise for build time instead of size, and skip the page size check.
     #[arg(long)]
     dev: bool,
 }
 
-/// Builds `dist/`, unless it is already what would come out.
 pub(crate) fn run(args: &Args) -> Result<()> {
+    build(match args.dev {
+        true => Mode::Quick,
+        false => Mode::WithinBudget,
+    })
+}
+
+/// Builds `dist/`, unless it is up to date.
+pub(crate) fn build(mode: Mode) -> Result<()> {
     tools::ensure_wasm_target()?;
     let root = tools::root();
     build_pages::build(&BuildRequest {
         root: &root,
         target: &tools::target_dir()?.join(build_pages::TARGET),
         dist: &root.join("dist"),
-        demand: if args.dev {
-            Mode::Quick
-        } else {
-            Mode::WithinBudget
-        },
+        demand: mode,
     })?;
     Ok(())
+}
+
+/// Builds `dist/` while another build runs. Each has long steps that use only one core.
+pub(crate) fn build_beside<T>(mode: Mode, other: impl FnOnce() -> Result<T>) -> Result<T> {
+    thread::scope(|scope| {
+        let pages = scope.spawn(|| build(mode));
+        let built = other()?;
+        pages.join().expect("the page build does not panic")?;
+        Ok(built)
+    })
+}
+
+/// Builds the programs of `shared/wasm-check`. They enable features of `shared` that the pages must not contain, so
+/// they have a build of their own.
+pub(crate) fn build_check() -> Result<()> {
+    let mut cargo = tools::cargo(["build", "--locked", "--package=wasm-check"])?;
+    cargo
+        .args(["--profile=wasm", "--target", tools::WASM_TARGET])
+        .arg("--target-dir")
+        .arg(wasm_check_directory(&tools::target_dir()?));
+    tools::run(&mut cargo)
 }

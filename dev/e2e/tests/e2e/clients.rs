@@ -1,4 +1,7 @@
-//! Test suites of the Python and JavaScript clients, against the real server with two real tabs.
+//! Test suites of the Python and JavaScript clients, against the real server with two real tabs, and the unit tests of
+//! the worker's scripts.
+//!
+//! The Python suite is split among the test tiers by the markers in `clients/python/pyproject.toml`.
 
 use std::env;
 use std::process::Command;
@@ -8,50 +11,106 @@ use testkit::{PackageMirror, artifacts};
 
 use crate::cluster::{Cluster, KEY};
 
+/// The start of pytest's line for a skipped test.
+const SKIPPED: &str = "SKIPPED [";
+
 #[tokio::test(flavor = "multi_thread")]
-async fn the_client_in_javascript_passes_its_tests() -> Result<()> {
+async fn javascript_client_suite_passes() -> Result<()> {
+    pass_with_workers(npm_test("clients/js"), None, "NOT TESTED").await
+}
+
+#[test]
+fn worker_script_unit_tests_pass() -> Result<()> {
+    pass(npm_test("worker-wasm"), "# SKIP")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn python_client_suite_passes() -> Result<()> {
+    let tests = pytest("not (scientific or slow or faults or interpreters)")?;
+    pass_with_workers(tests, None, SKIPPED).await
+}
+
+mod scientific {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn python_client_suite_passes() -> Result<()> {
+        let tests = pytest("(scientific or slow) and not (faults or interpreters)")?;
+        pass_with_workers(tests, Some(PackageMirror::scientific()?), SKIPPED).await
+    }
+}
+
+mod interpreters {
+    use super::*;
+
+    #[test]
+    fn values_round_trip_in_oldest_and_newest_python() -> Result<()> {
+        pass(pytest("interpreters")?, SKIPPED)
+    }
+}
+
+fn npm_test(package: &str) -> Command {
     let mut npm = Command::new("npm");
-    npm.arg("test")
-        .current_dir(artifacts::root().join("clients/js"));
-    pass(npm, "NOT TESTED").await
+    npm.arg("test").current_dir(artifacts::root().join(package));
+    npm
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_client_in_python_passes_its_tests() -> Result<()> {
-    let tools = artifacts::python_client_folder(&artifacts::target_dir()?);
-    let mut pytest = Command::new(tools.join("bin/pytest"));
-    pytest.current_dir(artifacts::root().join("clients/python"));
-    // For `LocalCluster`.
+fn pytest(markers: &str) -> Result<Command> {
+    let target = artifacts::target_dir()?;
+    let mut pytest = Command::new(artifacts::python_client_folder(&target).join("bin/pytest"));
+    pytest
+        .args(["-m", markers])
+        .current_dir(artifacts::root().join("clients/python"));
+    // `LocalCluster` and the round trips search the PATH.
     let programs = artifacts::program("cluster")?.with_file_name("");
-    let path = env::var_os("PATH").unwrap_or_default();
-    let path = [programs].into_iter().chain(env::split_paths(&path));
+    let inherited = env::var_os("PATH").unwrap_or_default();
+    let fetched = artifacts::PYTHON_VERSIONS
+        .map(|version| artifacts::python_interpreter_directory(&target, version).join("bin"));
+    let fetched = fetched
+        .into_iter()
+        .filter(|it| markers == "interpreters" && it.exists());
+    let path = fetched
+        .chain([programs])
+        .chain(env::split_paths(&inherited));
     pytest.env("PATH", env::join_paths(path)?);
-    pass(pytest, "needs a server").await
+    Ok(pytest)
 }
 
-/// Runs tests that leave nothing out, which they would tell of with `left_out`.
+pub(crate) async fn pass_with_workers(
+    mut tests: Command,
+    mirror: Option<PackageMirror>,
+    skip_mark: &'static str,
+) -> Result<()> {
+    let net = Cluster::start_with(|setup| match &mirror {
+        Some(mirror) => mirror.used_by(setup),
+        None => setup,
+    })
+    .await?;
+    net.join_two().await?;
+    tests.env("CLUSTER_HOST", net.server.base());
+    tests.env("CLIENT_API_KEY", KEY);
+    tokio::task::spawn_blocking(move || pass(tests, skip_mark)).await??;
+    net.close().await
+}
+
+/// Runs a test suite. It must succeed, and not print `skip_mark`, with which it reports a skipped test.
 #[expect(
     clippy::print_stdout,
     reason = "long reports are cut, and the server's log precedes the error"
 )]
-pub(crate) async fn pass(mut tests: Command, left_out: &str) -> Result<()> {
-    let mirror = PackageMirror::scientific()?;
-    let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
-    net.join_two().await?;
-    tests.env("CLUSTER_HOST", net.server.base());
-    tests.env("CLIENT_API_KEY", KEY);
-    let output = tokio::task::spawn_blocking(move || tests.output()).await??;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let complained = String::from_utf8_lossy(&output.stderr);
+fn pass(mut tests: Command, skip_mark: &str) -> Result<()> {
+    let output = tests.output()?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     let is_summary = |line: &&str| {
         ["FAILED ", "ERROR ", "E  "]
             .iter()
             .any(|it| line.starts_with(it))
     };
-    for line in said.lines().filter(is_summary).take(30) {
+    for line in stdout.lines().filter(is_summary).take(30) {
         println!("{line:.300}");
     }
-    ensure!(output.status.success(), "{said}\n{complained}");
-    ensure!(!said.contains(left_out), "{said}");
-    net.close().await
+    ensure!(output.status.success(), "{stdout}\n{stderr}");
+    ensure!(!stdout.contains(skip_mark), "tests were skipped: {stdout}");
+    Ok(())
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use testkit::artifacts;
 
-use crate::clients::pass;
+use crate::clients::pass_with_workers;
 use crate::cluster::{Cluster, KEY};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -14,7 +14,7 @@ async fn the_old_javascript_client_passes_its_tests() -> Result<()> {
     let mut npm = Command::new("npm");
     npm.arg("test")
         .current_dir(artifacts::old_clients()?.join("clients/js"));
-    pass(npm, "NOT TESTED").await
+    pass_with_workers(npm, None, "NOT TESTED").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +22,7 @@ async fn the_old_python_client_passes_its_tests() -> Result<()> {
     let old = artifacts::old_clients()?;
     let mut pytest = Command::new(old.join("venv/bin/pytest"));
     pytest.current_dir(old.join("clients/python"));
-    pass(pytest, "needs a server with devices").await
+    pass_with_workers(pytest, None, "needs a server with devices").await
 }
 
 #[tokio::test(flavor = "multi_thread")]

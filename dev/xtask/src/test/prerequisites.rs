@@ -1,65 +1,120 @@
-//! Programs that the tests need. Missing ones are installed where that is possible.
+//! Prerequisites of tests. System packages are installed only for root on a Debian-like system.
+
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use build_pages::Mode;
 use devenv::BrowserKind;
+use devenv::artifacts::{PYTHON_VERSIONS, python_interpreter, python_interpreter_directory};
 
-use crate::{axe, clients, deploy_matrix, old_clients, package, python_wheels, tools};
+use crate::{axe, clients, cross, deploy_matrix, old_clients, package, python_wheels, tools, wasm};
 
-/// For the tests of the server, the store and the parsers.
-pub(super) fn for_server() -> Result<()> {
-    ensure!(
-        tools::ensure_node()?,
-        "the tests need Node 20 or newer: install it"
-    );
-    ensure!(
-        tools::ensure_faketime()?,
-        "the server tests need libfaketime to set the clock: install `faketime`"
-    );
-    ensure!(
-        tools::ensure_pebble()?,
-        "the HTTPS tests need Pebble as their certificate authority: install `pebble`"
-    );
-    ensure!(
-        tools::ensure_postgres()?,
-        "the store tests need the PostgreSQL programs: install `postgresql`"
-    );
-    ensure!(
-        tools::ensure_pgbouncer()?,
-        "the store tests need PgBouncer and OpenSSL: install `pgbouncer` and `openssl`"
-    );
-    ensure!(
-        tools::ensure_valgrind()?,
-        "the parser tests need Valgrind to count instructions: install `valgrind`"
-    );
-    Ok(())
+/// A prerequisite. They are prepared in this order, so that a missing program is reported before the long builds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Need {
+    Root,
+    Chromium,
+    Firefox,
+    Postgres,
+    Pebble,
+    Faketime,
+    Valgrind,
+    Systemd,
+    /// The oldest and the newest Python that the client supports.
+    Interpreters,
+    /// Debian packages that test machines install.
+    Machines,
+    ClientTools,
+    PackageTools,
+    Axe,
+    Wheels,
+    Pages,
+    WasmCheck,
+    OldClients,
+    Wine,
 }
 
-/// For `cargo xtask check`.
-pub(super) fn for_check() -> Result<()> {
-    for_server()?;
+impl Need {
+    /// Returns the reason why this machine cannot provide it. Tests that need it are then left out and reported.
+    pub(super) fn unavailable(self) -> Option<&'static str> {
+        if self == Self::Root && !devenv::is_root() {
+            Some("need root, to mount disks or create machines")
+        } else if self == Self::OldClients && !old_clients::are_available() {
+            Some("need the history: git fetch --unshallow")
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn prepare(self, pages: Mode) -> Result<()> {
+        match self {
+            Self::Root => Ok(()),
+            Self::Chromium => browser(BrowserKind::Chromium),
+            Self::Firefox => browser(BrowserKind::Firefox),
+            Self::Postgres => {
+                installed(tools::ensure_postgres()?, "postgresql")?;
+                installed(tools::ensure_pgbouncer()?, "pgbouncer and openssl")
+            }
+            Self::Pebble => installed(tools::ensure_pebble()?, "pebble"),
+            Self::Faketime => installed(tools::ensure_faketime()?, "faketime"),
+            Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
+            Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
+            Self::Interpreters => PYTHON_VERSIONS.into_iter().try_for_each(interpreter),
+            Self::Machines => deploy_matrix::prepare_usual(),
+            Self::ClientTools => clients::ensure(),
+            Self::PackageTools => {
+                package::ensure_judge()?;
+                package::ensure_wheel_tools().map(drop)
+            }
+            Self::Axe => axe::ensure(),
+            Self::Wheels => clients::ensure().and_then(|()| python_wheels::ensure()),
+            Self::Pages => wasm::build(pages),
+            Self::WasmCheck => wasm::build_check(),
+            Self::OldClients => old_clients::ensure(),
+            Self::Wine => cross::build_windows(),
+        }
+    }
+}
+
+/// Checks the prerequisites of the default tier, before anything is compiled.
+pub(super) fn ensure_basics() -> Result<()> {
+    installed(
+        tools::ensure_node()? && tools::ensure_npm()?,
+        "Node 20 or later, with npm",
+    )?;
+    installed(
+        tools::ensure_python()?,
+        "Python 3.10 or later, with its venv module",
+    )?;
     tools::ensure_wasm_target()?;
-    ensure!(
-        tools::ensure_systemd_analyze()?,
-        "the installer tests need systemd-analyze: install `systemd`"
-    );
     browser(BrowserKind::Chromium)
 }
 
-/// For the whole suite.
-pub(super) fn for_everything() -> Result<()> {
-    for_check()?;
-    browser(BrowserKind::Firefox)?;
-    axe::ensure()?;
-    clients::ensure()?;
-    python_wheels::ensure()?;
-    old_clients::ensure()?;
-    package::ensure_judge()?;
-    package::ensure_wheel_tools()?;
-    deploy_matrix::prepare_usual()
+fn installed(is_installed: bool, package: &str) -> Result<()> {
+    ensure!(is_installed, "these tests need {package}: install it");
+    Ok(())
 }
 
 fn browser(kind: BrowserKind) -> Result<()> {
     let found = tools::ensure_browser(kind)?;
     found.with_context(|| format!("the browser tests need it: {}", kind.how_to_get()))?;
     Ok(())
+}
+
+/// Debian has one Python version only, so others come from conda-forge, into the target directory.
+fn interpreter(version: &str) -> Result<()> {
+    let target = tools::target_dir()?;
+    if tools::is_installed(python_interpreter(&target, version)) {
+        return Ok(());
+    }
+    ensure!(
+        tools::is_installed("micromamba"),
+        "these tests need python{version} on the PATH, or micromamba to fetch it"
+    );
+    let mut micromamba = Command::new("micromamba");
+    micromamba
+        .args(["create", "--yes", "--quiet", "--channel=conda-forge"])
+        .arg("--prefix")
+        .arg(python_interpreter_directory(&target, version));
+    tools::run(micromamba.arg(format!("python={version}")))
 }

@@ -52,5 +52,5 @@ fn library() -> PathBuf {
         .collect();
     candidates.sort();
     let found = candidates.into_iter().next();
-    found.expect("libfaketime has to be there: `cargo xtask test` installs it, as does apt")
+    found.expect("this test needs libfaketime: install `faketime`")
 }
