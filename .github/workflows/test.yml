@@ -1,0 +1,54 @@
+# Runs .ci/run for each push and pull request, and every test once a week. See docs/TESTING.md.
+name: Test
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    # The tests install Debian's packages. Those that mount disks or boot machines need a privileged container, and
+    # those that count processes need an init process that reaps orphans.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init --shm-size=2g
+    env:
+      EVERY_TEST: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The compatibility tests build an earlier commit.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 22
+          package-manager-cache: false
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          rustup component add clippy rustfmt
+      - run: bash .ci/run
+        if: env.EVERY_TEST == 'false'
+      - uses: mamba-org/setup-micromamba@v2
+        if: env.EVERY_TEST == 'true'
+        with:
+          init-shell: none
+      - run: cargo xtask test --all
+        if: env.EVERY_TEST == 'true'
