@@ -5,10 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-/// The root of the checkout that cargo runs this in, which need not be where it was built.
-///
-/// # Panics
-/// If it has been moved away since.
+/// Returns the root of the checkout in which cargo runs this program. It may have been built in another.
 pub fn root() -> PathBuf {
     let manifest = std::env::var_os("CARGO_MANIFEST_DIR");
     let manifest = manifest.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
@@ -28,10 +25,6 @@ fn profile_dir() -> Result<PathBuf> {
         .into())
 }
 
-/// Cargo's target directory.
-///
-/// # Errors
-/// This program was not built by cargo.
 pub fn target_dir() -> Result<PathBuf> {
     let profile = profile_dir()?;
     let target = profile.parent().context("target/<profile>/ has a parent")?;
@@ -43,25 +36,18 @@ pub fn packages_folder(target: &Path) -> PathBuf {
     target.join("packages")
 }
 
-/// The directory in `target` with a Debian root that has only a web server and build tools.
-///
-/// # Errors
-/// It has not been made.
+/// Returns the directory with a Debian root that has only a web server and build tools.
 pub fn clean_debian() -> Result<PathBuf> {
     let folder = clean_debian_folder(&target_dir()?);
     existing(folder.join("usr/bin/cc"), "cargo xtask deploy-matrix")?;
     Ok(folder)
 }
 
-/// The directory in which that root is created.
 pub fn clean_debian_folder(target: &Path) -> PathBuf {
     target.join("clean-debian")
 }
 
-/// A program of this workspace from the same build.
-///
-/// # Errors
-/// It has not been built.
+/// Returns the path of a workspace program from the same build as the running one.
 pub fn program(name: &str) -> Result<PathBuf> {
     let path = executable(&profile_dir()?, name);
     existing(path, "cargo build --workspace --bins")
@@ -125,15 +111,11 @@ pub fn python_interpreter(target: &Path, version: &str) -> PathBuf {
 /// The accessibility checker of the browser tests (npm's `axe-core`): MPL-2.0, never shipped.
 pub const AXE_VERSION: &str = "4.14.1";
 
-/// The directory in `target` that it is downloaded to.
 pub fn axe_folder(target: &Path) -> PathBuf {
     target.join(format!("axe-core-{AXE_VERSION}"))
 }
 
-/// Its script, as `cargo xtask test` fetches it.
-///
-/// # Errors
-/// It has not been fetched.
+/// Returns the path of axe-core's script, or an error if it has not been fetched.
 pub fn axe() -> Result<PathBuf> {
     existing(
         axe_folder(&target_dir()?).join("axe.min.js"),
@@ -151,10 +133,7 @@ pub fn python_wheels_folder(target: &Path) -> PathBuf {
     target.join("python-wheels")
 }
 
-/// That directory, as `cargo xtask test` fills it.
-///
-/// # Errors
-/// The wheels have not been fetched.
+/// Returns the directory with the scientific wheels, or an error if they have not been fetched.
 pub fn python_wheels() -> Result<PathBuf> {
     let folder = python_wheels_folder(&target_dir()?);
     existing(
@@ -167,15 +146,12 @@ pub fn python_wheels() -> Result<PathBuf> {
 /// The commit whose clients and command line must keep working with today's server.
 pub const OLD_COMMIT: &str = "4a710362fdcd1d6e7ffce3415e85e5b370e7039f";
 
-/// The directory in `target` with that commit's files, its Python client in `venv`, and its CLI as `cluster`.
+/// The directory in `target` with the files of [`OLD_COMMIT`], its Python client in `venv`, and its CLI as `cluster`.
 pub fn old_clients_folder(target: &Path) -> PathBuf {
     target.join(format!("clients-{OLD_COMMIT:.7}"))
 }
 
-/// That directory, as `cargo xtask test` fills it.
-///
-/// # Errors
-/// It has not been filled.
+/// Returns the directory with the old clients, or an error if they have not been built.
 pub fn old_clients() -> Result<PathBuf> {
     let folder = old_clients_folder(&target_dir()?);
     existing(folder.join("cluster"), "cargo xtask test --tier extended")?;
@@ -192,10 +168,7 @@ pub fn newer_caddy_folder(target: &Path) -> PathBuf {
     target.join("newer-caddy")
 }
 
-/// Its program, as `cargo xtask deploy-matrix` fetches it.
-///
-/// # Errors
-/// It has not been fetched.
+/// Returns the path of the newer Caddy, or an error if it has not been fetched.
 pub fn newer_caddy() -> Result<PathBuf> {
     let folder = newer_caddy_folder(&target_dir()?);
     existing(folder.join("bin/caddy"), "cargo xtask deploy-matrix")

@@ -3,7 +3,6 @@
 use std::env;
 use std::path::PathBuf;
 
-/// The browsers that can be driven.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BrowserKind {
     /// Chromium or Chrome, by the DevTools protocol.
@@ -16,11 +15,11 @@ pub enum BrowserKind {
 
 /// Possible locations of a browser.
 struct Installation {
-    /// The environment variable that names another.
+    /// The environment variable that overrides the search.
     variable: &'static str,
-    /// Names of programs, the usual first.
+    /// Program names to look for on the `PATH`, in order of preference.
     names: &'static [&'static str],
-    /// Whole paths, for systems that install programs outside of the search path.
+    /// Absolute paths, for systems that install programs outside the `PATH`.
     paths: &'static [&'static str],
 }
 
@@ -52,7 +51,7 @@ const WEBKIT: Installation = Installation {
 };
 
 impl BrowserKind {
-    /// Those that every run of the tests drives.
+    /// The browsers in which the test harness itself is tested.
     pub const USUAL: [Self; 2] = [Self::Chromium, Self::Firefox];
 
     /// The program to use: what the environment variable names if it is set, otherwise the first
@@ -76,7 +75,7 @@ impl BrowserKind {
         }
     }
 
-    /// The package of a Debian-like system that has it.
+    /// Returns the name of the browser's Debian package.
     pub const fn package(self) -> &'static str {
         match self {
             Self::Chromium => "chromium",

@@ -11,7 +11,6 @@ use std::process::Command;
 
 pub use browsers::BrowserKind;
 
-/// Whether this program runs as root.
 pub fn is_root() -> bool {
     cfg_select! {
         unix => rustix::process::geteuid().is_root(),

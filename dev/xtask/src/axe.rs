@@ -12,13 +12,10 @@ use crate::tools;
 
 /// SHA-256 of the package of [`AXE_VERSION`], in hex.
 const PACKAGE_SHA256: &str = "e6b0ce02b84d892e2e33e403485e7f3d6c29e2be6df65daf44d89ba564139745";
-/// What is kept of it: paths in the package.
+/// The files to extract from the npm package.
 const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
 
 /// Downloads axe-core if it is missing.
-///
-/// # Errors
-/// npm is missing, the download fails, or the checksum differs.
 pub(crate) fn ensure() -> Result<()> {
     let folder = axe_folder(&tools::target_dir()?);
     if folder.is_dir() {
@@ -28,7 +25,7 @@ pub(crate) fn ensure() -> Result<()> {
         tools::ensure_npm()?,
         "the accessibility tests need npm to fetch axe-core: install it"
     );
-    // A fetch that was broken off leaves nothing that counts as done.
+    // The final rename keeps an interrupted download from counting as complete.
     let fresh = folder.with_extension("new");
     if fresh.exists() {
         fs::remove_dir_all(&fresh)?;

@@ -8,7 +8,6 @@ use devenv::artifacts::dask_folder;
 
 use crate::{tools, wasm};
 
-/// Arguments of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Benchmarks to run, such as `load` or `latency` (default: all). `--smoke` runs them briefly, `--compare
@@ -18,7 +17,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// To measure real tabs.
+    /// Returns the arguments that select the browser benchmarks.
     pub(crate) fn browser() -> Self {
         Self {
             harness: vec!["browser".into()],
@@ -26,7 +25,6 @@ impl Args {
     }
 }
 
-/// Builds and measures.
 pub(crate) fn run(args: &Args) -> Result<()> {
     tools::step("pages", || wasm::build(Mode::WithinBudget))?;
     wasm::build_check()?;

@@ -11,7 +11,7 @@ use crate::{tools, wasm};
 /// The programs that are shipped.
 pub(crate) const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
 
-/// The oldest macOS that they run on. Without it, their C code is compiled for the builder's version.
+/// The oldest supported macOS. Without this setting, C code is compiled for the build machine's version.
 pub(crate) const MIN_MACOS: &str = "11.0";
 
 /// Builds the server and the command line client.
@@ -20,7 +20,7 @@ pub(crate) fn run() -> Result<()> {
     let (root, target) = (tools::root(), tools::target_dir()?);
     tools::step("programs", || {
         thread::scope(|scope| {
-            // The server waits for them in the end. Both have long steps that keep one core alone busy.
+            // The server's build script waits for the pages. Both builds have long steps that use only one core.
             let pages = scope.spawn(|| build_pages::for_release(&root, &target));
             let mut cargo = tools::cargo([
                 "build",

@@ -13,9 +13,6 @@ const RELEASE: &str = "bookworm";
 const PACKAGES: &str = "systemd,nginx,build-essential,curl,git";
 
 /// Creates the Debian root if it is missing.
-///
-/// # Errors
-/// It cannot be created.
 pub(crate) fn ensure() -> Result<()> {
     let folder = clean_debian_folder(&tools::target_dir()?);
     if folder.is_dir() {
@@ -25,7 +22,7 @@ pub(crate) fn ensure() -> Result<()> {
         tools::ensure_mmdebstrap()?,
         "the full matrix needs mmdebstrap to make a clean Debian"
     );
-    // One that was broken off leaves nothing that counts as done.
+    // The final rename keeps an interrupted run from counting as complete.
     let fresh = folder.with_extension("new");
     if fresh.exists() {
         fs::remove_dir_all(&fresh)?;

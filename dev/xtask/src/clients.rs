@@ -9,9 +9,6 @@ use devenv::artifacts::python_client_folder;
 use crate::tools;
 
 /// Installs both clients' linters and test runners from npm and PyPI if they are missing.
-///
-/// # Errors
-/// Node, npm or Python is missing, or a registry does not answer.
 pub(crate) fn ensure() -> Result<()> {
     tools::ensure_node_modules(&folder("js"))?;
     tools::ensure_node_modules(&worker_scripts())?;
@@ -31,7 +28,7 @@ pub(crate) fn lint() -> Result<()> {
         let mut npm = Command::new("npm");
         tools::run(npm.args(["run", script]).current_dir(worker_scripts()))?;
     }
-    // The scripts of the client page have types in their comments.
+    // The dashboard's scripts have JSDoc types.
     let mut types = Command::new(folder("js").join("node_modules/.bin/tsc"));
     tools::run(
         types

@@ -5,7 +5,6 @@ use anyhow::Result;
 
 use crate::{build, tools};
 
-/// Arguments of `cargo xtask contract`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Also mutate each field of the recorded responses, and fail if a mutation goes undetected.

@@ -14,7 +14,6 @@ use crate::{build, tools};
 const USUAL_PORT: u16 = 8080;
 const PI: &str = "run examples/pi-sharded.js --units 2000000000 --units-per-shard 10000000 --reducer sum:hits,samples";
 
-/// Arguments of `cargo xtask demo`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Port to listen on (default: 8080, or any free port).

@@ -17,12 +17,11 @@ use crate::tools;
 const PROGRAM: &str = "cargo-deny";
 /// The checks that need no advisory database.
 const LASTING: [&str; 3] = ["bans", "licenses", "sources"];
-/// What cargo-deny calls its clone of the database.
+/// The directory name that cargo-deny gives its clone of the advisory database.
 const CLONE: &str = "advisory-db-3157b0e258782691";
 /// A dependency and a fake advisory ID, for testing that advisories are detected.
 const MADE_UP: (&str, &str) = ("anyhow", "RUSTSEC-2020-9999");
 
-/// Arguments of `cargo xtask deny`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Regenerate dev/xtask/advisories.txt from GitHub or from this clone of the database, then check as
@@ -31,10 +30,7 @@ pub(crate) struct Args {
     keep: Option<String>,
 }
 
-/// Runs all checks against the latest advisories.
-///
-/// # Errors
-/// Something is against a rule, or GitHub cannot be reached.
+/// Runs all checks against the latest advisories, which come from GitHub.
 pub(crate) fn run(args: &Args) -> Result<()> {
     match &args.keep {
         Some(source) => keep(source).and_then(|()| check_with_kept()),
@@ -42,13 +38,10 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
 }
 
-/// Runs all checks except for yanked crates against the advisory snapshot, then verifies that a fake advisory
-/// is detected.
-///
-/// # Errors
-/// Something is against a rule.
+/// Runs all checks except for yanked crates against the advisory snapshot, then verifies that a fake advisory is
+/// detected.
 pub(crate) fn check_with_kept() -> Result<()> {
-    // First, as it brings the crates that are not here yet.
+    // This check downloads missing crates, which the offline checks below need.
     check(&LASTING)?;
     let kept = read(advisories::FILE)?;
     tools::run(&mut asking(&kept)?)?;
@@ -67,7 +60,7 @@ fn asking(excerpt: &str) -> Result<Command> {
     let folder = scratch()?;
     let clone = folder.join(CLONE);
     advisories::lay_out(excerpt, &read("Cargo.lock")?, &clone)?;
-    // By this it tells how old a clone is.
+    // cargo-deny reads the clone's age from this file.
     fs::create_dir_all(clone.join(".git"))?;
     fs::write(clone.join(".git/FETCH_HEAD"), "")?;
     let own = format!("[advisories]\ndb-path = {folder:?}\ndisable-yank-checking = true\n");
@@ -115,7 +108,7 @@ fn check(rules: &[&str]) -> Result<()> {
     )
 }
 
-/// The one that is installed, or else the one that `dev/xtask/cargo-deny.txt` names.
+/// Returns a command for the installed cargo-deny, or else installs the version in `dev/xtask/cargo-deny.txt`.
 fn program() -> Result<Command> {
     if tools::is_installed(PROGRAM) {
         return Ok(Command::new(PROGRAM));

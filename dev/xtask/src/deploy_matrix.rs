@@ -15,8 +15,8 @@ const PACKAGES: [&str; 8] = [
     "sudo",
     "ufw",
 ];
-/// The packages that a normal test run needs.
-/// Dependencies are named too, because apt does not download those that the host already has.
+/// The packages that `cargo xtask test --all` needs. Dependencies are named too, because apt does not download those
+/// that the host already has.
 const USUAL_PACKAGES: [&str; 10] = [
     "caddy",
     "libecap3",
@@ -30,7 +30,7 @@ const USUAL_PACKAGES: [&str; 10] = [
     "squid-langpack",
 ];
 
-/// Downloads the packages for the deployment tests of a normal run, if we are root.
+/// Downloads the packages for the deployment tests of `cargo xtask test --all`. Does nothing for users other than root.
 pub(crate) fn prepare_usual() -> Result<()> {
     if devenv::is_root() {
         return tools::ensure_packages(&USUAL_PACKAGES);
@@ -38,7 +38,6 @@ pub(crate) fn prepare_usual() -> Result<()> {
     Ok(())
 }
 
-/// Builds what is deployed, and deploys it in every way.
 pub(crate) fn run() -> Result<()> {
     tools::step("packages for test machines", || {
         tools::ensure_packages(&[&PACKAGES[..], &USUAL_PACKAGES].concat())
@@ -55,7 +54,7 @@ pub(crate) fn run() -> Result<()> {
         "--test=deploy",
     ];
     let mut command = tools::cargo(tests)?;
-    // Each has thousands of sockets or a systemd: one at a time.
+    // The tests run one at a time, because each has thousands of sockets or its own systemd.
     command.args(["--", "--include-ignored", "--nocapture", "--test-threads=1"]);
     tools::run(&mut command)
 }

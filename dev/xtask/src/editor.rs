@@ -16,7 +16,7 @@ const BUNDLE: &str = "bundle.js";
 const LICENCES: &str = "licences.txt";
 /// The bundler's metadata file.
 const PARTS: &str = "parts.json";
-/// What it is made of, and with.
+/// The input files of the bundle.
 const SOURCES: [&str; 3] = ["package.json", "package-lock.json", "editor.js"];
 /// Bundler arguments. Every browser that runs the page's own scripts supports this target.
 const BUNDLING: [&str; 9] = [
@@ -31,7 +31,6 @@ const BUNDLING: [&str; 9] = [
     "--metafile=parts.json",
 ];
 
-/// Arguments of `cargo xtask editor`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.
@@ -58,7 +57,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// As [`run`] with `--check`.
+/// Fails if the committed bundle is out of date.
 pub(crate) fn check() -> Result<()> {
     run(&Args { check: true })
 }

@@ -11,7 +11,6 @@ use build_pages::host;
 
 use crate::tools;
 
-/// Arguments of `cargo xtask fuzz`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Targets to fuzz, named as in `dev/fuzz/src/targets/` (default: all).
@@ -56,11 +55,11 @@ const UNUSED: [&str; 26] = [
     "ureq",
     "zopfli",
 ];
-/// Memory of the whole process, in MiB. What a single input may take is checked by the targets.
+/// The memory limit of the whole process, in MiB. The targets check the memory per input themselves.
 const MOST_MEMORY: &str = "-rss_limit_mb=1024";
 /// Timeout per input, in seconds.
 const MOST_TIME: &str = "-timeout=5";
-/// Inputs that are read fast are changed more often than others.
+/// Makes libFuzzer mutate fast inputs more often than slow ones.
 const FAST_FIRST: &str = "-entropic_scale_per_exec_time=1";
 
 /// The parser of compiled programs, which runs in tabs and is fuzzed outside libFuzzer.
@@ -101,7 +100,7 @@ fn build(target: &Path) -> Result<()> {
         "debug=false",
         "incremental=false",
         "package.'*'.debug-assertions=false",
-        // By these it knows, as the server does, that pages are read from the disk.
+        // rust-embed reads the pages from disk only with debug assertions, and must agree with the server.
         "package.rust-embed.debug-assertions=true",
         "package.rust-embed-impl.debug-assertions=true",
         "package.rust-embed-utils.debug-assertions=true",
@@ -109,13 +108,13 @@ fn build(target: &Path) -> Result<()> {
     for setting in all.into_iter().chain(unused.iter().map(String::as_str)) {
         cargo.arg(format!("--config=profile.dev.{setting}"));
     }
-    // Where a target is named, what runs during the build is not made to count.
+    // With an explicit target, build scripts and macros are not instrumented.
     cargo.args(["--target", &host()?, "--target-dir"]);
     let wrapper = tools::root().join("dev/fuzz/coverage.sh");
     tools::run(cargo.arg(target).env("RUSTC_WRAPPER", wrapper))
 }
 
-/// Those that were named, or all.
+/// Returns the named fuzz targets, or all of them if none is named.
 fn targets(named: &[String]) -> Result<Vec<String>> {
     let mut all = Vec::new();
     for entry in std::fs::read_dir(tools::root().join("dev/fuzz/src/targets"))? {
@@ -158,7 +157,7 @@ fn fuzz(args: &Args, program: &Path, name: &str, folder: &Path) -> Result<()> {
     if !args.keep {
         return Ok(());
     }
-    // As few as reach the same.
+    // Minimises the corpus without losing coverage.
     let _ = std::fs::remove_dir_all(&fewest);
     std::fs::create_dir_all(&fewest)?;
     tools::run(start().arg("-set_cover_merge=1").args([&fewest, &inputs]))?;

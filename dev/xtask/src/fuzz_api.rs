@@ -6,7 +6,6 @@ use crate::{build, tools};
 
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
-/// Arguments of `cargo xtask fuzz-api`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Maximum generated requests per route in each phase.

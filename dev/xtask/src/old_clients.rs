@@ -15,10 +15,10 @@ pub(crate) fn are_available() -> bool {
     found.is_ok_and(|it| it.status.success())
 }
 
-/// Prepares them if they are available and missing.
+/// Builds the old clients if the history has their commit and they are not built yet.
 pub(crate) fn ensure() -> Result<()> {
     let folder = old_clients_folder(&tools::target_dir()?);
-    // The last step writes it.
+    // The CLI is written last, so it marks a complete directory.
     let cli = folder.join("cluster");
     if cli.exists() || !are_available() {
         return Ok(());
@@ -29,7 +29,7 @@ pub(crate) fn ensure() -> Result<()> {
     let packages = ["./clients/python", "pytest", "ipython"];
     tools::ensure_python_program(&folder.join("venv"), "pytest", &packages, &folder)?;
 
-    // In the shared target directory, it would replace today's CLI and the crates that kept their names.
+    // In the shared target directory, this build would replace today's CLI and the crates that kept their names.
     let target = folder.join("target");
     let mut cargo = tools::cargo(["build", "--quiet", "--locked", "--package=cluster"])?;
     cargo

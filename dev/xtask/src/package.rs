@@ -27,7 +27,6 @@ use crate::{build, clean_debian, tools};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// What `cargo xtask package` takes.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Install each package on a test machine, and let a browser compute there. Needs Linux, root and Chromium.
@@ -35,20 +34,19 @@ pub(crate) struct Args {
     is_tried: bool,
 }
 
-/// A folder in which a package is put together, and where it goes then.
+/// The inputs and directories for assembling one package.
 #[derive(Debug)]
 struct Staging<'a> {
-    /// With both programs.
+    /// The directory with both binaries.
     programs: &'a Path,
-    /// The third-party software in them.
+    /// The third-party packages that the binaries contain.
     third_party: &'a [Package],
-    /// Empty, for the files of one package.
+    /// An empty directory for the files of one package.
     files: PathBuf,
-    /// For what is finished.
     output_dir: &'a Path,
 }
 
-/// Builds the programs, packs them, and tries the packages if that is wanted.
+/// Builds the programs and packs them. With `--try`, also installs each package on a test machine.
 pub(crate) fn run(args: &Args) -> Result<()> {
     build::run()?;
     let target = tools::target_dir()?;
@@ -97,7 +95,7 @@ fn pack(programs: &Path, output_dir: &Path) -> Result<()> {
     Ok(fs::write(output_dir.join("SHA256SUMS"), sums?)?)
 }
 
-/// The line of a finished file in the list of sums.
+/// Returns a file's line for `SHA256SUMS`.
 fn sum(file: &Path) -> Result<String> {
     let bytes = fs::read(file)?;
     println!("{} ({:.1} MB)", file.display(), bytes.len() as f64 / 1e6);
@@ -105,7 +103,7 @@ fn sum(file: &Path) -> Result<String> {
     Ok(format!("{}  {name}\n", tools::hex_sha256(&bytes)))
 }
 
-/// What belongs below `/usr/local`, or any other folder. For Windows it is a ZIP file.
+/// Packs the archive that users extract into a prefix such as `/usr/local`. For Windows it is a ZIP file.
 fn archive(staging: &Staging<'_>) -> Result<()> {
     let name = file_name("cluster");
     let folder = staging.files.join(&name);
@@ -131,7 +129,7 @@ fn compress(staging: &Staging<'_>, entry: &str, name: &str) -> Result<()> {
     tools::run(tar.arg("--directory").arg(&staging.files).arg(entry))
 }
 
-/// With version and platform.
+/// Appends the version and the platform to a package name.
 fn file_name(what: &str) -> String {
     format!("{what}-{VERSION}-{ARCH}-{OS}")
 }

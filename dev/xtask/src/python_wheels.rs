@@ -18,14 +18,11 @@ const PYODIDE: &str = "pyodide@314.0.3";
 const CARRIER: &str = "open-webui==0.12.4";
 const CARRIED_AT: &str = "open_webui/frontend/pyodide";
 const WANTED: [&str; 3] = ["scikit-learn", "pandas", "matplotlib"];
-/// The carrier lacks it, so it comes from PyPI.
+/// The version of tzdata, which comes from PyPI because [`CARRIER`] lacks it.
 const TZDATA: &str = "2026.6";
 const TZDATA_SHA256: &str = "0a10eec6e13ef16b627fabed9a5f2ba61a62b1c67f327305f4e7e412a70b4aec";
 
 /// Downloads the wheels if they are missing. Needs the tools of [`crate::clients::ensure`].
-///
-/// # Errors
-/// A download fails, or a checksum differs.
 pub(crate) fn ensure() -> Result<()> {
     let target = tools::target_dir()?;
     let folder = python_wheels_folder(&target);

@@ -14,14 +14,14 @@ use crate::tools;
 const FOLDERS: [&str; 2] = ["one", "another-one"];
 const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
 
-/// Builds what is committed twice, from nothing, and compares.
+/// Builds the current commit twice from scratch, and compares the binaries.
 pub(crate) fn run() -> Result<()> {
     let workshop = tools::target_dir()?.join("reproduce");
     if workshop.exists() {
         fs::remove_dir_all(&workshop)?;
     }
     let folders = FOLDERS.map(|name| workshop.join(name));
-    // All before the first build, during which somebody may commit.
+    // Both checkouts precede the first build, so that a commit made meanwhile cannot make them differ.
     for folder in &folders {
         let mut clone = Command::new("git");
         clone.args(["clone", "--quiet"]);

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 /// A text file of the repository.
 #[derive(Debug)]
 pub(crate) struct File {
-    /// From the root, with `/`.
+    /// The path from the repository's root, with forward slashes.
     pub(crate) path: String,
     pub(crate) text: String,
 }

@@ -85,8 +85,7 @@ pub(crate) fn ensure_wasm_target() -> Result<()> {
     })
 }
 
-/// A browser: one that is installed, or one that apt can install because we are root. `None` where
-/// neither is possible.
+/// Finds a browser, and installs it with apt if it is missing and we are root.
 pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
     if let Some(browser) = kind.find() {
         return Ok(Some(browser));
@@ -218,9 +217,6 @@ pub(crate) fn ensure_mmdebstrap() -> Result<bool> {
 }
 
 /// Downloads packages for the test machines into a directory, without installing them on the host.
-///
-/// # Errors
-/// They are not there, and cannot be fetched.
 pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
     let folder = packages_folder(&target_dir()?);
     let marker = folder.join(format!("{}.complete", names.join("-")));
@@ -249,9 +245,6 @@ pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
 }
 
 /// Verifies a downloaded file against its pinned SHA-256.
-///
-/// # Errors
-/// The file is missing or its checksum differs.
 pub(crate) fn ensure_pinned(file: &Path, sha256: &str) -> Result<()> {
     let bytes = std::fs::read(file).with_context(|| file.display().to_string())?;
     let found = hex_sha256(&bytes);
@@ -283,7 +276,7 @@ pub(crate) fn install(package: &str) -> Result<bool> {
 fn apt() -> Command {
     let mut command = Command::new("apt-get");
     command.arg("-q").env("DEBIAN_FRONTEND", "noninteractive");
-    // Settings that are there stay as they are.
+    // Keeps existing configuration files.
     command.args(["-o", "Dpkg::Options::=--force-confold"]);
     command
 }

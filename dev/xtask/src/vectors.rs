@@ -8,7 +8,6 @@ use crate::tools;
 
 const FILE: &str = "shared/testdata/envelope.json";
 
-/// Arguments of `cargo xtask vectors`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Compare with the file instead of writing it.

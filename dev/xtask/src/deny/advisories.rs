@@ -50,10 +50,8 @@ fn head(advisory: &str) -> Option<String> {
     Some(format!("{}\n```\n{title}\n", facts.join("\n")))
 }
 
-/// Unpacks the advisories of an [`excerpt`] into a directory, in the database's layout.
-///
-/// # Errors
-/// A crate has come into `lock` whose advisories were left out.
+/// Unpacks the advisories of an [`excerpt`] into a directory, in the database's layout. Fails if `lock` has a new crate
+/// whose advisories the excerpt omits.
 pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     let mut parts = excerpt.split(MARK);
     let others = parts.next().and_then(|head| head.split_once(OTHERS));

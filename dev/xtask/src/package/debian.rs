@@ -12,10 +12,10 @@ use super::layout::{SERVER, lay_out};
 use crate::package::glibc;
 use crate::tools;
 
-/// Settings of whoever runs the server, which an update leaves alone.
+/// The operator's settings file, which upgrades preserve.
 const SETTINGS: &str = "/etc/cluster-server.env";
 
-/// What Debian's own packages of a service do at their installation and removal.
+/// The maintainer scripts, which manage the service on installation and removal as Debian's own packages do.
 const SCRIPTS: [(&str, &str); 3] = [
     (
         "postinst",
@@ -65,7 +65,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     let files = &staging.files;
     let usr = files.join("usr");
     lay_out(staging.programs, "/usr", &usr)?;
-    // Debian's zsh looks there instead.
+    // Debian's zsh looks for completions in `vendor-completions`.
     let zsh = usr.join("share/zsh");
     fs::rename(zsh.join("site-functions"), zsh.join("vendor-completions"))?;
 
@@ -76,7 +76,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
         &settings,
         stdout_of(Command::new(&server).arg("env-example"))?,
     )?;
-    // Secrets may stand there.
+    // The settings file may contain secrets.
     fs::set_permissions(&settings, PermissionsExt::from_mode(0o600))?;
 
     let about = files.join("DEBIAN");
@@ -118,7 +118,6 @@ Description: computer made of the browsers of volunteers
     ))
 }
 
-/// What a program prints.
 fn stdout_of(command: &mut Command) -> Result<String> {
     let output = command.output();
     let output = output.with_context(|| format!("cannot start {command:?}"))?;

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 const MARK: &[u8] = b"GLIBC_2.";
 
-/// The oldest C library that a program runs with, as the `35` of 2.35. It names the versions of all that it uses.
+/// Returns the minor version of the oldest glibc that a program runs with (35 for 2.35), from its symbol versions.
 pub(super) fn min_version(program: &Path) -> Result<u32> {
     let bytes = fs::read(program).with_context(|| program.display().to_string())?;
     newest(&bytes).with_context(|| format!("{} names no version of glibc", program.display()))

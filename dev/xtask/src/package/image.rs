@@ -9,14 +9,14 @@ use super::{Staging, compress, file_name};
 use crate::package::glibc;
 
 const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
-/// The stage that compiles, as the last one refers to what it made.
+/// The flag with which the Dockerfile's last stage copies from the build stage.
 const MADE: &str = "--from=build";
 const MADE_IN: &str = " /image/";
 
-/// The releases of Debian that there are base images of, with their glibc 2.x.
+/// The Debian releases that have base images, each with the minor version of its glibc.
 const BASES: [(u32, u32); 2] = [(12, 36), (13, 41)];
 
-/// Packs the program, an empty folder for its data, and what makes an image of them.
+/// Packs a container build context: the server, an empty data directory and a Dockerfile.
 pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     let server = staging.files.join(SERVER);
     fs::copy(staging.programs.join(SERVER), &server)?;
@@ -26,7 +26,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     compress(staging, ".", &file_name("cluster-server-image"))
 }
 
-/// The last stage, which takes from the context what the first made, on a base with this glibc or a newer one.
+/// Returns the Dockerfile's last stage, changed to copy from the context, on a base image with at least this glibc.
 fn last_stage(dockerfile: &str, glibc: u32) -> Result<String> {
     let begin = dockerfile.rfind("\nFROM ").context("it has stages")? + 1;
     let stage = dockerfile[begin..]

@@ -11,10 +11,10 @@ use crate::build::PROGRAMS;
 use crate::tools;
 
 pub(super) const SERVER: &str = "cluster-server";
-/// How a server runs, whoever installed it.
+/// The part of the systemd unit that the installer and the packages share.
 const RUNNING: &str = include_str!("../../../../crates/installer/src/service/running.conf");
 
-/// Lays the files of what is in `programs` into `folder`, which will be `prefix` on the machines of others.
+/// Arranges the binaries in `programs` and their supporting files in `folder`, for installation under `prefix`.
 pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()> {
     let commands = folder.join("bin");
     copy_programs(programs, &commands)?;

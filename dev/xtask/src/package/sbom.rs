@@ -15,7 +15,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     Ok(fs::write(path, sbom)?)
 }
 
-/// Sees to it that there is a Python that knows CycloneDX, with which the test of the bill judges it. Where it is.
+/// Installs the CycloneDX validator for the SBOM test if it is missing. Returns the Python that has it.
 pub(crate) fn ensure_judge() -> Result<PathBuf> {
     let folder = tools::target_dir()?.join("cyclonedx");
     let package = "cyclonedx-python-lib[json-validation]==11.14.0";

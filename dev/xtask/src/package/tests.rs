@@ -6,7 +6,7 @@ use devenv::artifacts::venv_program;
 
 use super::*;
 
-/// Stands for a program, as a real one takes long to compress.
+/// A stand-in for both binaries, because the real ones take long to compress.
 const PROGRAM: &str = "#!/bin/sh
 case $1 in
     manual) mkdir -p $2/zsh/site-functions && touch $2/zsh/site-functions/_${0##*/} ;;

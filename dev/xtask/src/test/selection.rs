@@ -13,7 +13,7 @@ use crate::tools;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Target {
     pub(super) package: String,
-    /// Selects it on cargo's command line: `--lib`, `--bin=NAME` or `--test=NAME`.
+    /// The cargo flag that selects the target: `--lib`, `--bin=NAME` or `--test=NAME`.
     flag: String,
 }
 

@@ -71,7 +71,7 @@ fn plain(path: &Path) -> PathBuf {
     plain
 }
 
-/// The anchors of a document's headings, as forges make them.
+/// Returns the anchors of a document's headings, as GitHub generates them.
 fn anchors(text: &str) -> BTreeSet<String> {
     let headings = outside_code(text).filter_map(|(_, line)| line.strip_prefix('#'));
     headings

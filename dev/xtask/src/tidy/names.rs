@@ -16,7 +16,7 @@ const DOCUMENTS: [&str; 6] = [
     "docs/TESTING.md",
 ];
 
-/// Where scripts lie that documents name without a path: the attacks on the sandbox, and its parts.
+/// Directories of the scripts that documents may name without a path: attack cases and the sandbox.
 const SCRIPT_FOLDERS: [&str; 2] = ["dev/e2e/cases", "worker-wasm/sandbox"];
 
 pub(super) fn check(files: &[File], root: &Path) -> Vec<String> {
@@ -63,7 +63,7 @@ fn is_true(span: &str, files: &[File], root: &Path) -> bool {
     !is_path || span.starts_with('/') || root.join(span).exists()
 }
 
-/// Whether it is the name of a test.
+/// Whether a code span looks like the name of a test.
 fn is_claim(span: &str) -> bool {
     let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
     span.chars().all(is_name) && span.matches('_').count() >= 2
@@ -80,7 +80,7 @@ fn defines(file: &File, function: &str) -> bool {
             .any(|(at, _)| follows(&file.text[at + mark.len()..]))
 }
 
-/// Whether the file is the module `owner`, lies in it, or works on a type of that name.
+/// Whether the file is the module `owner` or one of its submodules, or implements a type of that name.
 fn has(file: &File, owner: &str) -> bool {
     let in_path = file
         .path

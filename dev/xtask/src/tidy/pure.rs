@@ -49,7 +49,7 @@ fn shipped(text: &str) -> &str {
     tests.map_or(text, |at| &text[..at])
 }
 
-/// Paths, without `.rs`, of modules that are declared for tests only.
+/// Returns the paths, without `.rs`, of modules that are declared for tests only.
 fn test_modules(files: &[File]) -> Vec<String> {
     let mut modules = Vec::new();
     for file in files {
@@ -65,7 +65,7 @@ fn test_modules(files: &[File]) -> Vec<String> {
     modules
 }
 
-/// Where the modules that a file declares lie.
+/// Returns the directory of a file's submodules.
 fn below(path: &str) -> String {
     let stem = path.strip_suffix(".rs").unwrap_or(path);
     match stem
@@ -82,7 +82,7 @@ fn is_part_of(path: &str, module: &str) -> bool {
     rest.is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
 }
 
-/// Whether `code` has `word` as a word of its own.
+/// Whether `code` contains `word` as a whole word.
 fn names(code: &str, word: &str) -> bool {
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(word).any(|(at, _)| {

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::File;
 use super::documents::outside_code;
 
-/// The described ones, and those that only pages use.
+/// The source file that lists the API's routes.
 const ROUTES: &str = "server/src/api/routes.rs";
 const ROUTER: &str = "server/src/api/router.rs";
 const PAGE: &str = "docs/API.md";
-/// Pages and links have routes too, but the page names those as people open them.
+/// The prefix of the checked routes. The manual names the routes of pages by their browser addresses instead.
 const API: &str = "/api/";
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
@@ -31,7 +31,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
     missing.chain(unknown).collect()
 }
 
-/// Paths of the API up to the end of what `quote` encloses, without their queries.
+/// Returns the API paths in `text`, each up to the closing `quote` and without its query.
 fn paths(text: &str, quote: char) -> BTreeSet<&str> {
     let starts = text.match_indices(API).map(|(start, _)| &text[start..]);
     starts
