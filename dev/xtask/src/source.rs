@@ -67,7 +67,7 @@ mod tests {
     use crate::tools;
 
     #[test]
-    fn this_repository_is_read_without_what_was_built() {
+    fn source_listing_excludes_build_output() {
         let files = read_all(&tools::root()).unwrap();
         assert!(
             files

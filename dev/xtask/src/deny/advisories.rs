@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_dependency_whose_advisories_were_left_out_is_noticed() {
+    fn new_dependency_missing_from_the_excerpt_is_an_error() {
         let clone = tempfile::tempdir().unwrap();
         for name in ["ours", "theirs"] {
             let folder = clone.path().join("crates").join(name);

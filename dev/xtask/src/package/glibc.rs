@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_version_that_is_named_counts() {
+    fn highest_glibc_symbol_version_is_the_minimum() {
         assert_eq!(newest(b"\0GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.9\0"), Some(34));
         assert_eq!(newest(b"GLIBC_PRIVATE GLIBC_2."), None);
     }

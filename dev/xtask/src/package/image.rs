@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_stage_takes_all_from_the_context() {
+    fn last_stage_copies_only_from_the_build_context() {
         let stage = last_stage(DOCKERFILE, 34).unwrap();
         assert!(stage.starts_with("FROM gcr.io/distroless/cc-debian12:nonroot\n"));
         assert!(stage.contains("\nCOPY cluster-server /usr/local/bin/"));

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_programs_come_with_their_manual_and_a_service() {
+    fn layout_has_binaries_man_pages_and_systemd_unit() {
         let built = devenv::artifacts::program(SERVER).unwrap();
         let folder = tempfile::tempdir().unwrap();
         lay_out(built.parent().unwrap(), "/opt/cluster", folder.path()).unwrap();

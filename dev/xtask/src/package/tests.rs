@@ -29,7 +29,7 @@ fn assert_lists(lister: &str, flag: &str, package: &Path, files: &[&str]) {
 }
 
 #[test]
-fn each_package_holds_the_programs_and_what_belongs_to_them() {
+fn each_package_contains_binaries_and_supporting_files() {
     let folder = tempfile::tempdir().unwrap();
     let (programs, packages) = (folder.path().join("programs"), folder.path().join("output"));
     fs::create_dir(&programs).unwrap();

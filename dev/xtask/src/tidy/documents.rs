@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_lead_somewhere_pass() {
+    fn valid_links_pass() {
         let links = [
             "[a](there.md)",
             "[a](../docs/there.md)",
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_lead_nowhere_are_found() {
+    fn broken_links_are_reported() {
         assert_eq!(
             faults("x\n[a](missing.md)"),
             ["docs/here.md:2: broken link missing.md"]

@@ -24,7 +24,7 @@ mod tests {
     use crate::source::file;
 
     #[test]
-    fn a_header_that_hides_its_noun_is_reported() {
+    fn header_starting_with_a_question_word_is_reported() {
         let files = [
             file("a.rs", "//! Who may join."),
             file("b.rs", "//! Whole numbers."),

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn real_names_pass() {
+    fn references_to_existing_code_pass() {
         for name in [
             "sign()",
             "Signer::sign()",
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_nothing_are_found() {
+    fn references_to_missing_code_are_reported() {
         for name in [
             "seal()",
             "Other::sign()",

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_in_a_pure_room_is_found() {
+    fn clock_in_a_pure_crate_is_reported() {
         let faults = check(&[file(
             "crates/scheduler/src/lib.rs",
             "use std::time::Instant;\n// Instant is fine in a comment\nlet instantly = 1;\n",
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_in_a_pure_room_may_wait() {
+    fn tests_of_pure_crates_may_use_clocks() {
         let faults = check(&[
             file("shared/src/lib.rs", "mod a;\n#[cfg(test)]\nmod model;\n"),
             file(
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn other_rooms_may_wait() {
+    fn other_crates_may_use_clocks() {
         assert!(check(&[file("server/src/lib.rs", "use tokio::time::Instant;")]).is_empty());
     }
 

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_route_that_is_missing_or_gone_is_found() {
+    fn undocumented_or_removed_route_is_reported() {
         assert_eq!(
             faults("`/api/jobs` `/api/workers`"),
             [
