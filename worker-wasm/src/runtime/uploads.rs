@@ -33,6 +33,8 @@ extern "C" {
 #[derive(Debug)]
 pub(super) struct Parts {
     pub(super) job: JobId,
+    /// Lets the server free the files together with this shard's result.
+    pub(super) shard: u64,
     pub(super) buffers: Vec<ArrayBuffer>,
     pub(super) delivery: Delivery,
 }
@@ -67,12 +69,14 @@ impl Uploads {
     ) -> usize {
         let Parts {
             job,
+            shard,
             buffers,
             delivery,
         } = parts;
         let abort = AbortController::new().expect_throw("workers can abort requests");
+        let url = format!("{}results/{job}?shard={shard}", to.contents_url);
         let target = record([
-            ("url", format!("{}results/{job}", to.contents_url).into()),
+            ("url", url.into()),
             ("token", to.token.into()),
             ("signal", abort.signal().into()),
         ]);

@@ -49,7 +49,7 @@ impl Runtime {
             return Some(());
         };
         let buffers = self.sandbox.take_buffers(id, count)?;
-        let Some((job, attempt, _)) = wanted.filter(|_| outcome.result.has_returned()) else {
+        let Some((job, attempt, shard)) = wanted.filter(|_| outcome.result.has_returned()) else {
             return Some(());
         };
         if delivery != Delivery::Frame {
@@ -57,6 +57,7 @@ impl Runtime {
                 attempt,
                 Parts {
                     job,
+                    shard,
                     buffers,
                     delivery,
                 },
