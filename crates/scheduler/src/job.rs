@@ -47,8 +47,8 @@ use share::Shared;
 
 pub(crate) use results::{Delivery, Reply};
 
-/// A worker is not given a job again after the job has crashed this many of its executors.
-const MAX_DEATHS: u32 = 3;
+/// A worker gets no more of a job after this many different shards in a row have crashed its executors.
+const MAX_CRASHED_SHARDS: usize = 3;
 /// Workers enforce the time limit themselves. An attempt is presumed lost once it exceeds both this multiple
 /// of the limit and the limit plus `LATE_MS`, which leaves time for suspended tabs.
 const LATE_FACTOR: u64 = 2;
@@ -81,8 +81,8 @@ pub(crate) struct Job {
     pub(crate) start: StartCost,
     /// `None` if results are accepted unchecked.
     checks: Option<Box<Checks>>,
-    /// Executor crashes per worker.
-    deaths: BTreeMap<WorkerId, u32>,
+    /// For each worker, the shards that crashed its executors since its last returned value.
+    crashed_shards: BTreeMap<WorkerId, Vec<u64>>,
     /// The first devices that reported a compile error, and one from each further network.
     uncompiled: Vec<VoterId>,
     /// The first compile error reported.
@@ -173,7 +173,7 @@ impl Job {
             files: outline.files,
             start: StartCost::estimated(outline.start_ms),
             checks: Checks::new(outline.redundancy, &outline.known, outline.language),
-            deaths: BTreeMap::new(),
+            crashed_shards: BTreeMap::new(),
             uncompiled: Vec::new(),
             compile_error: None,
             has_returned: false,

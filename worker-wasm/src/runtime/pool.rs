@@ -4,6 +4,7 @@
 //! attempt goes to an executor once; one that ends without a report goes back to the server.
 
 mod batch_size;
+mod crashes;
 mod current;
 mod duty_cycle;
 mod executor;
@@ -25,6 +26,7 @@ use shared::wire::ShardResult;
 use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Message, Purpose, Work};
 use batch_size::BatchSizer;
+use crashes::Crashes;
 use current::CurrentJobs;
 use duty_cycle::DutyCycle;
 use executor::{Executor, KEEP_IDLE_MS, Overdue, Unreported};
@@ -35,8 +37,6 @@ use placement::Placement;
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
 /// An executor, or a frame, that is not ready by then never will be, in milliseconds.
 const START_TIMEOUT_MS: u64 = 15_000;
-/// A job is refused when this many of its executors have died here.
-const MAX_DEATHS: u32 = 3;
 /// Executors in a row that fail to start before the frame is blamed.
 const MAX_FAILED_STARTS: u32 = 3;
 
@@ -99,7 +99,7 @@ pub(crate) struct Pool {
     /// What the start of one took last, in milliseconds.
     start_ms: u64,
     batch_sizers: IndexMap<JobId, BatchSizer>,
-    deaths: IndexMap<JobId, u32>,
+    crashes: IndexMap<JobId, Crashes>,
     commands: VecDeque<Command>,
 }
 
@@ -121,7 +121,7 @@ impl Pool {
             renewed: None,
             start_ms: 0,
             batch_sizers: IndexMap::default(),
-            deaths: IndexMap::default(),
+            crashes: IndexMap::default(),
             commands: VecDeque::new(),
         }
     }
@@ -206,17 +206,17 @@ impl Pool {
         self.keep_spare(now);
     }
 
-    /// The frame does not answer: it is dead, and its executors with it. What ran is blamed where
-    /// only one job did, and only if it was alone in its message.
+    /// The frame does not answer: it is dead, and its executors with it. A shard is blamed only if nothing else ran.
     pub(crate) fn frame_lost(&mut self, now: Millis) {
         let jobs: Vec<JobId> = self.busy_jobs();
-        let is_clear = jobs.len() == 1;
+        let is_clear = self.busy() == 1;
+        let mut is_blamed = false;
         for executor in std::mem::take(&mut self.executors).into_values() {
             let cause = Failure::Died("the sandbox stopped answering");
-            self.settle(executor, is_clear.then_some(cause));
+            is_blamed |= self.settle(executor, is_clear.then_some(cause));
         }
         for job in jobs {
-            self.note_death(job);
+            self.note_crash(job, is_blamed);
         }
         self.rebuild_frame(now);
     }
@@ -340,6 +340,9 @@ impl Pool {
                     self.current.touch(now, job);
                 }
                 if !reported.results.is_empty() {
+                    if let Some(crashes) = job.and_then(|job| self.crashes.get_mut(&job)) {
+                        crashes.record_results(reported.results.len());
+                    }
                     self.commands.push_back(Command::Finished(reported.results));
                 }
                 if !reported.is_honest {
@@ -379,9 +382,9 @@ impl Pool {
             .payload()
             .is_some_and(|it| it.language.needs_runtime());
         let is_to_blame = executor.loading_since().is_none() || !has_runtime;
-        self.settle(executor, is_to_blame.then_some(Failure::Died(reason)));
+        let is_blamed = self.settle(executor, is_to_blame.then_some(Failure::Died(reason)));
         if let Some(job) = job {
-            self.note_death(job);
+            self.note_crash(job, is_blamed);
         }
         if self.failed_starts >= MAX_FAILED_STARTS {
             self.frame_lost(now);
@@ -490,10 +493,10 @@ impl Pool {
         self.batch_sizers.get(&job).copied().unwrap_or_default()
     }
 
-    /// A job that has killed an executor runs one shard at a time and nothing beside it, so that the
-    /// next death leaves no doubt.
+    /// A job that has recently crashed an executor runs one shard at a time and nothing beside it, so that the next
+    /// crash leaves no doubt.
     fn is_suspect(&self, job: JobId) -> bool {
-        self.deaths.get(&job).is_some_and(|deaths| *deaths > 0)
+        self.crashes.get(&job).is_some_and(Crashes::is_isolated)
     }
 
     fn busy_jobs(&self) -> Vec<JobId> {
@@ -579,8 +582,8 @@ impl Pool {
     }
 
     /// Reports what an executor that is gone had not. With a cause, the shard that was alone in the
-    /// message that ran is blamed for it; everything else goes back without blame.
-    fn settle(&mut self, executor: Executor, cause: Option<Failure<'_>>) {
+    /// message that ran is blamed for it; everything else goes back without blame. Returns whether one was blamed.
+    fn settle(&mut self, executor: Executor, cause: Option<Failure<'_>>) -> bool {
         let timeout_ms = executor.timeout_ms();
         let Unreported { culprit, others } = executor.into_unreported();
         let mut blameless = others;
@@ -596,12 +599,11 @@ impl Pool {
         if !blameless.is_empty() {
             self.commands.push_back(Command::Interrupted(blameless));
         }
+        cause.is_some() && culprit.is_some()
     }
 
-    fn note_death(&mut self, job: JobId) {
-        let deaths = recent::entry(&mut self.deaths, job);
-        *deaths += 1;
-        if *deaths == MAX_DEATHS {
+    fn note_crash(&mut self, job: JobId, is_blamed: bool) {
+        if recent::entry(&mut self.crashes, job).record_crash(is_blamed) {
             self.commands.push_back(Command::RefuseJob(job));
         }
     }

@@ -8,7 +8,7 @@ use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
 use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
 
-use super::{Job, MAX_DEATHS};
+use super::{Job, MAX_CRASHED_SHARDS};
 use crate::assignment_batch::Slot;
 use crate::candidates::{Active, Candidates};
 use crate::checks::{Confirmed, Decision, ResultSource, UncheckedResults};
@@ -97,13 +97,13 @@ impl Job {
             Some(error) => !self.believes_compile_error(error, (from, held), active),
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
+        self.track_crashes(worker, slot.shard, &result, active);
         if is_retried {
             if self
                 .pending_shards
                 .fail(slot.shard, by, (worker, from.voter))
             {
                 self.contribution(worker).failed += 1;
-                self.note_death(worker, &result);
             }
             return Reply::AtOnce(Disposition::Stale);
         }
@@ -389,17 +389,34 @@ impl Job {
         result
     }
 
-    /// Counts an executor crash, which is recognised by its run time of 0. Other results with the same status, such as
-    /// oversized ones, have a run time.
-    fn note_death(&mut self, worker: &WorkerId, result: &ShardResult) {
-        let has_died = result.status == ResultStatus::ExecutorFailed && result.duration_us == 0;
-        let is_known = self.deaths.contains_key(worker);
-        if !has_died || (!is_known && self.deaths.len() == MAX_REFUSERS) {
+    /// Takes the job away from a worker on which it keeps crashing. The last worker keeps it: the items may be to
+    /// blame, and then they must fail while the rest finishes.
+    fn track_crashes(
+        &mut self,
+        worker: &WorkerId,
+        shard: u64,
+        result: &ShardResult,
+        active: &Active,
+    ) {
+        if result.has_returned() {
+            self.crashed_shards.remove(worker);
             return;
         }
-        let deaths = self.deaths.entry(worker.clone()).or_default();
-        *deaths += 1;
-        if *deaths >= MAX_DEATHS {
+        // Other results with this status, such as one that is too large, have a run time.
+        let has_crashed = result.status == ResultStatus::ExecutorFailed && result.duration_us == 0;
+        let is_known = self.crashed_shards.contains_key(worker);
+        if !has_crashed || (!is_known && self.crashed_shards.len() == MAX_REFUSERS) {
+            return;
+        }
+        let shards = self.crashed_shards.entry(worker.clone()).or_default();
+        if shards.len() < MAX_CRASHED_SHARDS && !shards.contains(&shard) {
+            shards.push(shard);
+        }
+        if shards.len() == MAX_CRASHED_SHARDS
+            && self
+                .candidates(active)
+                .has_other(std::slice::from_ref(worker))
+        {
             self.refused_by(worker);
         }
     }
@@ -469,7 +486,6 @@ impl Job {
 
     fn complete(&mut self, worker: &WorkerId, shard: u64, result: &ShardResult) {
         let failed = u64::from(!result.has_returned());
-        self.note_death(worker, result);
         self.batch.completed.push(shard);
         self.completed_count += 1;
         self.failed_shards += failed;

@@ -2,6 +2,7 @@
 
 use shared::wire::ResultStatus;
 
+use super::crashes::{FIRST_ISOLATION, MAX_BLAMED, MAX_UNBLAMED};
 use super::current::CURRENT_MS;
 use super::executor::{LOAD_TIMEOUT_MS, MAX_ROWS};
 use super::*;
@@ -257,7 +258,7 @@ fn loading_an_interpreter_is_no_shards_time() {
 #[test]
 fn an_interpreter_that_does_not_start_is_no_shards_fault() {
     let mut tab = Tab::new(2);
-    for _ in 0..MAX_DEATHS {
+    for _ in 0..MAX_UNBLAMED {
         let id = tab.give_python(ONE, 0);
         tab.ready(id, &["RangeError: out of memory"]);
     }
@@ -506,15 +507,34 @@ fn a_dead_executor_is_a_result_for_the_shard_it_ran() {
 }
 
 #[test]
-fn a_job_whose_executors_died_three_times_is_refused() {
+fn a_job_is_refused_only_if_it_does_nothing_but_crash() {
     let mut tab = Tab::new(2);
-    for _ in 0..3 {
-        assert!(tab.refused.is_empty());
-        tab.give(ONE, 1, 0);
-        let id = tab.posts.last().unwrap().0;
-        tab.die(id);
-    }
+    let crash = |tab: &mut Tab, times| {
+        for _ in 0..times {
+            tab.give(ONE, 1, 0);
+            tab.die(tab.target);
+        }
+    };
+    crash(&mut tab, MAX_BLAMED - 1);
+    tab.warm_up(ONE);
+    crash(&mut tab, MAX_BLAMED - 1);
+    assert_eq!(tab.refused, []);
+    crash(&mut tab, 1);
     assert_eq!(tab.refused, [ONE]);
+}
+
+#[test]
+fn isolation_ends_after_enough_results_and_doubles_with_each_crash() {
+    let mut tab = Tab::new(2);
+    for results in [FIRST_ISOLATION, 2 * FIRST_ISOLATION] {
+        tab.give(ONE, 1, 0);
+        tab.die(tab.target);
+        for _ in 0..results {
+            assert_eq!(tab.capacity_for(ONE), Some(1));
+            tab.warm_up(ONE);
+        }
+        assert!(tab.capacity_for(ONE) > Some(1));
+    }
 }
 
 #[test]
@@ -532,7 +552,7 @@ fn a_suspect_job_runs_one_shard_with_nothing_beside_it() {
 }
 
 #[test]
-fn a_lost_frame_blames_only_a_job_that_ran_alone() {
+fn a_lost_frame_blames_only_a_shard_that_ran_alone() {
     let mut tab = Tab::new(2);
     tab.give(ONE, 1, 0);
     tab.give(TWO, 1, 0);
@@ -546,7 +566,14 @@ fn a_lost_frame_blames_only_a_job_that_ran_alone() {
     tab.give(ONE, 1, 0);
     tab.pool.frame_lost(Millis(0));
     tab.collect();
-    assert_eq!(tab.finished.len(), 2);
+    assert_eq!(tab.interrupted, [0, 1]);
+    assert_eq!(tab.finished, []);
+
+    tab.pool.frame_opened(Millis(0));
+    tab.give(ONE, 1, 0);
+    tab.pool.frame_lost(Millis(0));
+    tab.collect();
+    assert_eq!(tab.finished, [(2, ResultStatus::ExecutorFailed)]);
 }
 
 #[test]

@@ -148,33 +148,62 @@ fn next_unanswered(bench: &mut Bench, session: SessionId, count: &mut usize) -> 
 }
 
 #[test]
-fn three_executor_crashes_exclude_worker_from_job() {
+fn the_only_worker_finishes_a_job_whose_first_shards_crash() {
     let mut bench = Bench::new();
     bench.run_us = 0;
     let alice = bench.join(1, 1);
-    let job = bench.submit(1, 10);
-    for _ in 0..3 {
+    bench.submit_with(1, 10, |outline| {
+        outline.policy.on_shard_error = OnShardError::Skip
+    });
+    let mut failed_shards = None;
+    while let Some(&given) = bench.held(alice).first() {
+        match given.shard < 5 {
+            true => bench.results_with_status(alice, &[given], ResultStatus::ExecutorFailed),
+            false => bench.results(alice, &[given]),
+        }
+        for delta in bench.deltas() {
+            failed_shards = delta.end.is_some().then_some(delta.failed_shards);
+            bench.commit(&delta);
+        }
+    }
+    assert_eq!(failed_shards, Some(5));
+}
+
+#[test]
+fn three_crashed_shards_in_a_row_leave_the_job_to_other_workers() {
+    let mut bench = Bench::new();
+    bench.run_us = 0;
+    let alice = bench.join(1, 1);
+    let bob = bench.join(2, 1);
+    let job = bench.submit(1, 1000);
+    for is_crash in [true, true, false, true, true, true] {
         let given = bench.held(alice);
-        bench.results_with_status(alice, &given[..1], ResultStatus::ExecutorFailed);
+        match is_crash {
+            true => bench.results_with_status(alice, &given[..1], ResultStatus::ExecutorFailed),
+            false => bench.results(alice, &given[..1]),
+        }
+        for delta in bench.deltas() {
+            bench.commit(&delta);
+        }
     }
     let rest = bench.held(alice);
     bench.refuse(alice, &rest, RefusalReason::ExpiredInQueue);
     assert_eq!(bench.held(alice), []);
-    let progress = bench.scheduler.job(job).unwrap().progress;
-    assert_eq!(progress.blocked_reason, Some(BlockedReason::Refusals));
-    let bob = bench.join(2, 1);
-    assert_ne!(bench.given(bob), []);
-    assert_eq!(
-        bench.scheduler.job(job).unwrap().progress.blocked_reason,
-        None
-    );
+    let rest = bench.held(bob);
+    bench.refuse(bob, &rest, RefusalReason::JobRefused);
+    let blocked_reason = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.blocked_reason;
+    assert_eq!(blocked_reason(&bench), Some(BlockedReason::Refusals));
+    let carol = bench.join(3, 1);
+    assert_ne!(bench.given(carol), []);
+    assert_eq!(blocked_reason(&bench), None);
 }
 
 #[test]
 fn oversized_results_do_not_count_as_crashes() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
-    bench.submit(1, 10);
+    bench.join(2, 1);
+    bench.submit(1, 100);
     for _ in 0..5 {
         let given = bench.held(alice);
         bench.results_with_status(alice, &given[..1], ResultStatus::ExecutorFailed);
