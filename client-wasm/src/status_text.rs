@@ -96,7 +96,7 @@ fn waiting(why: &str) -> String {
         "devices to bring back their work" => {
             "Waiting for devices to reconnect with their shards after a server restart.".into()
         }
-        other => format!("Waiting: {other}."),
+        other => format!("Waiting for {other}."),
     }
 }
 
@@ -261,8 +261,8 @@ mod tests {
         assert!(said(json!({"waiting": "no worker"})).contains("none is connected"));
         assert!(said(json!({"waiting": "no secure context"})).contains("HTTPS"));
         assert_eq!(
-            said(json!({"waiting": "needs 2 groups"})),
-            "Waiting: needs 2 groups."
+            said(json!({"waiting": "another device"})),
+            "Waiting for another device."
         );
         assert_eq!(
             said(json!({"status": "queued"})),

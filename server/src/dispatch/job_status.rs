@@ -22,6 +22,11 @@ const STUCK: &str = "the server's database, which rejects all writes for this jo
 /// Blocked reason of a job whose results exceed the storage quota.
 const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
 
+/// Blocked reasons of a job that no connected device will run, each with its remedy.
+const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
+const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
+const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
+
 /// The reason why an unfinished job is blocked, as shown to clients.
 pub(crate) fn waiting_for(
     progress: &JobProgress,
@@ -74,7 +79,7 @@ fn devices(count: usize) -> String {
     format!("{count} device{}", if count == 1 { "" } else { "s" })
 }
 
-/// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory)".
+/// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory); …".
 fn unfit(all: usize, counts: [usize; 5]) -> String {
     let [data_limit, gpu, features, memory, refused] = counts;
     let causes = [
@@ -102,7 +107,7 @@ fn unfit(all: usize, counts: [usize; 5]) -> String {
         .map(|(count, one, many)| format!("{count} {}", if count == 1 { one } else { many }))
         .collect();
     format!(
-        "a suitable device ({}: {})",
+        "a suitable device ({}: {}); connect one, or cancel the job",
         devices(all),
         causes.join(", ")
     )
@@ -125,13 +130,9 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
     match progress.blocked_reason {
         Some(BlockedReason::Store) => Some(STUCK),
         Some(BlockedReason::StorageQuota) => Some(FULL),
-        Some(BlockedReason::NoWorkers) => {
-            Some("an available worker: those connected have paused, or are leaving")
-        }
-        Some(BlockedReason::Refusals) => Some("a worker that does not refuse the job"),
-        Some(BlockedReason::Losses) => {
-            Some("another worker: those connected were lost while running it")
-        }
+        Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
+        Some(BlockedReason::Refusals) => Some(REFUSED),
+        Some(BlockedReason::Losses) => Some(LOST),
         Some(BlockedReason::Voters(_) | BlockedReason::Unfit { .. }) | None => None,
     }
 }

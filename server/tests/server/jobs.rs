@@ -282,7 +282,10 @@ async fn what_a_worker_refuses_goes_to_another() {
     while waiting.is_null() {
         waiting = server.client.job(&id).await["waiting"].clone();
     }
-    assert_eq!(waiting, "a worker that does not refuse the job");
+    assert_eq!(
+        waiting,
+        "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory"
+    );
     let mut second = server.worker().await;
     let assigned = second.assigned().await;
     second.finish(&assigned, |_| returned("2")).await;

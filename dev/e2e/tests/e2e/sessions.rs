@@ -200,7 +200,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     let hungry = submit(json!({"code": "return 1", "requires": {"memoryMb": 16_384}}))?;
     assert_eq!(
         waiting_reason(&api, &hungry, "memory").await?,
-        "a suitable device (1 device: 1 has too little memory)"
+        "a suitable device (1 device: 1 has too little memory); connect one, or cancel the job"
     );
     api.cancel(&hungry)?;
 
@@ -222,7 +222,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
     for job in &blocked {
         assert_eq!(
             waiting_reason(&api, job, "data").await?,
-            "a suitable device (1 device: 1 has reached its daily data limit)"
+            "a suitable device (1 device: 1 has reached its daily data limit); connect one, or cancel the job"
         );
     }
     set_limit(1).await?;

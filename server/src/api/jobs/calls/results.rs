@@ -28,6 +28,9 @@ const IDLE_PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of the empty lines that keep proxies from closing the connection.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
+/// The `waiting` of a paused job, since a progress line has no `controlState`.
+const PAUSED: &str = "the job to be resumed, because it is paused";
+
 /// Time that another node's job may need to reach this one.
 const ADOPTION: Duration = Duration::from_millis(500);
 
@@ -169,7 +172,8 @@ impl Follower {
                     progress,
                     live.view.checked.as_deref(),
                     live.has_workers,
-                ),
+                )
+                .or_else(|| progress.is_paused.then(|| PAUSED.to_owned())),
             }
         }))
     }
