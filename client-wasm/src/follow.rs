@@ -91,6 +91,12 @@ impl Follower {
                 self.emit(JobEvent::Lost(why.to_owned()));
                 return false;
             }
+            CallError::Rejected { status, text }
+                if status < 500 && !matches!(status, 408 | 429) =>
+            {
+                self.emit(JobEvent::Lost(text));
+                return false;
+            }
             CallError::Rejected { .. } | CallError::Unreachable | CallError::InvalidResponse => {
                 self.emit(JobEvent::Linked(Link::Broken));
                 browser::sleep(self.backoff.delay(browser::draw())).await;
