@@ -51,18 +51,17 @@ impl Chart {
 
     /// What the line shows; nothing before there is a line.
     pub(super) fn words(&self) -> String {
-        let Some(last) = self.counts.last() else {
-            return String::new();
-        };
-        let (last, most) = (grouped(*last), grouped(self.most()));
-        [
-            "Pieces in 5 seconds: ",
-            &last,
-            " now, ",
-            &most,
-            " at most in 5 minutes",
-        ]
-        .concat()
+        match self.counts.last() {
+            None => String::new(),
+            Some(_) if self.most() == 0 => "Nothing finished recently".into(),
+            Some(last) => [
+                &grouped(*last),
+                " done in the last 5 seconds (peak: ",
+                &grouped(self.most()),
+                ")",
+            ]
+            .concat(),
+        }
     }
 
     fn most(&self) -> u64 {
@@ -82,7 +81,7 @@ mod tests {
         chart.observe(5, 10);
         chart.observe(10, 15);
         assert_eq!(chart.points(), "116,1 118,16 ");
-        assert!(chart.words().contains(" 5 now, 10 at most"));
+        assert_eq!(chart.words(), "5 done in the last 5 seconds (peak: 10)");
     }
 
     #[test]
@@ -92,5 +91,6 @@ mod tests {
         assert_eq!(chart.counts, [7, 0, 0]);
         chart.observe(1_000_000, 7);
         assert_eq!(chart.counts.len(), SHOWN);
+        assert_eq!(chart.words(), "Nothing finished recently");
     }
 }
