@@ -23,7 +23,11 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// From here on the first Ctrl-C only makes [`is_requested`] true; a second one ends the program at once.
 /// A terminal that is closed makes it true as well.
-pub(crate) fn notice() -> io::Result<()> {
+pub(crate) fn notice() -> Result<(), Failure> {
+    register().map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))
+}
+
+fn register() -> io::Result<()> {
     let wanted = REQUESTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
         flag::register_conditional_shutdown(signal, ENDED_BY_CTRL_C, Arc::clone(wanted))?;
@@ -98,7 +102,7 @@ pub(crate) fn check() -> Result<(), Failure> {
 pub(crate) fn on_exit(action: impl Fn() + Send + 'static) -> Result<(), Failure> {
     let is_first = exit_action().replace(Box::new(action)).is_none();
     if is_first {
-        notice().map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
+        notice()?;
         thread::spawn(|| {
             while !is_requested() {
                 thread::sleep(PAUSE);

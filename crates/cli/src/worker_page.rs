@@ -1,5 +1,7 @@
 //! The worker page in a headless browser, for `cluster join` and `cluster up`.
 
+mod restart;
+
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,6 +12,7 @@ use crate::engine::{Engine, InspectorError};
 use crate::failure::{Failure, Reason};
 use crate::listing::text;
 use crate::{interrupt, output};
+pub(crate) use restart::keep_working;
 
 /// Time between two looks at the page.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,6 +24,8 @@ const READY_LIMIT: Duration = Duration::from_secs(120);
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// A cluster that has shut down or is full is asked again after this time.
 const REJOIN_DELAY: Duration = Duration::from_secs(60);
+/// Consecutive timeouts, of 30 s each, after which a browser counts as hung and no longer as suspended.
+const MAX_TIMEOUTS: u32 = 4;
 /// For the page to hand back what it has.
 const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
@@ -28,43 +33,81 @@ const LEAVE_GRACE: Duration = Duration::from_millis(500);
 const SEEN: &str = "(() => {
     const text = (id) => document.getElementById(id)?.textContent ?? '';
     const can = (id) => document.getElementById(id)?.hidden === false;
-    return { state: document.body?.dataset.state ?? '', headline: text('headline'),
-        explanation: text('explanation'), done: text('done-count'), canTryAgain: can('again') };
+    return { state: document.body?.dataset.state ?? '', cause: document.body?.dataset.cause ?? '',
+        headline: text('headline'), explanation: text('explanation'), done: text('done-count'),
+        canTryAgain: can('again') };
 })()";
 
-/// A browser that shows the worker page. Dropping it ends the browser.
-pub(crate) struct WorkerPage {
-    engine: Engine,
-    link: String,
-    threads: Option<u64>,
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WorkerOptions<'o> {
+    /// The browser profile, which keeps the device's name and its caches.
+    pub(crate) profile: &'o Path,
+    pub(crate) link: &'o str,
+    pub(crate) threads: Option<u64>,
     /// Receives the page's status whenever it changes.
-    report: fn(&str),
+    pub(crate) report: fn(&str),
+}
+
+#[derive(Debug)]
+pub(crate) enum PageError {
+    /// A new browser may help.
+    Transient(Failure),
+    /// A new browser would be rejected too, as after a ban or with a revoked invite.
+    Permanent(Failure),
+}
+
+impl From<PageError> for Failure {
+    fn from(error: PageError) -> Self {
+        let (PageError::Transient(failure) | PageError::Permanent(failure)) = error;
+        failure
+    }
+}
+
+impl From<InspectorError> for PageError {
+    fn from(error: InspectorError) -> Self {
+        Self::Transient(Failure::message(match error {
+            InspectorError::Gone(cause) => format!("The browser has stopped: {cause}"),
+            InspectorError::Late => "The browser is not responding".to_owned(),
+            InspectorError::Refused(cause) => format!("The worker page failed: {cause}"),
+        }))
+    }
+}
+
+/// A browser that shows the worker page. Dropping it ends the browser.
+pub(crate) struct WorkerPage<'o> {
+    engine: Engine,
+    options: WorkerOptions<'o>,
     /// The last status that was reported.
     status: String,
 }
 
-impl WorkerPage {
-    /// Starts a browser that keeps the device's name and its caches in `profile`.
-    pub(crate) fn launch(
-        profile: &Path,
-        link: &str,
-        threads: Option<u64>,
-        report: fn(&str),
-    ) -> Result<Self, Failure> {
+impl<'o> WorkerPage<'o> {
+    pub(crate) fn launch(options: WorkerOptions<'o>) -> Result<Self, PageError> {
         Ok(Self {
-            engine: Engine::browser(Some(profile))?,
-            link: link.to_owned(),
-            threads,
-            report,
+            engine: Engine::browser(Some(options.profile)).map_err(PageError::Transient)?,
+            options,
             status: String::new(),
         })
     }
 
+    /// Returns once the server has admitted the worker.
+    pub(crate) fn join(options: WorkerOptions<'o>) -> Result<Self, PageError> {
+        let mut page = Self::launch(options)?;
+        page.start()?;
+        let joined = ["idle", "running", "paused"];
+        page.wait_for(&joined, &["blocked", "dismissed"], "connect")?;
+        Ok(page)
+    }
+
     /// Opens the link, and presses Start once the page has tested this browser.
-    pub(crate) fn start(&mut self) -> Result<(), Failure> {
-        self.engine.open(&self.link).map_err(broken)?;
+    pub(crate) fn start(&mut self) -> Result<(), PageError> {
+        let opened = self.engine.open(self.options.link);
+        opened.map_err(|error| {
+            let text = format!("The browser cannot open the worker page: {error}");
+            PageError::Transient(Failure::message(text))
+        })?;
         self.wait_for(&["ready"], &["blocked"], "load from this link")?;
-        let set_threads = self.threads.map_or_else(String::new, |threads| {
+        let set_threads = self.options.threads.map_or_else(String::new, |threads| {
             format!(
                 "const threads = document.getElementById('threads'); threads.value = {threads};
                  threads.dispatchEvent(new Event('change', {{ bubbles: true }}));"
@@ -75,32 +118,27 @@ impl WorkerPage {
             "(() => {{ {set_threads} document.body.toggleAttribute('data-unattended', true);
                document.getElementById('start').click(); }})()"
         );
-        self.engine.evaluate(&start).map(drop).map_err(broken)
-    }
-
-    /// Waits until the server has admitted the worker.
-    pub(crate) fn wait_until_joined(&mut self) -> Result<(), Failure> {
-        self.wait_for(&["idle", "running"], &["blocked", "dismissed"], "connect")
+        Ok(self.engine.evaluate(&start).map(drop)?)
     }
 
     /// Works until the page cannot go on, or until an interrupt.
-    pub(crate) fn work(&mut self) -> Result<(), Failure> {
+    fn work(&mut self) -> Result<(), PageError> {
         let (mut reported, mut reported_at) = (String::new(), Instant::now());
         loop {
             let seen = self.look()?;
             match text(&seen["state"]) {
                 "left" => return Ok(()),
-                "dismissed" | "blocked" if seen["canTryAgain"] == true => {
+                "dismissed" | "blocked" if can_retry(&seen) => {
                     self.report_status(&seen);
                     interrupt::sleep(REJOIN_DELAY);
                     self.start()?;
                 }
-                "dismissed" | "blocked" => return Err(Failure::message(status(&seen))),
+                "dismissed" | "blocked" => return Err(rejection(&seen)),
                 _ => self.report_status(&seen),
             }
             let done = text(&seen["done"]);
             if done != reported && reported_at.elapsed() >= REPORT_INTERVAL {
-                (self.report)(&format!("{done} pieces done"));
+                (self.options.report)(&format!("{done} pieces done"));
                 (reported, reported_at) = (done.to_owned(), Instant::now());
             }
             interrupt::sleep(POLL_INTERVAL);
@@ -108,13 +146,13 @@ impl WorkerPage {
     }
 
     /// Presses Leave, so that the server reassigns this worker's shards at once.
-    pub(crate) fn leave(mut self) {
+    fn leave(mut self) {
         self.engine
             .tell("document.getElementById('leave')?.click()");
         thread::sleep(LEAVE_GRACE);
     }
 
-    fn wait_for(&mut self, wanted: &[&str], fatal: &[&str], goal: &str) -> Result<(), Failure> {
+    fn wait_for(&mut self, wanted: &[&str], fatal: &[&str], goal: &str) -> Result<(), PageError> {
         let deadline = Instant::now() + READY_LIMIT;
         loop {
             let seen = self.look()?;
@@ -123,26 +161,41 @@ impl WorkerPage {
                 return Ok(());
             }
             if fatal.contains(&state) {
-                return Err(Failure::message(status(&seen)));
+                return Err(rejection(&seen));
             }
             if Instant::now() > deadline {
                 let message = format!("The worker page did not {goal}. {}", self.status);
-                return Err(Failure::WithReason(Reason::Unreachable, message));
+                let failure = Failure::WithReason(Reason::Unreachable, message);
+                return Err(PageError::Transient(failure));
             }
             self.report_status(&seen);
             interrupt::sleep(START_POLL_INTERVAL);
         }
     }
 
-    fn look(&mut self) -> Result<Value, Failure> {
-        interrupt::check()?;
-        self.engine.evaluate(SEEN).map_err(broken)
+    fn look(&mut self) -> Result<Value, PageError> {
+        interrupt::check().map_err(PageError::Permanent)?;
+        let mut timeouts = 0;
+        loop {
+            match self.engine.evaluate(SEEN) {
+                Err(InspectorError::Late) if timeouts + 1 < MAX_TIMEOUTS => timeouts += 1,
+                seen => {
+                    if timeouts > 0 && seen.is_ok() {
+                        output::err("Note: the browser is responding again");
+                    }
+                    return Ok(seen?);
+                }
+            }
+            if timeouts == 1 {
+                output::err("Note: the browser is not responding; waiting for it");
+            }
+        }
     }
 
     fn report_status(&mut self, seen: &Value) {
         let status = status(seen);
         if !text(&seen["headline"]).is_empty() && status != self.status {
-            (self.report)(&output::one_line(&status));
+            (self.options.report)(&output::one_line(&status));
             self.status = status;
         }
     }
@@ -153,6 +206,16 @@ fn status(seen: &Value) -> String {
     format!("{headline}. {explanation}")
 }
 
-fn broken(error: InspectorError) -> Failure {
-    Failure::message(format!("The browser is not responding: {error}"))
+/// The error of a page that is blocked or dismissed.
+fn rejection(seen: &Value) -> PageError {
+    let failure = Failure::message(status(seen));
+    match can_retry(seen) {
+        true => PageError::Transient(failure),
+        false => PageError::Permanent(failure),
+    }
+}
+
+/// The page offers a banned volunteer another try, but that only helps after the operator has acted.
+fn can_retry(seen: &Value) -> bool {
+    seen["canTryAgain"] == true && seen["cause"] != "banned"
 }

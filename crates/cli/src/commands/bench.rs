@@ -30,8 +30,7 @@ pub(super) fn run(args: &BenchArgs) -> Result<(), Failure> {
     let code = presets::script(args.script.as_deref())?;
     let chosen = presets::select(args.preset_file.as_deref(), args.benchmarks.as_deref())?;
     let outputs = Outputs::read(args.json.as_deref(), args.md.as_deref())?;
-    interrupt::notice()
-        .map_err(|error| Failure::message(format!("Cannot listen for Ctrl-C: {error}")))?;
+    interrupt::notice()?;
     let mut bench = Bench {
         sides: sides(args, &options)?,
         options,

@@ -114,7 +114,7 @@ fn request(args: &InviteArgs) -> Result<Value, Failure> {
 }
 
 /// The address that is easiest to scan: the fewer characters, the larger the modules.
-pub(super) fn shortest_url(invite: &Value) -> &str {
+fn shortest_url(invite: &Value) -> &str {
     ["shortInviteUrl", "phraseInviteUrl", "inviteUrl"]
         .iter()
         .find_map(|field| invite[field].as_str())

@@ -4,7 +4,7 @@ use std::io;
 
 use crate::engine::is_root;
 use crate::failure::Failure;
-use crate::worker_page::WorkerPage;
+use crate::worker_page::{WorkerOptions, WorkerPage, keep_working};
 use crate::{flags, interrupt, output, user_dirs};
 
 #[derive(Debug, clap::Args)]
@@ -34,8 +34,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
              useradd --system --create-home cluster-worker, then sudo -u cluster-worker cluster join LINK",
         ));
     }
-    interrupt::notice()
-        .map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
+    interrupt::notice()?;
     let unusable =
         |error: io::Error| Failure::message(format!("Cannot create the browser profile: {error}"));
     let profile = user_dirs::data().map_err(unusable)?.join("browser");
@@ -45,10 +44,15 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
             "`cluster join` is already running for this user; one instance uses the whole machine",
         )
     })?;
-    let mut page = WorkerPage::launch(&profile, link, args.threads, output::err)?;
-    let ended = page.start().and_then(|()| page.work());
+    let started = WorkerPage::launch(WorkerOptions {
+        profile: &profile,
+        link,
+        threads: args.threads,
+        report: output::err,
+    });
+    let started = started.and_then(|mut page| page.start().map(|()| page));
+    let ended = started.map_err(Failure::from).and_then(keep_working);
     if interrupt::is_requested() {
-        page.leave();
         output::err("You have left.");
         return Ok(());
     }

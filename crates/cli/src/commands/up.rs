@@ -8,18 +8,17 @@ use std::time::Duration;
 
 use sdk::Client;
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
-use shared::api::InviteWish;
+use serde_json::json;
+use shared::api::{InviteCreated, InviteWish};
 use shared::ids::Digest32;
 use shared::qr;
 
-use super::invite::{is_loopback_url, shortest_url};
+use super::invite::is_loopback_url;
 use crate::account::Account;
 use crate::connection_file::ConnectionFile;
 use crate::failure::Failure;
-use crate::listing::text;
 use crate::local_cluster::{DataDir, Server, ServerOptions};
-use crate::worker_page::WorkerPage;
+use crate::worker_page::{WorkerOptions, WorkerPage, keep_working};
 use crate::{engine, flags, interrupt, output, settings};
 
 /// The longest lifetime that the server allows.
@@ -57,8 +56,7 @@ pub(crate) struct UpArgs {
 }
 
 pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
-    interrupt::notice()
-        .map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))?;
+    interrupt::notice()?;
     if args.managed || args.stop_with_stdin {
         thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -77,6 +75,10 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         flags: args.separated.get(1..).unwrap_or_default(),
     };
     let mut server = Server::start(&data, options)?;
+    if interrupt::is_requested() {
+        // The links of a cluster that is stopping would be of no use, and a new invite would replace the last one.
+        return Ok(());
+    }
     let client = Client::new(server.host.clone(), &server.key);
     if args.managed && args.data_dir.is_none() {
         // The program that waited for them is gone.
@@ -129,25 +131,22 @@ fn run_worker(
     threads: Option<u64>,
     joined: &mpsc::Sender<Option<String>>,
 ) {
-    let join = || {
-        let mut page = WorkerPage::launch(&data.browser_profile(), link, threads, |_| {})?;
-        page.start()?;
-        page.wait_until_joined()?;
-        Ok::<_, Failure>(page)
+    let options = WorkerOptions {
+        profile: &data.browser_profile(),
+        link,
+        threads,
+        report: |_| {},
     };
     // The receiver waits for the first message.
-    let mut page = match join() {
+    let page = match WorkerPage::join(options) {
         Ok(page) => page,
-        Err(failure) => return drop(joined.send(Some(failure.into_text()))),
+        Err(error) => return drop(joined.send(Some(Failure::from(error).into_text()))),
     };
     let _ = joined.send(None);
-    let ended = page.work();
-    if interrupt::is_requested() {
-        page.leave();
-    } else {
-        let why = ended.err().map(Failure::into_text).unwrap_or_default();
+    if let Err(failure) = keep_working(page) {
         output::err(&format!(
-            "This machine's worker has stopped. {why}\nThe server keeps running. Restart it to get the worker back."
+            "This machine's worker has stopped. {}\nThe server keeps running. Restart it to get the worker back.",
+            failure.into_text()
         ));
     }
 }
@@ -162,22 +161,28 @@ struct Links {
 
 impl Links {
     fn new(server: &Server, client: &Client) -> Result<Self, Failure> {
-        let invite: Value = client.invite(&InviteWish {
+        let invite: InviteCreated = client.invite(&InviteWish {
             ttl_sec: Some(INVITE_TTL_SEC),
             ..InviteWish::default()
         })?;
-        let network = Some(&invite["network"]).filter(|links| links.is_object());
-        let link = shortest_url(network.unwrap_or(&invite));
-        let token = text(&invite["inviteToken"]);
-        let local_path = match invite["shortCode"].as_str() {
+        let local_path = match invite.short_code {
             Some(code) => format!("j/{code}"),
-            None => format!("worker?invite={token}"),
+            None => format!("worker?invite={}", invite.invite_token),
         };
+        let (short, phrase, long) = match invite.network {
+            Some(it) => (it.short_invite_url, it.phrase_invite_url, it.invite_url),
+            None => (
+                invite.short_invite_url,
+                invite.phrase_invite_url,
+                invite.invite_url,
+            ),
+        };
+        let link = short.or(phrase).unwrap_or(long);
         Ok(Self {
             dashboard: format!("{}/client#key={}", server.host, server.key),
             // The server's own links have its domain, if there is one.
             local_invite: format!("{}/{local_path}", server.host),
-            network_invite: (!is_loopback_url(link)).then(|| link.to_owned()),
+            network_invite: (!is_loopback_url(&link)).then_some(link),
         })
     }
 }

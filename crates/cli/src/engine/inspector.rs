@@ -111,7 +111,10 @@ impl Inspector {
             let Some(mut message) = self.next()? else {
                 continue;
             };
-            // Everything else is news that nobody asked for.
+            // A crashed tab may leave the request unanswered.
+            if message["method"] == "Inspector.targetCrashed" {
+                return Err(InspectorError::Gone("its tab crashed".to_owned()));
+            }
             if message["id"] == id {
                 return match message["error"]["message"].as_str() {
                     Some(refusal) => Err(InspectorError::Refused(refusal.to_owned())),

@@ -10,6 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use testkit::process::OwnedProcess;
 use testkit::{BrowserKind, artifacts};
@@ -91,13 +92,16 @@ impl Home {
         String::from_utf8(output.stderr).unwrap()
     }
 
-    /// The command lines of the processes that run in this home directory.
-    fn processes(&self) -> Vec<String> {
+    /// The ids and command lines of the processes that run in this home directory.
+    fn processes(&self) -> Vec<(i32, String)> {
         let all = fs::read_dir("/proc").unwrap().flatten();
         let is_here = |cwd: PathBuf| cwd.starts_with(self.0.path());
         let here = all.filter(|it| fs::read_link(it.path().join("cwd")).is_ok_and(is_here));
-        here.filter_map(|it| fs::read_to_string(it.path().join("cmdline")).ok())
-            .collect()
+        let described = here.filter_map(|it| {
+            let line = fs::read_to_string(it.path().join("cmdline")).ok()?;
+            Some((it.file_name().to_str()?.parse().ok()?, line))
+        });
+        described.collect()
     }
 
     fn assert_no_process_stays(&self) {
@@ -105,7 +109,7 @@ impl Home {
         while !self.processes().is_empty() && Instant::now() < deadline {
             thread::sleep(Duration::from_millis(50));
         }
-        assert_eq!(self.processes(), [""; 0]);
+        assert_eq!(self.processes(), []);
     }
 }
 
@@ -156,12 +160,28 @@ fn the_next_browser_is_tried_and_a_kill_leaves_no_process() -> Result<()> {
     command.env("PATH", path).env_remove("CHROMIUM");
     let mut up = Up::start(command)?;
     assert!(home.run("submit --a 1 --b 2").contains('3'));
-    let is_browser = |line: &String| line.contains("--user-data-dir");
+    let is_browser = |(_, line): &(i32, String)| line.contains("--user-data-dir");
     assert!(home.processes().iter().any(is_browser));
 
     up.process.child_mut().kill()?;
     home.assert_no_process_stays();
     assert!(home.fails("jobs").starts_with("Missing client token."));
+    Ok(())
+}
+
+#[test]
+fn killed_browser_is_restarted() -> Result<()> {
+    let home = Home::new()?;
+    let _up = Up::start(home.command("up --threads 1"))?;
+    let mut browser = home.processes();
+    browser.retain(|(_, line)| line.contains("--user-data-dir"));
+    assert_ne!(browser, []);
+    for (id, _) in browser {
+        // Its children may end by themselves first.
+        let _ = kill_process(Pid::from_raw(id).unwrap(), Signal::KILL);
+    }
+    let printed = home.run("submit --a 2 --b 40 --timeout-ms 90000");
+    assert!(printed.contains("Result: 42"), "{printed}");
     Ok(())
 }
 

@@ -331,6 +331,7 @@ fn who_comes_back_to_a_page_that_slept_is_told_why_nothing_ran() {
 fn whoever_is_banned_is_told_so_by_the_headline() {
     let view = working(status(LinkView::Dismissed(ByeReason::Banned))).view();
     assert!(view.headline.contains("banned"));
+    assert_eq!(view.cause, "banned");
     assert!(view.explanation.contains("operator"));
 }
 

@@ -1,6 +1,7 @@
 //! The view model that is derived from the state.
 
 use shared::ids::JobId;
+use shared::wire::ByeReason;
 
 use super::{Mode, Refusal, State};
 use crate::messages::{JobView, LinkView, RuntimeStatus};
@@ -16,7 +17,7 @@ const MAX_NAMED: usize = 8;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::page) struct View {
     pub(in crate::page) state: &'static str,
-    /// What pauses it, as a word; empty for nothing.
+    /// The cause of a pause, or `banned`, which ends `cluster join`; else empty.
     pub(in crate::page) cause: &'static str,
     /// What is going on, in a few words. Announced when it changes.
     pub(in crate::page) headline: String,
@@ -92,7 +93,10 @@ impl State {
         let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
         View {
             state: mode.word(),
-            cause: pause.map_or("", |it| strings::pause_word(it.cause)),
+            cause: match self.bye() {
+                Some(ByeReason::Banned) => "banned",
+                Some(_) | None => pause.map_or("", |it| strings::pause_word(it.cause)),
+            },
             headline: headline.into(),
             explanation,
             countdown: self.countdown(),
