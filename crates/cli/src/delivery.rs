@@ -8,6 +8,7 @@ mod format;
 mod items;
 mod lines;
 mod partial_file;
+mod stamp;
 mod summary;
 
 use std::io::{self, BufWriter, Write};

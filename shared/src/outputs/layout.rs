@@ -172,6 +172,13 @@ mod tests {
     }
 
     #[test]
+    fn names_with_control_characters_become_numbers() {
+        let files = json!({"$files": {"a\u{1b}]0;b\u{7}": "", "b\nc": "", "c\u{9b}": "", "é": ""}});
+        let placed = placed(&mut Layout::new(None, false), 7, "r\r", &files.to_string());
+        assert_eq!(placed, ["7/0=", "7/1=", "7/2=", "7/é="]);
+    }
+
+    #[test]
     fn names_from_a_device_stay_in_the_directory_of_their_result() {
         let mut layout = Layout::new(None, true);
         let byte = json!({"$bytes": "eA=="});

@@ -10,6 +10,7 @@ use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
 use super::downloads::{Downloads, WriteError};
+use super::stamp;
 use crate::output;
 
 const MAX_NOTES: usize = 10;
@@ -51,12 +52,16 @@ impl Directory {
         let name = self.layout.name(index, item);
         let mut placed = self.place(index, &name, &value)?;
         let mut saved = self.save(&placed, downloads);
-        if is_bad_name(&saved) {
+        if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
+            let problem = match error.get_ref() {
+                Some(problem) => format!(" ({problem})"),
+                None => String::new(),
+            };
             placed = self.place(index, &index.to_string(), &value)?;
             saved = self.save(&placed, downloads);
             let file = placed.files.first().map_or("", |file| &file.path);
             placed.notes = vec![format!(
-                "the name '{name:.100}' of item {index} cannot be used as a file name, so its result is in {file}"
+                "the name '{name:.100}' of item {index} cannot be used as a file name{problem}, so its result is in {file}"
             )];
         }
         if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
@@ -100,27 +105,49 @@ impl Directory {
     }
 
     fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {
+        for file in &placed.files {
+            self.check(file, placed.is_directory)?;
+        }
         for OutputFile { path, pieces } in &placed.files {
-            if cfg!(windows) && !path.split('/').all(is_plain_on_windows) {
-                let error =
-                    io::Error::new(ErrorKind::InvalidFilename, "Windows reserves this name");
-                return Err(error.into());
-            }
-            // A link that was already there would let the device choose a file outside the root.
-            let mut parents = path.match_indices('/').map(|(at, _)| &path[..at]);
-            if placed.is_directory && parents.any(|parent| self.root.join(parent).is_symlink()) {
-                let error =
-                    io::Error::new(ErrorKind::InvalidFilename, "a symbolic link is in the way");
-                return Err(error.into());
-            }
             let path = self.root.join(path);
+            if placed.is_directory && stamp::is_foreign(&path) {
+                // It has this content already, and stays the user's.
+                continue;
+            }
             fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
             if let [Piece::File(hash)] = pieces[..] {
                 self.download(hash, &path, downloads)?;
             } else {
                 downloads.write(pieces, &mut File::create(&self.temporary)?)?;
-                fs::rename(&self.temporary, path)?;
+                fs::rename(&self.temporary, &path)?;
             }
+            if placed.is_directory {
+                stamp::apply(&path);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails for a file that must not be written under its name.
+    fn check(&self, file: &OutputFile, is_named_by_device: bool) -> io::Result<()> {
+        let invalid = |problem: String| Err(io::Error::new(ErrorKind::InvalidFilename, problem));
+        let name = &file.path;
+        if cfg!(windows) && !name.split('/').all(is_plain_on_windows) {
+            return invalid("Windows reserves this name".into());
+        }
+        if !is_named_by_device {
+            return Ok(());
+        }
+        // A link that was already there would let the device choose a file outside the root.
+        let mut parents = name.match_indices('/').map(|(at, _)| &name[..at]);
+        if parents.any(|parent| self.root.join(parent).is_symlink()) {
+            return invalid("a symbolic link is in the way".into());
+        }
+        let path = self.root.join(name);
+        if stamp::is_foreign(&path) && !has_content(&path, &file.pieces) {
+            return invalid(format!(
+                "{name} exists and is not known as an earlier result; remove it to have it replaced"
+            ));
         }
         Ok(())
     }
@@ -132,8 +159,7 @@ impl Directory {
         path: &Path,
         downloads: &mut Downloads<'_>,
     ) -> Result<(), WriteError> {
-        let digest = || File::open(path).and_then(FileDigest::of);
-        if path.is_file() && digest().is_ok_and(|found| found.hash == hash) {
+        if has_content(path, &[Piece::File(hash)]) {
             return Ok(());
         }
         let partial = self.root.join(format!(".{hash}.part"));
@@ -155,6 +181,16 @@ impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.temporary);
     }
+}
+
+fn has_content(path: &Path, pieces: &[Piece]) -> bool {
+    let hash = match pieces {
+        [Piece::File(hash)] => *hash,
+        [Piece::Bytes(bytes)] => Digest32::of(bytes),
+        _ => return false,
+    };
+    let digest = || File::open(path).and_then(FileDigest::of);
+    path.is_file() && digest().is_ok_and(|found| found.hash == hash)
 }
 
 /// False for names that Windows accepts but takes for something else: a device, an alternate data stream, a path, or
@@ -261,6 +297,34 @@ mod tests {
             "no temporary file is left"
         );
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_device_replaces_earlier_results_but_no_other_file() {
+        let root = tempfile::tempdir().unwrap();
+        let read = |name| fs::read_to_string(root.path().join(name)).unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let run = |files: &str| {
+            let mut directory = Directory::new(root.path(), None);
+            let item = serde_json::json!({"name": "a"});
+            let value = format!(r#"{{"$files":{files}}}"#);
+            let written = directory.write(7, &item, &value, &mut Downloads::new(&client));
+            written.map(|()| directory.notes.concat())
+        };
+        fs::create_dir(root.path().join("a")).unwrap();
+        fs::write(root.path().join("a/mine"), "mine").unwrap();
+        assert_eq!(run(r#"{"b":"first","mine":"mine"}"#).unwrap(), "");
+        assert_eq!(run(r#"{"b":"second"}"#).unwrap(), "");
+
+        let note = run(r#"{"b":"third","mine":"theirs"}"#).unwrap();
+        assert!(note.contains("a/mine exists"), "{note}");
+        let contents = ["a/b", "a/mine", "7/b", "7/mine"].map(read);
+        assert_eq!(contents, ["second", "mine", "third", "theirs"]);
+
+        fs::write(root.path().join("7/mine"), "edited").unwrap();
+        let failed = run(r#"{"mine":"theirs"}"#);
+        assert!(matches!(failed, Err(WriteError::Unavailable(_))));
+        assert_eq!(read("7/mine"), "edited");
     }
 
     #[test]
