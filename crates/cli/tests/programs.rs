@@ -611,9 +611,9 @@ fn whatever_is_left_out_of_a_directory_is_named_and_the_rest_is_processed() {
         "Cannot read in/film.bin: Too large.\n",
         "Cannot read in/dangling: ",
         "2 earlier results in in were left out: out.ndjson, out.ndjson.job.part\n",
-        "1 hidden files in in were left out: .hidden\n",
-        "1 symbolic links to directories in in were left out: loop\n",
-        "1 pipes, sockets or devices in in were left out: socket\n",
+        "1 hidden file in in was left out: .hidden\n",
+        "1 symbolic link to a directory in in was left out: loop\n",
+        "1 pipe, socket or device in in was left out: socket\n",
         "2 input files could not be read",
     ] {
         assert!(

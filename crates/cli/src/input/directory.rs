@@ -109,7 +109,7 @@ pub(crate) fn files_in(
     mut report: impl FnMut(&Path, FileError),
 ) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let mut skipped: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut skipped: BTreeMap<[&str; 2], Vec<String>> = BTreeMap::new();
     let output = resolved(output);
     let mut directories = vec![root.to_owned()];
     while let Some(directory) = directories.pop() {
@@ -123,9 +123,9 @@ pub(crate) fn files_in(
                     .as_ref()
                     .is_some_and(|it| is_output(&real.join(&name), it)) =>
                 {
-                    "earlier results"
+                    ["earlier result", "earlier results"]
                 }
-                _ if is_hidden(&name) => "hidden files",
+                _ if is_hidden(&name) => ["hidden file", "hidden files"],
                 Err(error) => {
                     report(&path, error.into());
                     continue;
@@ -135,25 +135,30 @@ pub(crate) fn files_in(
                     continue;
                 }
                 // Following them could loop.
-                Ok(target) if target.is_dir() && path.is_symlink() => {
-                    "symbolic links to directories"
-                }
+                Ok(target) if target.is_dir() && path.is_symlink() => [
+                    "symbolic link to a directory",
+                    "symbolic links to directories",
+                ],
                 Ok(target) if target.is_dir() => {
                     directories.push(path);
                     continue;
                 }
-                Ok(_) => "pipes, sockets or devices",
+                Ok(_) => ["pipe, socket or device", "pipes, sockets or devices"],
             };
             skipped.entry(kind).or_default().push(name_in(root, &path));
         }
     }
-    for (kind, mut names) in skipped {
+    for ([singular, plural], mut names) in skipped {
         names.sort();
         let (count, root) = (names.len(), root.display());
         let examples = names[..count.min(EXAMPLES)].join(", ");
         let more = if count > EXAMPLES { ", …" } else { "" };
+        let (kind, verb) = match count {
+            1 => (singular, "was"),
+            _ => (plural, "were"),
+        };
         output::err(&output::one_line(&format!(
-            "Note: {count} {kind} in {root} were left out: {examples}{more}"
+            "Note: {count} {kind} in {root} {verb} left out: {examples}{more}"
         )));
     }
     files.sort();
