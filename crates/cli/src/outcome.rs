@@ -169,11 +169,31 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     Err(Failure::WithReason(reason, text))
 }
 
-/// Indented, unless that would round a number.
+/// Indented, unless that would round a number or the value is large.
 fn printed(json: &RawValue) -> String {
-    let value = serde_json::from_str::<Value>(json.get()).ok();
+    // Parsing and indenting can take 200 times the size of a deeply nested value.
+    const MAX_INDENTED_BYTES: usize = 1 << 20;
+    let text = json.get();
+    let is_nested = text.starts_with(['[', '{']);
+    let is_parsed = !is_nested || text.len() <= MAX_INDENTED_BYTES;
+    let value = is_parsed.then(|| serde_json::from_str::<Value>(text).ok());
+    let value = value.flatten();
     match value.filter(|_| long_integer(json.get().as_bytes()).is_none()) {
         Some(value) => output::plain(&value),
         None => output::escaped(json.get()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_nested_result_is_printed_without_indentation() {
+        let print = |json: &str| printed(serde_json::from_str(json).unwrap());
+        assert_eq!(print("[0]"), "[\n  0\n]");
+        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        let json = format!("{open}{}0{close}", "0,".repeat(1 << 19));
+        assert_eq!(print(&json).len(), json.len());
     }
 }
