@@ -1,8 +1,13 @@
 //! `local.json`: the address and key of the running `cluster up`. The Python and JavaScript clients read it too.
+//!
+//! A cluster that was killed leaves the file behind, and another program may then listen on its port. So the file only
+//! counts while `local.lock` is locked. Readers that cannot test a lock, such as Node, check `pid` instead.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::PathBuf;
+
+use serde_json::json;
 
 use crate::account::Account;
 use crate::user_dirs;
@@ -20,14 +25,14 @@ impl ConnectionFile {
         let Some(lock) = user_dirs::try_lock(&path.with_extension("lock"))? else {
             return Ok(None);
         };
-        user_dirs::write_private(&path, account)?;
+        let content = json!({"host": account.host, "key": account.key, "pid": std::process::id()});
+        user_dirs::write_private(&path, &content)?;
         Ok(Some(Self { path, _lock: lock }))
     }
 }
 
 impl Drop for ConnectionFile {
     fn drop(&mut self) {
-        // A file that is left over does no harm.
         let _ = fs::remove_file(&self.path);
     }
 }
@@ -35,10 +40,11 @@ impl Drop for ConnectionFile {
 /// The address and key of the local cluster, if one is running.
 pub(crate) fn running() -> Option<Account> {
     let path = path().ok()?;
-    let account = serde_json::from_slice(&fs::read(&path).ok()?).ok()?;
-    // A cluster that was killed has left the file, but not its lock.
     let lock = File::open(path.with_extension("lock")).ok()?;
-    lock.try_lock_shared().is_err().then_some(account)
+    if !matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)) {
+        return None;
+    }
+    serde_json::from_slice(&fs::read(&path).ok()?).ok()
 }
 
 fn path() -> io::Result<PathBuf> {
