@@ -5,8 +5,10 @@ use crate::progress::Progress;
 
 /// What the server says where nobody is connected.
 const NO_WORKER: &str = "no worker";
+/// Stands in for the `waiting` of a paused job, which has none.
+pub(crate) const PAUSED: &str = "`cluster resume`, because it is paused";
 
-/// Tells of each thing that a job waits for, once.
+/// Reports each reason for waiting, also one that returns.
 #[derive(Debug, Default)]
 pub(crate) struct BlockedNotice {
     reported: Option<String>,
@@ -26,6 +28,7 @@ impl BlockedNotice {
             return;
         }
         self.reported = waiting.map(str::to_owned);
+        self.has_reported_loading &= waiting.is_none() || is_loading;
         let note = match waiting {
             None => return,
             Some(NO_WORKER) => {

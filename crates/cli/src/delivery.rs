@@ -185,7 +185,7 @@ fn follow(
     let live = job_status::show_progress(client, job, &progress);
     let mut outage = Outage::default();
     let end = client.follow_results(job, from, POLL_FOREVER, |line| {
-        let Ok(line) = line.map_err(|error| outage.report(client, error, &progress)) else {
+        let Some(line) = outage.observe(client, &progress, line) else {
             return Ok(());
         };
         summary.count(&line.result);

@@ -6,7 +6,7 @@ use std::thread;
 use sdk::{CallError, Client};
 use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
 
-use crate::blocked::BlockedNotice;
+use crate::blocked::{BlockedNotice, PAUSED};
 use crate::failure::{Failure, Reason};
 use crate::live_output::LiveOutput;
 use crate::outage::{Outage, POLL_FOREVER};
@@ -22,8 +22,8 @@ pub(crate) fn until_ended(
     let progress = Arc::new(Progress::of(unit));
     let live = LiveOutput::new(client, job, &progress);
     let mut outage = Outage::default();
-    let ended = watch(client, job, &progress, &live, |error| {
-        outage.report(client, error, &progress)
+    let ended = watch(client, job, &progress, &live, |response| {
+        outage.observe(client, &progress, response);
     });
     progress.clear();
     let state = ended?.ok_or_else(|| Failure::message("The job does not end"))?;
@@ -78,33 +78,31 @@ fn watch(
     job: &str,
     progress: &Progress,
     live: &LiveOutput,
-    mut missed: impl FnMut(&CallError),
+    mut observe: impl FnMut(Result<(), &CallError>),
 ) -> Result<Option<JobState>, Failure> {
     let mut blocked = BlockedNotice::default();
     let mut is_explained = false;
     client.watch(job, POLL_FOREVER, |state: Result<&JobState, &CallError>| {
-        match state {
-            Ok(state) => {
-                blocked.report(state.waiting.as_deref(), state.loading.is_some(), progress);
-                live.start(state);
-                if state.waiting.is_some() || state.control_state == ControlState::Paused {
-                    progress.reset_estimate();
-                }
-                if let TaskView::RunJs(task) = &state.task {
-                    let has_failures = task.shards.is_some_and(|shards| shards.failed > 0);
-                    if has_failures && !is_explained && !state.status.is_final() {
-                        is_explained = true;
-                        let first = client.first_failure(job).ok().flatten();
-                        if let Some(error) = first.and_then(|line| line.error) {
-                            progress.explain(reason(&error));
-                        }
-                    }
-                    progress.advance(task.shards, state.progress);
-                }
-                return Ok(state.status.is_final());
-            }
-            Err(error) => missed(error),
+        observe(state.map(drop));
+        let Ok(state) = state else { return Ok(false) };
+        let is_paused = state.control_state == ControlState::Paused;
+        let waiting = state.waiting.as_deref().or(is_paused.then_some(PAUSED));
+        blocked.report(waiting, state.loading.is_some(), progress);
+        live.start(state);
+        if waiting.is_some() {
+            progress.reset_estimate();
         }
-        Ok(false)
+        if let TaskView::RunJs(task) = &state.task {
+            let has_failures = task.shards.is_some_and(|shards| shards.failed > 0);
+            if has_failures && !is_explained && !state.status.is_final() {
+                is_explained = true;
+                let first = client.first_failure(job).ok().flatten();
+                if let Some(error) = first.and_then(|line| line.error) {
+                    progress.explain(reason(&error));
+                }
+            }
+            progress.advance(task.shards, state.progress);
+        }
+        Ok(state.status.is_final())
     })
 }

@@ -18,17 +18,14 @@ pub(crate) const POLL_FOREVER: PollOptions = PollOptions {
     listens: true,
 };
 
-/// Tells once that somebody is waited for.
+/// Reports each outage once, and again if its cause changes.
 #[derive(Debug, Default)]
 pub(crate) struct Outage {
-    is_reported: bool,
+    reported: Option<String>,
 }
 
 impl Outage {
-    pub(crate) fn report(&mut self, client: &Client, error: &CallError, progress: &Progress) {
-        if std::mem::replace(&mut self.is_reported, true) {
-            return;
-        }
+    fn report(&mut self, client: &Client, error: &CallError, progress: &Progress) {
         let host = client.host();
         let note = match error {
             CallError::Unreachable(_) => {
@@ -38,7 +35,24 @@ impl Outage {
                 format!("Note: {host} is temporarily unavailable (status {status}); retrying")
             }
         };
-        progress.suspend(|| output::err(&note));
+        if self.reported.as_ref() != Some(&note) {
+            progress.suspend(|| output::err(&note));
+            self.reported = Some(note);
+        }
+    }
+
+    /// Reports an error, and takes a response as the end of the outage.
+    pub(crate) fn observe<T>(
+        &mut self,
+        client: &Client,
+        progress: &Progress,
+        response: Result<T, &CallError>,
+    ) -> Option<T> {
+        match response {
+            Ok(_) => self.reported = None,
+            Err(error) => self.report(client, error, progress),
+        }
+        response.ok()
     }
 
     /// The answer to a call that may be made again, however long the server is away meanwhile.
@@ -48,9 +62,11 @@ impl Outage {
         progress: &Progress,
         call: impl FnMut() -> Result<T, CallError>,
     ) -> Result<T, Failure> {
-        POLL_FOREVER.insist(call, |error| {
+        let response = POLL_FOREVER.insist(call, |error| {
             self.report(client, error, progress);
             Ok(())
-        })
+        });
+        self.reported = None;
+        response
     }
 }

@@ -49,6 +49,10 @@ impl<'s> Uploader<'s> {
             Err(error) => Ok(Err(error.into())),
             Ok(file) => match client.store(digest, file) {
                 Ok(()) => Ok(Ok(())),
+                // A read error breaks the request off, which looks like an outage.
+                Err(CallError::Unreachable(error)) if error.is_unreadable_body() => {
+                    Ok(Err(error.cause.into_io().into()))
+                }
                 Err(CallError::Refused { status, text, .. }) if status == 400 => {
                     Ok(Err(FileError {
                         reason: format!(

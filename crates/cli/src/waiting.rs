@@ -5,7 +5,7 @@ use std::time::Duration;
 use sdk::{CallError, Client, PollOptions};
 use serde_json::Value;
 
-use crate::blocked::BlockedNotice;
+use crate::blocked::{BlockedNotice, PAUSED};
 use crate::failure::{Failure, Reason};
 use crate::outage::{FOREVER, Outage};
 use crate::progress::Progress;
@@ -115,10 +115,11 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
             }
             progress.suspend(|| print_changes(state, &mut seen, wait));
             if !has_ended(state) {
-                // Scripts know what is printed without it.
-                if is_watched {
+                // Scripts expect no further lines, so they only get one where the wait might never end.
+                if is_watched || wait.poll.limit == FOREVER {
                     let is_loading = !state["loading"].is_null();
-                    blocked.report(state["waiting"].as_str(), is_loading, &progress);
+                    let paused = (state["controlState"] == "paused").then_some(PAUSED);
+                    blocked.report(state["waiting"].as_str().or(paused), is_loading, &progress);
                 }
                 progress.show(state);
             }
@@ -156,21 +157,18 @@ fn watch(
     let mut outage = Outage::default();
     client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
         interrupt::check()?;
-        match state {
-            Ok(state) => {
-                wait.is_there = true;
-                look(state, *wait);
-                Ok(has_ended(state))
-            }
-            Err(error @ CallError::Unreachable(_)) if !wait.is_there => {
-                let text = output::one_line(&error.to_string());
-                Err(Failure::WithReason(Reason::Unreachable, text))
-            }
-            Err(error) => {
-                outage.report(client, error, progress);
-                Ok(false)
-            }
+        if let Err(error @ CallError::Unreachable(_)) = state
+            && !wait.is_there
+        {
+            let text = output::one_line(&error.to_string());
+            return Err(Failure::WithReason(Reason::Unreachable, text));
         }
+        let Some(state) = outage.observe(client, progress, state) else {
+            return Ok(false);
+        };
+        wait.is_there = true;
+        look(state, *wait);
+        Ok(has_ended(state))
     })
 }
 

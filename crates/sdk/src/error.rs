@@ -22,6 +22,44 @@ pub struct Unreachable {
     pub via: Option<Proxy>,
 }
 
+impl Unreachable {
+    /// Whether the request failed because its own body could not be read.
+    pub fn is_unreadable_body(&self) -> bool {
+        let ureq::Error::Io(error) = &self.cause else {
+            return false;
+        };
+        error.get_ref().is_some_and(|it| it.is::<UnreadableBody>())
+    }
+
+    /// Whether every retry would fail in the same way.
+    fn is_permanent(&self) -> bool {
+        let tls = tls_error(&self.cause);
+        self.is_unreadable_body()
+            || matches!(tls, Some(rustls::Error::InvalidCertificate(_)))
+            || matches!(
+                self.cause,
+                ureq::Error::BadUri(_) | ureq::Error::Http(_) | ureq::Error::BodyExceedsLimit(_)
+            )
+    }
+}
+
+/// Marks an I/O error as local, where it would be taken for one of the connection.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub(crate) struct UnreadableBody(pub(crate) std::io::Error);
+
+/// The TLS error inside `error`, wherever it was wrapped.
+pub fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
+    if let Some(ureq::Error::Rustls(error)) = error.downcast_ref() {
+        return Some(error);
+    }
+    let wrapped = match error.downcast_ref() {
+        Some(ureq::Error::Io(error)) => Some(error),
+        Some(_) | None => error.downcast_ref::<std::io::Error>(),
+    };
+    wrapped?.get_ref()?.downcast_ref()
+}
+
 impl fmt::Display for Unreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, cause, via } = self;
@@ -113,7 +151,7 @@ impl CallError {
             Self::Refused { status, .. } | Self::NotUnderstood { status, .. } => {
                 matches!(status.as_u16(), 429 | 502..=504 | 520..=524)
             }
-            Self::Unreachable(_) => true,
+            Self::Unreachable(error) => !error.is_permanent(),
         }
     }
 
@@ -142,6 +180,17 @@ impl CallError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn invalid_certificate_is_not_retried() {
+        let is_retried = |cause: std::io::Error| {
+            let (host, cause, via) = (String::new(), cause.into(), None);
+            CallError::from(Unreachable { host, cause, via }).is_passing()
+        };
+        let expired = rustls::Error::InvalidCertificate(rustls::CertificateError::Expired);
+        assert!(!is_retried(std::io::Error::other(expired)));
+        assert!(is_retried(std::io::ErrorKind::ConnectionReset.into()));
+    }
 
     #[test]
     fn what_a_proxy_answers_comes_with_what_helps() {

@@ -2,7 +2,7 @@
 //!
 //! Timeouts apply to inactivity, so a response may take any time while data keeps arriving.
 
-use std::io::{Read, Seek};
+use std::io::{self, Read, Seek};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -12,13 +12,16 @@ use ureq::http::request::Builder;
 use ureq::http::{Method, Request, Response, StatusCode};
 
 use crate::endpoint::{Endpoint, HttpOptions, origin_of, resolved};
-use crate::error::Unreachable;
+use crate::error::{Unreachable, UnreadableBody};
 use crate::host::Host;
 use crate::proxy::Proxy;
 use crate::reply::Reply;
 
 /// Redirects in a row that are followed.
 const MAX_REDIRECTS: usize = 5;
+/// A JSON body of this size is sent only once the server wants it. A server that rejects a large body closes the
+/// connection, which would look like an outage.
+const MIN_EXPECT_BYTES: usize = 1 << 20;
 /// Where the installer puts a server unless it is told otherwise.
 const INSTALLED_AT: &str = "/cluster";
 
@@ -42,6 +45,16 @@ struct Found {
 /// A body that can be sent anew.
 pub(crate) trait Content: Read + Seek {}
 impl<T: Read + Seek> Content for T {}
+
+/// Marks the errors of a request's body as [`UnreadableBody`].
+struct LocalBody<R>(R);
+
+impl<R: Read> Read for LocalBody<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.0.read(buffer);
+        read.map_err(|error| io::Error::new(error.kind(), UnreadableBody(error)))
+    }
+}
 
 /// Sends a request to an address of a place.
 type Send<'s> = dyn FnMut(&Endpoint, &str) -> Result<Response<ureq::Body>, ureq::Error> + 's;
@@ -130,7 +143,10 @@ impl Http {
                 let request = endpoint.request(method.clone(), url, headers);
                 match &json {
                     Some(json) => {
-                        let request = request.header("content-type", "application/json");
+                        let mut request = request.header("content-type", "application/json");
+                        if json.len() >= MIN_EXPECT_BYTES {
+                            request = request.header("expect", "100-continue");
+                        }
                         endpoint.agent.run(request.body(json.as_slice())?)
                     }
                     None => endpoint.agent.run(request.body(())?),
@@ -190,7 +206,7 @@ impl Http {
         self.whole(|| {
             self.led_to(path, &mut |endpoint, url| {
                 content.rewind()?;
-                let mut content = (&mut *content).chain(std::io::repeat(0)).take(length);
+                let mut content = LocalBody(&mut *content).chain(io::repeat(0)).take(length);
                 let request = endpoint.request(method.clone(), url, headers);
                 let request = request.header("content-length", length);
                 let request = request.body(SendBody::from_reader(&mut content))?;

@@ -32,7 +32,7 @@ pub use calls::{Client, JobAction, Submission, WorkerAction};
 pub use datasets::ReadOptions;
 pub use download::DownloadError;
 pub use endpoint::HttpOptions;
-pub use error::{CallError, Unreachable};
+pub use error::{CallError, Unreachable, tls_error};
 pub use files::{FileDigest, PIECE_BYTES};
 pub use host::{Host, HostError};
 pub use http::Http;

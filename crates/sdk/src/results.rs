@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;
 
+use serde_json::json;
 use shared::api::{ResultLine, ResultsEnd};
 use ureq::http::StatusCode;
 
@@ -18,6 +19,8 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(600);
 /// The server writes something every 15 s. Where nothing arrives by then, a proxy holds it back.
 const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(20);
 const CHUNK_BYTES: usize = 64 << 10;
+/// Consecutive streams that end without a single line before that is reported.
+const MAX_EMPTY_STREAMS: u32 = 3;
 
 /// A line of results that are followed.
 #[derive(Debug)]
@@ -74,6 +77,7 @@ impl Client {
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
         let mut health = StreamHealth::Untried;
+        let mut empty_streams = 0;
         loop {
             let opened = poll.insist(
                 || self.open_from(job, next, &mut health),
@@ -98,6 +102,11 @@ impl Client {
             }
             if follows {
                 health.learn(lines.has_come);
+                empty_streams = if lines.has_come { 0 } else { empty_streams + 1 };
+            }
+            if empty_streams >= MAX_EMPTY_STREAMS {
+                let broken = io::Error::from(io::ErrorKind::UnexpectedEof);
+                hear(Err(&self.http.unreachable(broken.into()).into()))?;
             }
             if next == first {
                 std::thread::sleep(poll.pause);
@@ -214,10 +223,24 @@ impl<R: Read> Lines<R> {
             }
         }
         let has_next = !self.stream.buffer().is_empty();
-        Some(serde_json::from_slice(&self.text).map(|result| Line {
+        let result = serde_json::from_slice(&self.text).or_else(|error| {
+            self.text = error_line(&self.text, &error).ok_or(error)?;
+            serde_json::from_slice(&self.text)
+        });
+        Some(result.map(|result| Line {
             text: &self.text,
             result,
             has_next,
         }))
     }
+}
+
+/// Replaces the unreadable line of an item, so that only that item fails; `None` if the line names no item.
+fn error_line(line: &[u8], cause: &serde_json::Error) -> Option<Vec<u8>> {
+    let rest = line.strip_prefix(br#"{"index":"#)?;
+    let digits = rest.split(|byte| *byte == b',').next()?;
+    let index: u64 = serde_json::from_slice(digits).ok()?;
+    let message = format!("the result is not valid JSON: {cause}");
+    let line = json!({"index": index, "error": {"type": "InvalidResult", "message": message}});
+    Some(format!("{line}\n").into())
 }

@@ -166,3 +166,61 @@ fn where_followed_results_are_held_back_they_are_fetched_piece_by_piece() {
     assert_eq!(end.unwrap().items, 3);
     assert_eq!(heard, [0, 1, 2]);
 }
+
+#[test]
+fn unreadable_line_fails_only_its_item() {
+    let lines = [
+        r#"{"index":0,"value":[1,}"#,
+        r#"{"index":1,"value":2}"#,
+        r#"{"end":{"status":"done","items":2,"failed":0}}"#,
+    ];
+    let server = Routes::new(move |_| Reply::Json(200, lines.join("\n") + "\n"));
+    let mut errors = Vec::new();
+    let hear = |line: Result<Line<'_>, &CallError>| {
+        errors.push(line.unwrap().result.error.map(|error| error.kind));
+        Ok::<_, CallError>(())
+    };
+    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
+    assert_eq!(end.unwrap().items, 2);
+    assert_eq!(errors, [Some("InvalidResult".to_owned()), None]);
+}
+
+#[test]
+fn result_stream_that_keeps_breaking_is_reported() {
+    let server = Routes::new(|request| match request.line.contains("/results") {
+        true => Reply::Broken("{".into()),
+        false => Reply::Json(200, r#"{"status":"done"}"#.into()),
+    });
+    let hear = |line: Result<Line<'_>, &CallError>| {
+        Err(Box::<dyn std::error::Error>::from(
+            line.unwrap_err().to_string(),
+        ))
+    };
+    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
+    assert!(end.unwrap_err().to_string().contains("end of file"));
+}
+
+#[test]
+fn upload_of_an_unreadable_file_is_not_retried() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let host = format!("http://{}", listener.local_addr().unwrap());
+    let directory = std::fs::File::open(env!("CARGO_MANIFEST_DIR")).unwrap();
+    let digest = sdk::FileDigest::of(&b"content"[..]).unwrap();
+    let error = client(&host).store(digest, directory).unwrap_err();
+    assert!(!error.is_passing(), "{error}");
+}
+
+#[test]
+fn rejection_of_a_large_json_body_is_read() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let host = format!("http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        let _ = stream.read(&mut [0; 4096]).unwrap();
+        let response = b"HTTP/1.1 413 X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+        stream.write_all(response).unwrap();
+    });
+    let body = Some(vec![b' '; 32 << 20]);
+    let response = client(&host).ask("POST".parse().unwrap(), "/api/jobs/run", body);
+    assert_eq!(response.unwrap().status, 413);
+}

@@ -48,11 +48,8 @@ pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
     // Only a server that has responded is waited for.
     let client = args.target.server.checked_client()?;
     let (mut outage, progress) = (Outage::default(), Progress::new());
-    client.follow_logs(job, POLL_FOREVER, |line| match line {
-        Ok(line) => print(line),
-        Err(error) => {
-            outage.report(&client, error, &progress);
-            Ok(())
-        }
+    client.follow_logs(job, POLL_FOREVER, |line| {
+        let line = outage.observe(&client, &progress, line);
+        line.map_or(Ok(()), &mut print)
     })
 }

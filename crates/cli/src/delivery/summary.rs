@@ -12,6 +12,8 @@ pub(super) struct Summary {
     first: Option<(u64, ItemError)>,
     seen: u64,
     nulls: u64,
+    /// Includes unreadable lines, which the server counts as results.
+    errors: u64,
     /// What was changed in the first value that could not stay as it was.
     change: Option<String>,
     /// The first of which there is only a preview.
@@ -29,6 +31,7 @@ impl Summary {
             .as_ref()
             .is_some_and(|value| value.get() == "null");
         self.nulls += u64::from(is_null);
+        self.errors += u64::from(result.error.is_some());
         let index = result.index.unwrap_or_default();
         if self.first.is_none()
             && let Some(error) = &result.error
@@ -88,17 +91,18 @@ impl Summary {
         server: &str,
         end: &ResultsEnd,
     ) -> Result<(), Failure> {
+        let failed = end.failed.max(self.errors);
         if let Some((count, index, reason)) = &self.unavailable {
             let text = output::one_line(&format!(
                 "{count} of {} results could not be saved; the first is item {index}: {reason}",
                 end.items
             ));
-            if end.failed == 0 {
+            if failed == 0 {
                 return Err(Failure::WithReason(Reason::ItemsFailed, text));
             }
             output::err(&text);
         }
-        if end.failed == 0 {
+        if failed == 0 {
             return self.cut.map_or(Ok(()), |index| {
                 let text = format!("Only a preview of result {index} is available");
                 Err(Failure::WithReason(Reason::ItemsFailed, text))
@@ -113,10 +117,10 @@ impl Summary {
         Err(Failure::WithReason(
             Reason::ItemsFailed,
             format!(
-                "{} of {} items failed{first}\n\
+                "{failed} of {} items failed{first}\n\
                  Note: `cluster results {job}{server}` has a line with \"error\" for each; \
                  `cluster retry {job}{server}` tries them again",
-                end.failed, end.items
+                end.items
             ),
         ))
     }

@@ -20,7 +20,7 @@ use tungstenite::http::header::{AUTHORIZATION, LOCATION, ORIGIN, SEC_WEBSOCKET_P
 use tungstenite::{HandshakeError, Message, WebSocket};
 
 use super::finding::Finding;
-use crate::commands::doctor::unreachable::{POLL_FOREVER, past, tls_error, tls_failed};
+use crate::commands::doctor::unreachable::{POLL_FOREVER, past, tls_failed};
 
 const PATH: &str = "/ws/worker";
 const PING: &[u8] = b"doctor";
@@ -236,7 +236,7 @@ fn connect_tls(
     mut tcp: TcpStream,
     trusted: ClientConfig,
 ) -> Result<StreamOwned<ClientConnection, TcpStream>, Finding> {
-    let failed = |error: &(dyn std::error::Error + 'static)| match tls_error(error) {
+    let failed = |error: &(dyn std::error::Error + 'static)| match sdk::tls_error(error) {
         Some(error) => tls_failed(host, error),
         None => interrupted(host, &error),
     };

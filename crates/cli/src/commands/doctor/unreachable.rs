@@ -1,6 +1,5 @@
 //! Diagnosis of connection failures: DNS, TCP, TLS and HTTP proxies.
 
-use std::error::Error;
 use std::io::ErrorKind;
 use std::net::ToSocketAddrs;
 use std::time::Duration;
@@ -14,7 +13,7 @@ pub(super) const POLL_FOREVER: Duration = Duration::from_secs(10);
 
 /// Why nothing answered.
 pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
-    if let Some(cause) = tls_error(&error.cause) {
+    if let Some(cause) = sdk::tls_error(&error.cause) {
         return tls_failed(host, cause);
     }
     match &error.via {
@@ -139,18 +138,6 @@ fn hung_up(host: &Host) -> Finding {
         "see the log of the proxy that ends TLS there".into()
     };
     Finding::fail(seen, fix)
-}
-
-/// The TLS error inside, wherever it was wrapped.
-pub(super) fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
-    if let Some(ureq::Error::Rustls(error)) = error.downcast_ref() {
-        return Some(error);
-    }
-    let wrapped = match error.downcast_ref() {
-        Some(ureq::Error::Io(error)) => Some(error),
-        Some(_) | None => error.downcast_ref::<std::io::Error>(),
-    };
-    wrapped?.get_ref()?.downcast_ref()
 }
 
 /// Why there is no TLS with the host.
