@@ -5,7 +5,7 @@ import type { Http } from './http.js';
 import { type Item, type Part, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
 import { type Row, outcomeOf } from './results.js';
-import type { Session } from './session.js';
+import type { CallJob, Session } from './session.js';
 import { Tie, reasonOf } from './waiting.js';
 
 /** A promise of what a function returns on another device. */
@@ -88,15 +88,30 @@ export class Batch {
     this.isOpen = false;
     const { signal } = this.#stop;
     if (signal.aborted) this.#fail(this.#calls, reasonOf(signal));
-    const calls = this.#calls.filter((call) => !call.isSettled);
+    let calls = this.#calls.filter((call) => !call.isSettled);
     if (calls.length === 0) {
       this.#finish();
       return;
     }
     try {
-      const items: Item[] = [];
-      for (const { item } of calls) items.push(item instanceof Promise ? await item : item);
-      for (const part of await partsOf(this.#http, items, (await draft()).with({}), signal)) {
+      const submission = (await draft()).with({});
+      const upload = async (some: readonly Pending[]): Promise<Part[]> => {
+        const items: Item[] = [];
+        for (const { item } of some) items.push(item instanceof Promise ? await item : item);
+        return partsOf(this.#http, items, submission, signal);
+      };
+      const parts = await upload(calls).catch(async (error: unknown) => {
+        if (calls.length === 1 || !concernsOneCall(error)) throw error;
+        for (const call of calls) {
+          await upload([call]).catch((own: unknown) => {
+            if (!concernsOneCall(own)) throw own;
+            this.#fail([call], own);
+          });
+        }
+        calls = calls.filter((call) => !call.isSettled);
+        return upload(calls);
+      });
+      for (const part of parts) {
         await this.#start(part, calls.slice(0, part.items.length));
         calls.splice(0, part.items.length);
       }
@@ -110,22 +125,27 @@ export class Batch {
     const { signal } = this.#stop;
     const answered = new Set<Pending>();
     let listedAs: string | undefined;
-    const receive = async (call: Pending, row: Row, id: string): Promise<void> => {
-      const { index, value, error } = await outcomeOf(this.#http, row, signal);
+    const receive = async (call: Pending, row: Row, job: CallJob): Promise<void> => {
+      const { index, value, error } = await outcomeOf(this.#http, row, signal).finally(() => {
+        job.acknowledge(row);
+      });
       // The error names its job, so one job with an error stays for inspection.
       if (error !== undefined) listedAs = `error ${String(part.submission.fields['name'])}`;
-      if (error !== undefined) throw errorOf(error, id, index);
+      if (error !== undefined) throw errorOf(error, job.id, index);
       if (this.#settle(call)) call.resolve(value);
     };
     const job = await this.#session.start({
       ...part,
       signal,
-      onRow: (row, id) => {
+      onRow: (row, job) => {
         const call = calls[row.index ?? 0];
         if (call === undefined) return;
         answered.add(call);
-        if (call.isSettled) return;
-        receive(call, row, id).catch((error: unknown) => {
+        if (call.isSettled) {
+          job.acknowledge(row);
+          return;
+        }
+        receive(call, row, job).catch((error: unknown) => {
           this.#fail([call], error);
         });
       },
@@ -138,6 +158,12 @@ export class Batch {
     if (signal.aborted) close();
     else signal.addEventListener('abort', close);
   }
+}
+
+/** Whether an argument is too large for the server or its quota, or is a Blob that cannot be read. */
+function concernsOneCall(error: unknown): boolean {
+  if (error instanceof ClusterError) return error.status === 413 || error.status === 507;
+  return error instanceof DOMException && ['NotReadableError', 'NotFoundError'].includes(error.name);
 }
 
 const FINISHED = new DOMException('All calls are settled', 'AbortError');

@@ -3,13 +3,16 @@
 import { ClusterError, errorOf } from './errors.js';
 import type { Http } from './http.js';
 import type { Part } from './items.js';
-import { Job } from './jobs.js';
-import { type Row, outcomeOf } from './results.js';
+import { type End, type Row, follow, outcomeOf } from './results.js';
 import type { CallJob, Session } from './session.js';
 import { throwIfAborted, unlessAborted } from './waiting.js';
 
 /** Beyond this, results stay on the server until they are read. */
 const MAX_UNREAD_BYTES = 32 << 20;
+/** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
+const MAX_EARLY_FILE_ROWS = 8;
+/** Reading past this many results is cheaper than a new request. */
+const MAX_SCANNED_ROWS = 64;
 
 export class ChunkResults {
   /** Resolves when the devices have no more work in this job. */
@@ -19,6 +22,13 @@ export class ChunkResults {
   readonly #signal: AbortSignal;
   readonly #count: number;
   readonly #unread = new Map<number, Row>();
+  /** The `seq` of each item whose result did not fit into `#unread`. */
+  readonly #dropped = new Map<number, number>();
+  /** After an overflow, the stream from which results are fetched as they are needed, and the last `seq` read from it. */
+  #backlog: { readonly rows: AsyncGenerator<Row, End | undefined>; seq: number } | undefined;
+  #pausing: Promise<void> | undefined;
+  #isBeingRead = false;
+  #earlyFileRows = 0;
   #unreadBytes = 0;
   #received = 0;
   #isOverflowing = false;
@@ -34,8 +44,8 @@ export class ChunkResults {
     this.accepted = session.start({
       ...part,
       signal,
-      onRow: (row) => {
-        this.#add(row);
+      onRow: (row, job) => {
+        this.#add(row, job);
         if (this.#received === this.#count) markEnded();
       },
       onEnd: (error) => {
@@ -46,49 +56,82 @@ export class ChunkResults {
     });
   }
 
-  #add(row: Row): void {
+  #add(row: Row, job: CallJob): void {
     this.#received += 1;
-    if (this.#isOverflowing) return;
+    if (row.hasFiles === true && !this.#isBeingRead && (this.#earlyFileRows += 1) === MAX_EARLY_FILE_ROWS) {
+      this.#pausing = job.setPaused(true).catch(() => undefined);
+    }
+    this.#keep(row);
+    this.#isOverflowing = this.#unreadBytes > MAX_UNREAD_BYTES;
+    if (this.#isOverflowing) job.skipRows();
+    this.#wake();
+  }
+
+  #keep(row: Row): void {
+    this.#dropped.delete(row.index ?? 0);
     this.#unread.set(row.index ?? 0, row);
     this.#unreadBytes += row.size ?? 0;
-    this.#isOverflowing = this.#unreadBytes > MAX_UNREAD_BYTES;
-    if (this.#isOverflowing) {
-      void this.accepted.then((job) => {
-        job.skipRows();
-      });
-    }
-    this.#wake();
   }
 
   /** Yields the values, and throws the first error. */
   async *values<Result>(): AsyncGenerator<Result, void, undefined> {
-    const { id } = await this.accepted;
-    let next = 0;
-    while (next < this.#count) {
-      throwIfAborted(this.#signal);
-      const row = this.#unread.get(next);
-      if (row === undefined) {
-        if (this.#isOverflowing || this.#end !== undefined) break;
-        await unlessAborted(new Promise<void>((resolve) => (this.#wake = resolve)), this.#signal);
-        continue;
-      }
-      this.#unread.delete(next);
-      this.#unreadBytes -= row.size ?? 0;
-      const { value, error } = await outcomeOf<Result>(this.#http, row, this.#signal);
-      if (error !== undefined) throw errorOf(error, id, next);
-      next += 1;
-      yield value;
-    }
-    if (next < this.#count && this.#isOverflowing) {
-      this.#unread.clear();
-      for await (const { index, value, error } of new Job(this.#http, id).resultsFrom<Result>(next, 'index', this.#signal)) {
-        if (error !== undefined) throw errorOf(error, id, index);
-        next += 1;
+    const job = await this.accepted;
+    this.#isBeingRead = true;
+    await this.#pausing?.then(() => job.setPaused(false));
+    try {
+      for (let index = 0; index < this.#count; index += 1) {
+        throwIfAborted(this.#signal);
+        const row = this.#unread.get(index) ?? (await this.#receive(job, index));
+        this.#unread.delete(index);
+        this.#unreadBytes -= row.size ?? 0;
+        const { value, error } = await outcomeOf<Result>(this.#http, row, this.#signal);
+        job.acknowledge(row);
+        if (error !== undefined) throw errorOf(error, job.id, index);
+        if (index + 1 === this.#count) this.#received = this.#count;
         yield value;
       }
-      this.#received = next;
+    } finally {
+      await this.#backlog?.rows.return(undefined);
     }
-    if (next < this.#count) throw this.#end?.error ?? new ClusterError(`Job ${id} ended without all of its results`);
+  }
+
+  /** Waits until the result of an item is in `#unread`. */
+  async #receive(job: CallJob, index: number): Promise<Row> {
+    for (;;) {
+      const row = this.#unread.get(index);
+      if (row !== undefined) return row;
+      if (this.#isOverflowing) await this.#fetch(job, index);
+      else if (this.#end !== undefined) throw this.#failure(job);
+      else await unlessAborted(new Promise<void>((resolve) => (this.#wake = resolve)), this.#signal);
+    }
+  }
+
+  /** Reads one more result on the way to that of `wanted`. Once results are freed, the server only has completion order. */
+  async #fetch(job: CallJob, wanted: number): Promise<void> {
+    const { receipts } = job;
+    const after = (this.#dropped.get(wanted) ?? receipts.arrived + 1) - 1;
+    const oldest = Math.max(receipts.finished, after - MAX_SCANNED_ROWS);
+    if (this.#backlog === undefined || this.#backlog.seq > after || this.#backlog.seq < oldest) {
+      await this.#backlog?.rows.return(undefined);
+      this.#backlog = { rows: follow(this.#http, job.id, 'done', after, this.#signal), seq: after };
+    }
+    const step = await this.#backlog.rows.next().catch((error: unknown) => {
+      throw this.#end?.error ?? error;
+    });
+    if (step.done === true) {
+      await unlessAborted(this.ended, this.#signal);
+      throw this.#failure(job);
+    }
+    const { index = 0, seq = 0 } = step.value;
+    this.#backlog.seq = seq;
+    receipts.arrive(seq);
+    if (index < wanted || this.#unread.has(index)) return;
+    if (index === wanted || this.#unreadBytes <= MAX_UNREAD_BYTES) this.#keep(step.value);
+    else this.#dropped.set(index, seq);
+  }
+
+  #failure({ id }: CallJob): Error {
+    return this.#end?.error ?? new ClusterError(`Job ${id} ended without all of its results`);
   }
 
   /** See `CallJob.close`. */

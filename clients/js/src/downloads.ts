@@ -8,6 +8,7 @@ import { Pauses, sleep, throwIfAborted } from './waiting.js';
 
 /** Devices choose the files, so their total is bounded. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;
+const PARALLEL_FILES = 4;
 const RESUME_LIMIT_MS = 5 * 60_000;
 const HASH = /^[0-9a-f]{64}$/;
 
@@ -16,11 +17,13 @@ export class BadResultError extends Error {}
 
 type Holder = Record<string, unknown>;
 
-interface Reference {
+interface Place {
   readonly holder: Holder;
   readonly name: string;
-  readonly hash: string;
 }
+
+const tooLarge = (): Error =>
+  new BadResultError(`the files of the result exceed ${String(MAX_RESULT_BYTES)} bytes: return less per item`);
 
 /** The downloads of one result. */
 export class Downloads {
@@ -41,13 +44,26 @@ export class Downloads {
     const whole = (value as Holder)['json'] === true ? hashIn(value as Holder, 2) : undefined;
     const root = { value: whole === undefined ? value : parse(await this.#download(whole), whole) };
     const references = this.#resolveBuffers(root);
-    await Promise.all(references.map(async ({ holder, name, hash }) => (holder[name] = await this.#download(hash))));
+    // A device chooses the number of files, so they are not all queued at once.
+    const files = references.entries();
+    const work = async (): Promise<void> => {
+      for (const [hash, places] of files) await this.#fill(hash, places);
+    };
+    await Promise.all(Array.from({ length: Math.min(references.size, PARALLEL_FILES) }, work));
     return root.value;
   }
 
-  /** Puts the buffers in place, and returns the references to files. */
-  #resolveBuffers(root: Holder): Reference[] {
-    const references: Reference[] = [];
+  /** Downloads a file once. Each place gets its own copy, since equal buffers need not have been the same one. */
+  async #fill(hash: string, places: readonly Place[]): Promise<void> {
+    const bytes = await this.#download(hash);
+    this.#bytesLeft -= bytes.length * (places.length - 1);
+    if (this.#bytesLeft < 0) throw tooLarge();
+    for (const [number, { holder, name }] of places.entries()) holder[name] = number === 0 ? bytes : bytes.slice();
+  }
+
+  /** Puts the buffers in place, and returns the places of each file by its hash. */
+  #resolveBuffers(root: Holder): Map<string, Place[]> {
+    const references = new Map<string, Place[]>();
     const holders = [root];
     for (let holder = holders.pop(); holder !== undefined; holder = holders.pop()) {
       for (const name of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
@@ -56,8 +72,9 @@ export class Downloads {
         const buffer = typeof member['$bytes'] === 'number' ? this.#buffers[member['$bytes']] : undefined;
         const hash = hashIn(member, 1);
         if (buffer !== undefined) holder[name] = buffer;
-        else if (hash !== undefined) references.push({ holder, name: String(name), hash });
-        else holders.push(member);
+        else if (hash === undefined) holders.push(member);
+        else if (references.has(hash)) references.get(hash)?.push({ holder, name: String(name) });
+        else references.set(hash, [{ holder, name: String(name) }]);
       }
     }
     return references;
@@ -89,7 +106,7 @@ export class Downloads {
       for (;;) {
         if (this.#bytesLeft < 0) {
           await body.return(false);
-          throw new BadResultError(`the files of the result exceed ${String(MAX_RESULT_BYTES)} bytes: return less per item`);
+          throw tooLarge();
         }
         const step = await body.next();
         if (step.done === true && step.value) return joined(chunks, length);

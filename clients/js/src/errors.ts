@@ -15,6 +15,10 @@ export class ClusterError extends Error {
   }
 }
 
+export function warn(text: string): void {
+  console.warn(`cluster-client: ${harmless(text)}`);
+}
+
 const shownNotes = new WeakMap<object, Set<string>>();
 
 /** Shows a note of the server, once for each client. Notes that differ only in their numbers count as one. */
@@ -22,7 +26,7 @@ export function notify(client: object, note: string | null | undefined): void {
   if (!note) return;
   const shown = shownNotes.get(client) ?? new Set();
   const kind = note.replace(/\d[\d.,]*/g, '');
-  if (!shown.has(kind)) console.warn(`cluster-client: ${harmless(note)}`);
+  if (!shown.has(kind)) warn(note);
   shownNotes.set(client, shown.add(kind));
 }
 

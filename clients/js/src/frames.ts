@@ -1,13 +1,16 @@
 /** The response of `POST /api/calls`: lines of JSON, some of which are followed by raw buffers. */
 
 import { ClusterError } from './errors.js';
-import type { Row } from './results.js';
-import { decode } from './values.js';
+import type { Blocked } from './notices.js';
+import { type Row, parseLine } from './results.js';
 
 /** A line about a job. It is a result if it has a `seq`. */
 export interface Frame extends Row {
   readonly jobId: string;
   readonly accepted?: boolean;
+  /** With `accepted`: whether the server frees results that are acknowledged. */
+  readonly acknowledge?: boolean;
+  readonly progress?: Blocked;
   readonly note?: string | null;
   readonly end?: Ending;
 }
@@ -52,9 +55,9 @@ export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
 
 function parse(text: string): Frame {
   try {
-    const line = decode(text) as Omit<Frame, 'buffers'> & { readonly buffers?: readonly number[] };
+    const line = parseLine(text) as unknown as Omit<Frame, 'buffers'> & { readonly buffers?: readonly number[] };
     const buffers = line.buffers?.map((length) => new Uint8Array(length)) ?? [];
-    return { ...line, buffers, size: buffers.reduce((sum, { length }) => sum + length, text.length) };
+    return { ...line, buffers, size: buffers.reduce((sum, { length }) => sum + length, line.size ?? 0) };
   } catch (cause) {
     throw new ClusterError('The response to /api/calls is not from a cluster server: check its address', { cause });
   }

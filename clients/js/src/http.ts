@@ -6,6 +6,7 @@
  */
 
 import { ClusterError } from './errors.js';
+import { WaitNotices } from './notices.js';
 import { Pauses, Semaphore, Tie, sleep, throwIfAborted } from './waiting.js';
 
 /** A server that never answered is probably not there, and its address wrong. */
@@ -16,6 +17,8 @@ const ANSWER_LIMIT_MS = 60_000;
 /** The server sends an empty line every 15 s. */
 const LONGEST_SILENCE_MS = 45_000;
 const PASSING = new Set([408, 425, 429, 502, 503, 504]);
+/** Node's codes for certificates that it rejects. */
+const BAD_CERTIFICATE = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 
 export interface Request {
   readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT';
@@ -28,6 +31,8 @@ export interface Request {
   readonly limitMs?: number;
   /** Whether a try that has begun is brought to its end when `signal` is aborted. */
   readonly finishes?: boolean;
+  /** Nobody waits for it, so its retries get no warning. */
+  readonly isQuiet?: boolean;
 }
 
 /** What the server says when it refuses. */
@@ -54,6 +59,7 @@ export class Http {
   readonly transfers = new Semaphore(4);
   /** Hashes of files that were uploaded. The server may have deleted them since. */
   readonly uploaded = new Set<string>();
+  readonly notices = new WaitNotices();
   readonly #base: string;
   /** Headers that show the key. */
   readonly #shown: Readonly<Record<string, string>>;
@@ -154,17 +160,22 @@ export class Http {
   /** What `attempt` gives, which is tried again as long as that may help. */
   async #insist<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
     const pauses = new Pauses(this.#hasAnswered ? OUTAGE_MS : FIRST_CONTACT_MS);
-    for (;;) {
-      throwIfAborted(request.signal);
-      try {
-        return await attempt();
-      } catch (error) {
+    try {
+      for (;;) {
         throwIfAborted(request.signal);
-        if (error instanceof ClusterError && !isPassing(error)) throw error;
-        const pause = pauses.next(error instanceof RefusedError ? error.retryAfterMs : undefined);
-        if (pause === null) throw error instanceof ClusterError ? error : this.#unreachable(error);
-        await sleep(pause, request.signal);
+        try {
+          return await attempt();
+        } catch (error) {
+          throwIfAborted(request.signal);
+          const pause = isPassing(error) ? pauses.next(error instanceof RefusedError ? error.retryAfterMs : undefined) : null;
+          if (pause === null) throw error instanceof ClusterError ? error : this.#unreachable(error);
+          const problem = error instanceof ClusterError ? `is unavailable: ${error.message}` : 'cannot be reached';
+          if (request.isQuiet !== true) this.notices.set(pauses, { waiting: `${this.#base}, which ${problem}` });
+          await sleep(pause, request.signal);
+        }
       }
+    } finally {
+      this.notices.clear(pauses);
     }
   }
 
@@ -205,10 +216,8 @@ export class Http {
   }
 
   #unreachable(cause: unknown): ClusterError {
-    // Node hides the reason one level below.
-    const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
-    const code = (inner as { code?: unknown } | undefined)?.code;
-    const why = inner instanceof Error ? inner.message || String(code) : String(inner);
+    const { message, code } = networkError(cause);
+    const why = message || code;
     return new ClusterError(
       `Cannot reach ${this.#base}: ${why}. Is the server running? Set CLUSTER_HOST to its address`,
       { cause },
@@ -216,7 +225,15 @@ export class Http {
   }
 }
 
-function isPassing(error: ClusterError): boolean {
+function networkError(error: unknown): { message: string; code: string } {
+  // Node hides the reason one level below.
+  const inner = error instanceof Error && error.cause instanceof Error ? error.cause : error;
+  const code = String((inner as { code?: unknown } | undefined)?.code);
+  return { message: inner instanceof Error ? inner.message : String(inner), code };
+}
+
+function isPassing(error: unknown): boolean {
+  if (!(error instanceof ClusterError)) return !BAD_CERTIFICATE.test(networkError(error).code);
   if (error.status === undefined) return false;
   // A first try with this `Idempotency-Key` is still at work.
   const isAtWork = error.status === 409 && error instanceof RefusedError && error.retryAfterMs !== undefined;

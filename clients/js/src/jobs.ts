@@ -3,7 +3,7 @@
 import { ClusterError, errorOf, notify } from './errors.js';
 import { type Http, RefusedError } from './http.js';
 import { type LogLine, logsOf } from './logs.js';
-import { type End, type Order, type Outcome, follow } from './results.js';
+import { type Order, type Outcome, follow, outcomeOf } from './results.js';
 import { storeFile } from './storage.js';
 import { Pauses, sleep } from './waiting.js';
 
@@ -170,7 +170,7 @@ export class Job<Value = unknown> {
    * keeps all values the list of them. Throws the first error of the program, if there is one.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
-    const state = await this.#end(signal);
+    const state = await this.#end(signal).finally(this.#explainWaits());
     if (state.status === 'failed') throw failure(this.id, state);
     const { reducer, aggregate } = state.result ?? {};
     if (reducer !== undefined && reducer.type !== 'collect') return aggregate as Value;
@@ -189,19 +189,31 @@ export class Job<Value = unknown> {
   async *results<Item = Value extends readonly (infer One)[] ? One : Value>(
     { signal, order = 'index' }: Abortable & { readonly order?: Order } = {},
   ): AsyncGenerator<Outcome<Item>, void, undefined> {
-    yield* this.resultsFrom<Item>(0, order, signal);
+    const rows = follow(this.#http, this.id, order, 0, signal);
+    const stopExplaining = this.#explainWaits();
+    try {
+      for (;;) {
+        const step = await rows.next();
+        if (step.done !== true) yield await outcomeOf<Item>(this.#http, step.value, signal);
+        else if (step.value?.status === 'done') return;
+        else if (step.value?.status === 'cancelled') throw failure(this.id, { controlState: 'cancelled', error: null });
+        else throw failure(this.id, await this.status({ signal }));
+      }
+    } finally {
+      stopExplaining();
+      await rows.return(undefined);
+    }
   }
 
   /** What its shards have printed so far. With `follow`, also what they print until the job has ended. */
-  logs({ signal, follow = false }: Abortable & { readonly follow?: boolean } = {}): AsyncGenerator<LogLine, void, undefined> {
+  async *logs({ signal, follow = false }: Abortable & { readonly follow?: boolean } = {}): AsyncGenerator<LogLine, void, undefined> {
     const hasEnded = async (): Promise<boolean> => ['done', 'failed'].includes((await this.status({ signal })).status);
-    return logsOf(this.#http, this.id, follow ? hasEnded : undefined, signal);
-  }
-
-  /** @internal The results from an index on. */
-  async *resultsFrom<Item>(from: number, order: Order, signal?: AbortSignal): AsyncGenerator<Outcome<Item>, void, undefined> {
-    const end = yield* follow<Item>(this.#http, this.id, from, order, signal);
-    if (end.status !== 'done') throw await this.failure(end, signal);
+    const stopExplaining = this.#explainWaits();
+    try {
+      yield* logsOf(this.#http, this.id, follow ? hasEnded : undefined, signal);
+    } finally {
+      stopExplaining();
+    }
   }
 
   /** Ends it without a result. One that has ended stays as it is. */
@@ -218,10 +230,13 @@ export class Job<Value = unknown> {
     await this.cancel({ signal: AbortSignal.timeout(ABANDON_LIMIT_MS) }).catch(() => undefined);
   }
 
-  /** @internal Why it ended without all of its results. */
-  async failure({ status }: Pick<End, 'status'>, signal?: AbortSignal): Promise<ClusterError> {
-    if (status === 'cancelled') return failure(this.id, { controlState: 'cancelled', error: null });
-    return failure(this.id, await this.status({ signal }));
+  /** Warns of the reasons why the job waits, until it has ended or the returned function is called. */
+  #explainWaits(): () => void {
+    return this.#http.notices.poll(async (signal) => {
+      const state = await this.status({ signal });
+      if (state.status === 'done' || state.status === 'failed') return undefined;
+      return state.controlState === 'paused' ? { waiting: 'the job to be resumed, because it is paused' } : state;
+    });
   }
 
   async #end(signal?: AbortSignal): Promise<Ended> {

@@ -17,6 +17,14 @@ export function serverOfPage(): string | undefined {
   return document === undefined || location === undefined ? undefined : new URL('.', location.href).href;
 }
 
+/** A timer that does not keep the process alive. */
+export function backgroundTimeout(ms: number, task: () => void): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(task, ms);
+  // A number in browsers.
+  (timer as Partial<NodeJS.Timeout>).unref?.();
+  return timer;
+}
+
 const exitTasks = new Set<() => void>();
 
 function runExitTasks(): void {
@@ -26,9 +34,7 @@ function runExitTasks(): void {
 /** Calls `task` after `ms`, or earlier if the process has nothing else to do. The returned function cancels both. */
 export function beforeExit(ms: number, task: () => void): () => void {
   const { process } = globalThis as { process?: Partial<NodeJS.Process> };
-  const timer = setTimeout(task, ms);
-  // A number in browsers.
-  (timer as Partial<NodeJS.Timeout>).unref?.();
+  const timer = backgroundTimeout(ms, task);
   if (exitTasks.size === 0) process?.on?.('beforeExit', runExitTasks);
   exitTasks.add(task);
   return () => {

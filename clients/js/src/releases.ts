@@ -1,39 +1,84 @@
-/** Finished call jobs that the server may delete. They go with the next submission, or soon after, or at exit. */
+/**
+ * Call jobs that the server may delete, and results that it may free. They go with the next submission, or soon after,
+ * or at exit.
+ */
 
 import type { Http } from './http.js';
-import { beforeExit } from './platform.js';
+import { backgroundTimeout, beforeExit } from './platform.js';
 
 const DELAY_MS = 1_000;
 const REQUEST_LIMIT_MS = 2_000;
 const MAX_PER_REQUEST = 256;
+/** With this much to free, the request goes out at once: devices may be waiting for the space. */
+export const URGENT_BYTES = 4 << 20;
+
+/** Fields of `POST /api/calls`. Older servers reject `received`, so it is left out when it is empty. */
+export interface Freed {
+  readonly release: readonly string[];
+  readonly received?: Readonly<Record<string, number>>;
+}
 
 export class Releases {
   readonly #http: Http;
+  readonly #hasRunningJobs: () => boolean;
   readonly #jobs: string[] = [];
+  readonly #received = new Map<string, number>();
+  #bytes = 0;
+  #isFlushing = false;
   #unschedule: (() => void) | undefined;
 
-  constructor(http: Http) {
+  constructor(http: Http, hasRunningJobs: () => boolean) {
     this.#http = http;
+    this.#hasRunningJobs = hasRunningJobs;
   }
 
-  add(jobs: readonly string[]): void {
-    this.#jobs.push(...jobs);
-    if (this.#jobs.length > 0) this.#unschedule ??= beforeExit(DELAY_MS, () => void this.#flush());
+  /** `bytes` is about how much the server can free. */
+  add(freed: Freed, bytes = 0): void {
+    this.#keep(freed);
+    this.#bytes += bytes;
+    if (this.#bytes >= URGENT_BYTES) void this.#flush();
+    else if (!this.#isEmpty()) this.#unschedule ??= beforeExit(DELAY_MS, () => void this.#flush());
   }
 
   /** Removes as many as one request takes. */
-  take(): string[] {
-    return this.#jobs.splice(0, MAX_PER_REQUEST);
+  take(): Freed {
+    const release = this.#jobs.splice(0, MAX_PER_REQUEST);
+    const received = Array.from(this.#received).slice(0, MAX_PER_REQUEST);
+    for (const [job] of received) this.#received.delete(job);
+    this.#bytes = 0;
+    return received.length === 0 ? { release } : { release, received: Object.fromEntries(received) };
+  }
+
+  #keep({ release, received = {} }: Freed): void {
+    for (const [job, seq] of Object.entries(received)) this.#received.set(job, Math.max(seq, this.#received.get(job) ?? 0));
+    for (const job of release) this.#received.delete(job);
+    this.#jobs.push(...release);
+  }
+
+  #isEmpty(): boolean {
+    return this.#jobs.length + this.#received.size === 0;
   }
 
   async #flush(): Promise<void> {
     this.#unschedule?.();
     this.#unschedule = undefined;
-    while (this.#jobs.length > 0) {
-      const body = JSON.stringify({ release: this.take() });
-      const request = { method: 'POST', path: '/api/calls', headers: { 'content-type': 'application/json' }, body } as const;
-      // A failure only leaves jobs on the server, which is no reason to keep the program from ending.
-      await this.#http.ask({ ...request, signal: AbortSignal.timeout(REQUEST_LIMIT_MS) }).catch(() => undefined);
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    while (!this.#isEmpty() && (await this.#send(this.take())));
+    this.#isFlushing = false;
+  }
+
+  /** Returns whether it succeeded. */
+  async #send(freed: Freed): Promise<boolean> {
+    const request = { method: 'POST', path: '/api/calls', headers: { 'content-type': 'application/json' }, isQuiet: true } as const;
+    try {
+      await this.#http.ask({ ...request, body: JSON.stringify(freed), signal: AbortSignal.timeout(REQUEST_LIMIT_MS) });
+      return true;
+    } catch {
+      this.#keep(freed);
+      // Running jobs may need the space. Otherwise this is no reason to keep the program from ending.
+      if (this.#hasRunningJobs()) backgroundTimeout(DELAY_MS, () => void this.#flush());
+      return false;
     }
   }
 }

@@ -32,6 +32,24 @@ export interface Row {
   readonly buffers?: readonly Uint8Array[];
   /** Its approximate size in bytes. */
   readonly size?: number;
+  /** Whether it may refer to stored files. */
+  readonly hasFiles?: boolean;
+}
+
+/** The fields that the server writes before and after a device's value. */
+const HEAD = /^\{"index":\d+(?:,"seq":\d+)?/;
+const TAIL = /(?:,"buffers":\[[\d,]*\])?,"jobId":"[^"]*"\}\s*$/;
+
+/** Parses a line of a result stream. An unreadable value becomes the error of its item. */
+export function parseLine(text: string): Row {
+  try {
+    return Object.assign(decode(text) as Row, { size: text.length, hasFiles: text.includes('"$file"') });
+  } catch (cause) {
+    const head = HEAD.exec(text)?.[0];
+    if (head === undefined) throw new ClusterError('The results are not from a cluster server: check its address', { cause });
+    const error: ItemError = { type: 'InvalidResult', message: 'the result is not valid JSON' };
+    return { ...(JSON.parse(head + (TAIL.exec(text)?.[0] ?? '}')) as Row), error };
+  }
 }
 
 /** Completes a row with its buffers and files. A file that is missing or wrong fails only this item. */
@@ -51,29 +69,35 @@ export async function outcomeOf<Value>(http: Http, row: Row, signal?: AbortSigna
 
 /** A server that starts anew tells again after a while; one that never does has lost its store. */
 const SILENT_LIMIT_MS = 5 * 60_000;
+const HEALTHY_STREAM_MS = 20_000;
 
-/** Follows the results of a job until it has ended, over as many connections as that takes. */
-export async function* follow<Value>(
+/**
+ * Follows the results of a job until it has ended, over as many connections as that takes. `skipped` is the number of
+ * results to leave out.
+ */
+export async function* follow(
   http: Http,
   job: string,
-  from: number,
   order: Order,
+  skipped: number,
   signal?: AbortSignal,
-): AsyncGenerator<Outcome<Value>, End, undefined> {
-  let place = order === 'done' ? 'order=done&after=0' : `from=${String(from)}`;
+): AsyncGenerator<Row, End | undefined, undefined> {
+  let place = `${order === 'done' ? 'order=done&after' : 'from'}=${String(skipped)}`;
   let pauses = new Pauses(SILENT_LIMIT_MS);
   for (;;) {
     let isMoving = false;
+    const openedAt = Date.now();
     const path = `/api/jobs/${job}/results?follow=1&${place}`;
     for await (const text of http.lines({ path, signal })) {
-      const line = decode(text) as Row & { readonly end?: End };
+      const line = parseLine(text) as Row & { readonly end?: End };
       if (line.end !== undefined) return line.end;
       const { index = 0, seq } = line;
       place = seq === undefined ? `from=${String(index + 1)}` : `order=done&after=${String(seq)}`;
       isMoving = true;
-      yield await outcomeOf<Value>(http, line, signal);
+      yield line;
     }
-    if (isMoving) pauses = new Pauses(SILENT_LIMIT_MS);
+    // A proxy may cut the stream of a job that has no results for a long time.
+    if (isMoving || Date.now() - openedAt > HEALTHY_STREAM_MS) pauses = new Pauses(SILENT_LIMIT_MS);
     const pause = pauses.next();
     if (pause === null) throw new ClusterError(`The result stream of job ${job} keeps disconnecting`);
     await sleep(pause, signal);

@@ -7,9 +7,10 @@
 
 import { ClusterError, notify } from './errors.js';
 import { type Ending, type Frame, framesOf } from './frames.js';
-import { type Http, randomId } from './http.js';
+import { type Http, RefusedError, randomId } from './http.js';
 import { Job, type Submission, withFiles } from './jobs.js';
-import { Releases } from './releases.js';
+import { Receipts } from './receipts.js';
+import { Releases, URGENT_BYTES } from './releases.js';
 import type { Row } from './results.js';
 import { jsonBody } from './storage.js';
 import { Pauses, sleep, throwIfAborted, unlessAborted } from './waiting.js';
@@ -28,7 +29,7 @@ export interface CallRequest {
   /** Each as JSON. */
   readonly items: readonly string[];
   /** Called once for each item, in completion order. */
-  readonly onRow: (row: Row, job: string) => void;
+  readonly onRow: (row: Row, job: CallJob) => void;
   /** Called after the last row, unless the job was closed before. */
   readonly onEnd: (error: Error | undefined, job: string) => void;
   /** Stops the submission. One that may have been accepted is waited for, so that its job can be closed. */
@@ -38,6 +39,11 @@ export interface CallRequest {
 /** An accepted job. */
 export interface CallJob {
   readonly id: string;
+  readonly receipts: Receipts;
+  /** Lets the server free a result whose files were downloaded, or which was discarded. */
+  acknowledge(row: Row): void;
+  /** Pauses or resumes the job on the server. A job that has ended stays as it is. */
+  setPaused(isPaused: boolean): Promise<void>;
   /** Stops the rows, but still follows the job, so that the server does not take it for abandoned. */
   skipRows(): void;
   /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first to be `listedAs` this. */
@@ -46,7 +52,10 @@ export interface CallJob {
 
 interface Followed {
   readonly request: CallRequest;
+  readonly handle: CallJob;
   readonly startedAt: number;
+  /** By this client, which needs no warning about it. */
+  isPaused: boolean;
   endedAt?: number;
   seq: number;
   stream: Stream;
@@ -71,7 +80,7 @@ export class Session {
 
   constructor(http: Http) {
     this.#http = http;
-    this.#releases = new Releases(http);
+    this.#releases = new Releases(http, () => this.#jobs.size > 0);
   }
 
   /** Resolves when the server has committed the job. */
@@ -89,12 +98,12 @@ export class Session {
     const job = `${JSON.stringify(request.submission.fields).slice(0, -1)},"items":[${request.items.join()}]}`;
     const key = randomId();
     const pauses = new Pauses(RECONNECT_LIMIT_MS);
-    const release = this.#releases.take();
+    const freed = this.#releases.take();
     try {
       for (;;) {
         const stream = { jobs: new Set<string>(), connection: new AbortController(), isConnected: true };
         const inherited = this.#jobsToTakeOver();
-        const body = `{"job":${job},"follow":${this.#cursors(inherited)},"release":${JSON.stringify(release)}}`;
+        const body = `{"job":${job},"follow":${this.#cursors(inherited)},${JSON.stringify(freed).slice(1)}`;
         const frames = await this.#open(stream, body, { key, signal: request.signal });
         let first: IteratorResult<Frame[]>;
         do first = await frames.next();
@@ -102,7 +111,7 @@ export class Session {
         const [accepted, ...others] = first.done === true ? [] : first.value;
         if (accepted?.accepted === true) {
           notify(this.#http, accepted.note);
-          const handle = this.#add(accepted.jobId, request, stream);
+          const handle = this.#add(accepted, request, stream);
           for (const id of inherited) this.#move(id, stream);
           void this.#follow(stream, others, frames);
           return handle;
@@ -111,7 +120,7 @@ export class Session {
         await backOff(pauses, request.signal);
       }
     } catch (error) {
-      this.#releases.add(release);
+      this.#releases.add(freed);
       throwIfAborted(request.signal);
       if (!(error instanceof ClusterError) || error.status !== 404) throw error;
       const advice = 'The server has no route /api/calls: upgrade it, or check the base path of its address';
@@ -138,27 +147,47 @@ export class Session {
     const options = submitting
       ? { headers: { ...content.headers, 'idempotency-key': submitting.key }, signal: submitting.signal, finishes: true }
       : { signal: connection.signal };
-    return framesOf(this.#http.chunks({ method: 'POST', path: '/api/calls', ...content, ...options }, connection.signal));
+    const path = submitting ? '/api/calls?acknowledge=1' : '/api/calls';
+    return framesOf(this.#http.chunks({ method: 'POST', path, ...content, ...options }, connection.signal));
   }
 
-  #add(id: string, request: CallRequest, stream: Stream): CallJob {
-    const job: Followed = { request, stream, seq: 0, startedAt: Date.now() };
-    this.#jobs.set(id, job);
-    this.#streams.add(stream);
-    stream.jobs.add(id);
-    return {
+  #add({ jobId: id, acknowledge }: Frame, request: CallRequest, stream: Stream): CallJob {
+    const receipts = new Receipts();
+    const free = (seq: number, bytes?: number): void => {
+      if (acknowledge === true && seq > 0) this.#releases.add({ release: [], received: { [id]: seq } }, bytes);
+    };
+    const handle: CallJob = {
       id,
+      receipts,
+      acknowledge: ({ seq = 0, size, hasFiles }) => {
+        receipts.finish(seq);
+        free(receipts.finished, hasFiles === true ? URGENT_BYTES : size);
+      },
+      setPaused: async (isPaused) => {
+        job.isPaused = isPaused;
+        const path = `/api/jobs/${id}/${isPaused ? 'pause' : 'resume'}`;
+        await this.#http.ask({ method: 'POST', path, signal: request.signal }).catch((error: unknown) => {
+          if (!(error instanceof RefusedError && error.refusal.error === 'terminal')) throw error;
+        });
+      },
       skipRows: () => {
         job.seq = Number.MAX_SAFE_INTEGER;
         if (this.#jobs.has(id)) job.stream.connection.abort();
       },
       close: async (isFinished, listedAs) => {
+        this.#http.notices.clear(id);
         this.#remove(id, isFinished && job.stream.isConnected ? job.stream : undefined);
         if (!isFinished) await new Job(this.#http, id).abandon();
         const isLong = (job.endedAt ?? Date.now()) - job.startedAt >= LISTED_AFTER_MS;
-        if (!this.#isFirst(listedAs) && !isLong) this.#releases.add([id]);
+        if (!this.#isFirst(listedAs) && !isLong) this.#releases.add({ release: [id] });
+        else if (isFinished) free(Math.max(job.seq, receipts.arrived));
       },
     };
+    const job: Followed = { request, handle, stream, seq: 0, startedAt: Date.now(), isPaused: false };
+    this.#jobs.set(id, job);
+    this.#streams.add(stream);
+    stream.jobs.add(id);
+    return handle;
   }
 
   #isFirst(name: string | undefined): boolean {
@@ -208,19 +237,22 @@ export class Session {
   }
 
   #deliver(frame: Frame, stream: Stream): void {
-    const { jobId: id, seq = 0, end } = frame;
+    const { jobId: id, seq = 0, end, progress } = frame;
     const job = this.#jobs.get(id);
     if (job === undefined) return;
     if (end !== undefined) this.#end(id, stream, failureOf(id, end));
+    if (progress !== undefined) this.#http.notices.set(id, job.isPaused ? {} : progress);
     if (seq <= job.seq) return;
     job.seq = seq;
-    job.request.onRow(frame, id);
+    job.handle.receipts.arrive(seq);
+    job.request.onRow(frame, job.handle);
   }
 
   #end(id: string, stream: Stream, error: Error | undefined): void {
     const job = this.#jobs.get(id);
     if (job === undefined) return;
     this.#remove(id, stream);
+    this.#http.notices.clear(id);
     job.endedAt = Date.now();
     job.request.onEnd(error, id);
   }

@@ -29,7 +29,7 @@ const LOCAL: UserFile = {
 /** Looks for what is not given, in the same order as the `cluster` command. */
 export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), key = variable('CLIENT_API_KEY')): Account {
   if (address !== undefined && key !== undefined) return { host: address, key };
-  const [login, local] = [savedLogin(), parsed(read(LOCAL)?.text)];
+  const [login, local] = [savedLogin(), runningCluster()];
   // Another server's key is not meant for the local one.
   const host = address ?? login?.host ?? (key === undefined || key === local?.key ? local?.host : undefined) ?? USUAL_ADDRESS;
   key ??= [login, local].find((it) => it?.host === host.replace(/\/+$/, ''))?.key;
@@ -38,6 +38,37 @@ export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), ke
     throw new TypeError(`There is no key: ${advice}. For a cluster on this machine, run \`cluster up\``);
   }
   return { host, key };
+}
+
+/** A killed `cluster up` leaves its file behind, and another program may listen on its port by now. */
+function runningCluster(): Account | undefined {
+  const file = read(LOCAL);
+  const local = parsed(file?.text);
+  if (file === undefined || local === undefined) return undefined;
+  const { pid } = JSON.parse(file.text) as { pid?: unknown };
+  return (isLocked(file.path.replace(/json$/, 'lock')) ?? isRunning(pid)) ? local : undefined;
+}
+
+/** Node cannot test a lock, but Linux lists them. `undefined` on other systems. */
+function isLocked(path: string): boolean | undefined {
+  const fs = process.getBuiltinModule('fs');
+  try {
+    const locks = fs.readFileSync('/proc/locks', 'utf8');
+    const inode = fs.statSync(path, { bigint: true, throwIfNoEntry: false })?.ino;
+    return new RegExp(`FLOCK +ADVISORY +WRITE .*:${String(inode)} `).test(locks);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether a process of this user has the id. Older versions of `cluster up` wrote none, and count as running. */
+function isRunning(pid: unknown): boolean {
+  try {
+    // Signal 0 only tests.
+    return typeof pid !== 'number' || process.kill(pid, 0);
+  } catch {
+    return false;
+  }
 }
 
 function savedLogin(): Account | undefined {

@@ -13,6 +13,7 @@ interface Body {
   readonly job?: Submitted;
   readonly follow?: Record<string, number>;
   readonly release?: string[];
+  readonly received?: Record<string, number>;
 }
 
 interface Broken {
@@ -43,7 +44,8 @@ export async function broken(t: TestContext, results: Results, other?: Answer): 
     state.requests.push(body);
     if (body.job !== undefined) {
       const jobId = String(state.jobs.push(body.job) - 1);
-      response.write(`${JSON.stringify({ jobId, accepted: true, note: body.job['name'] === 'noted' ? `Needs ${jobId} MB` : null })}\n`);
+      const acknowledge = body.job['name'] === 'freed' && one.query.has('acknowledge');
+      response.write(`${JSON.stringify({ jobId, accepted: true, acknowledge, note: body.job['name'] === 'noted' ? `Needs ${jobId} MB` : null })}\n`);
       followed.push([jobId, 0]);
     }
     for (const [id, after] of followed) results({ id, after, items: state.jobs[Number(id)]?.items ?? [] }, response);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
@@ -27,8 +28,23 @@ function save(directory: string, name: string, content: unknown): void {
   writeFileSync(join(home, directory, 'cluster', name), typeof content === 'string' ? content : JSON.stringify(content));
 }
 
+/** Writes and locks the files of `cluster up`. Closing the returned descriptor is like killing it. */
+function publish(): number {
+  save('data', 'local.json', { ...LOCAL, pid: process.pid });
+  const lock = openSync(join(home, 'data/cluster/local.lock'), 'w');
+  execFileSync('flock', ['3'], { stdio: ['ignore', 'ignore', 'inherit', lock] });
+  return lock;
+}
+
+void test('the address of a killed local cluster gets no key', linux, () => {
+  closeSync(publish());
+  assert.throws(() => account(), /There is no key/);
+  assert.throws(() => account(LOCAL.host), /There is no key/);
+  assert.notEqual(account(undefined, LOCAL.key).host, LOCAL.host);
+});
+
 void test('a running local cluster is found, and gets no key of another server', linux, () => {
-  save('data', 'local.json', LOCAL);
+  publish();
   assert.deepEqual(account(), LOCAL);
   assert.deepEqual(account(undefined, 'local'), LOCAL);
   assert.equal(account(`${LOCAL.host}/`).key, 'local');
@@ -37,7 +53,7 @@ void test('a running local cluster is found, and gets no key of another server',
 });
 
 void test('arguments come before the environment, the login and the local cluster', linux, () => {
-  save('data', 'local.json', LOCAL);
+  publish();
   save('.config', 'login.json', LOGIN);
   assert.deepEqual(account(), LOGIN);
   assert.deepEqual(account(LOCAL.host), LOCAL);

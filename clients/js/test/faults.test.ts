@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import { test } from 'node:test';
+
+import type { ClusterError } from '../src/errors.js';
+import { Http } from '../src/http.js';
+import { WaitNotices } from '../src/notices.js';
+import { broken, echo, end, first, row, until } from './calls-mock.js';
+import { json } from './mock.js';
+
+const same = <T>(value: T): T => value;
+const sha256 = (content: string): string => createHash('sha256').update(content).digest('hex');
+
+void test('a rejected argument fails only its own call', async (t) => {
+  const { cluster } = await broken(t, ({ id, items }, response) => {
+    echo({ id, items: items.map(() => 'done'), after: 0 }, response);
+  }, ({ method, body }, response) => {
+    if (method === 'PUT' && body.length > 30_000) json(response, { error: 'Too large.' }, 413);
+  });
+  const calls = [1, 20_000, 40_000, 2].map((size) => cluster.submit(same, new Uint8Array(size)));
+  const outcomes = await Promise.all(calls.map((call) => call.catch((error: unknown) => (error as ClusterError).status)));
+  assert.deepEqual(outcomes, ['done', 'done', 413, 'done']);
+});
+
+void test('an invalid certificate is not retried', async (t) => {
+  const cause = Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' });
+  const fetched = t.mock.method(globalThis, 'fetch', () => Promise.reject(new TypeError('fetch failed', { cause })));
+  await assert.rejects(new Http('https://127.0.0.1:1', 'key').ask({ path: '/' }), /certificate has expired/);
+  assert.equal(fetched.mock.callCount(), 1);
+});
+
+void test('an unreadable line fails only its own call', async (t) => {
+  const { cluster } = await broken(t, ({ id }, response) => {
+    response.end(`{"index":0,"seq":1,"value":[1,,"buffers":[2],"jobId":"${id}"}\n{\n${row(id, 1, 'fine')}${end(id)}`);
+  });
+  const [bad, good] = await Promise.all([0, 1].map((n) => cluster.submit(same, n).catch(String)));
+  assert.match(String(bad), /InvalidResult: the result is not valid JSON/);
+  assert.equal(good, 'fine');
+});
+
+void test('each reason for waiting is shown once, and again when it returns', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const warn = t.mock.method(console, 'warn', () => undefined);
+  const notices = new WaitNotices();
+  for (const waiting of ['2 devices', '3 devices', 'space', null, 'space', '2 devices']) {
+    for (const job of ['a', 'b']) notices.set(job, { waiting });
+    t.mock.timers.tick(2_000);
+  }
+  notices.set('a', { waiting: 'a moment' });
+  notices.clear('a');
+  t.mock.timers.tick(2_000);
+  const expected = ['2 devices', 'space', 'space', '2 devices'].map((it) => [`cluster-client: Waiting for ${it}`]);
+  assert.deepEqual(warn.mock.calls.map((call) => call.arguments), expected);
+});
+
+void test('calls and jobs say why they wait', async (t) => {
+  const warnings: string[] = [];
+  t.mock.method(console, 'warn', (text: string) => warnings.push(text));
+  const { cluster } = await broken(t, ({ id }, response) => {
+    response.write(`${JSON.stringify({ jobId: id, progress: { waiting: 'no worker' } })}\n`);
+  }, ({ path }, response) => {
+    if (path === '/api/jobs/j') json(response, { status: 'running', controlState: 'paused' });
+  });
+  const stop = new AbortController();
+  const waits = Promise.allSettled([cluster.with({ signal: stop.signal }).submit(same, 1), cluster.job('j').result(stop)]);
+  await until(() => warnings.length === 2);
+  stop.abort();
+  await waits;
+  assert.match(warnings.join(), /none is connected: add one.*it is paused/);
+});
+
+void test('a file that a result names many times is downloaded once, and its copies are bounded', async (t) => {
+  const content = 'x'.repeat(1 << 20);
+  const file = { $file: sha256(content) };
+  const results = [[file, file], Array(2_000).fill(file), JSON.parse(`{"__proto__":${JSON.stringify(file)}}`) as unknown];
+  const { cluster, asked } = await broken(t, ({ id }, response) => {
+    echo({ id, items: results, after: 0 }, response);
+  }, ({ method }, response) => {
+    if (method === 'GET') response.end(content);
+  });
+  const [pair, flood, odd] = await Promise.all(results.map(() => cluster.submit<[unknown], unknown>(same, 1).catch(String)));
+  const [one, two] = pair as Uint8Array[];
+  assert.ok(one?.length === content.length && two?.length === content.length && one.buffer !== two.buffer);
+  assert.match(String(flood), /InvalidResult: the files of the result exceed/);
+  assert.deepEqual([Object.getPrototypeOf(odd), Object.keys(odd as object)], [Object.prototype, ['__proto__']]);
+  assert.equal(asked.filter(({ method }) => method === 'GET').length, 3);
+});
+
+void test('a result is acknowledged only after its files, and those of earlier results, have arrived', async (t) => {
+  let download: ServerResponse | undefined;
+  const { cluster, requests } = await broken(t, ({ id }, response) => {
+    response.write(row(id, 0, 'a') + row(id, 1, { $file: sha256('b') }) + row(id, 2, 'c'));
+  }, ({ method }, response) => {
+    if (method !== 'GET') return;
+    download = response;
+    response.flushHeaders();
+  });
+  const received = (): number[] => requests.flatMap((it) => Object.values(it.received ?? {}));
+  const calls = [0, 1, 2, 3].map((n) => cluster.with({ name: 'freed' }).submit(same, n));
+  await until(() => received().length > 0);
+  assert.deepEqual(received(), [1]);
+  download?.end('b');
+  await until(() => received().at(-1) === 3);
+  calls[3]?.cancel();
+});
+
+void test('a map that overflows its buffer never asks for a freed result', async (t) => {
+  const padding = 'x'.repeat(12 << 20);
+  // In completion order.
+  const indices = [0, 2, 3, 4, 6, 5, 1, 7];
+  const rows = (id: string, after: number): string =>
+    indices.map((index, at) => row(id, index, [index, padding], { seq: at + 1 })).slice(after).join('');
+  const freed = (): number => Math.max(0, ...requests.map((it) => it.received?.['0'] ?? 0));
+  const { cluster, requests } = await broken(t, ({ id, after }, response) => {
+    response.end(rows(id, after) + end(id));
+  }, ({ path, query }, response) => {
+    if (!path.endsWith('/results')) return;
+    const after = Number(query.get('after') ?? -1);
+    if (after < freed()) json(response, { error: 'Freed.' }, 410);
+    else response.end(`${rows('0', after)}{"end":{"status":"done"}}\n`);
+  });
+  const seen: unknown[] = [];
+  for await (const value of cluster.map(same<unknown>, indices, { name: 'freed' })) {
+    seen.push((value as unknown[])[0]);
+    await until(() => freed() > 0);
+  }
+  assert.deepEqual(seen, [0, 1, 2, 3, 4, 5, 6, 7]);
+  await until(() => freed() >= indices.length);
+});
+
+void test('a job of map that stores files ahead of the reader is paused until its turn', async (t) => {
+  let finishFirst = (): void => undefined;
+  const { cluster, asked } = await broken(t, (job, response) => {
+    if (job.id !== '0') echo({ ...job, items: job.items.map(() => ({ $file: sha256('x') })) }, response);
+    else finishFirst = () => { echo(job, response); };
+  }, ({ method, path }, response) => {
+    if (method === 'GET') response.end('x');
+    if (path.endsWith('/pause')) finishFirst();
+  });
+  assert.equal((await first(cluster.map(same, Array<number>(1_010).fill(0)))).length, 1_010);
+  const controls = asked.map(({ path }) => path).filter((path) => path.startsWith('/api/jobs/'));
+  assert.deepEqual(controls, ['/api/jobs/1/pause', '/api/jobs/1/resume']);
+});
