@@ -40,14 +40,16 @@ export const chooseFile = (id, file) => {
 /**
  * @param {Host} host
  * @param {File} file
+ * @param {HTMLElement} state shows why the upload waits
  * @returns {Promise<string>} its hash
  */
-const upload = async (host, file) => {
+const upload = async (host, file, state) => {
   for (;;) {
     try {
       return (await (await ask(host, 'files', { method: 'POST', body: file })).json()).hash;
     } catch (thrown) {
       if (!(thrown instanceof Refusal && thrown.status === 429)) throw thrown;
+      put(state, 'The server is rate limiting this address. The upload continues shortly.');
       await new Promise((resolve) => { setTimeout(resolve, RATE_LIMIT_PAUSE_MS); });
     }
   }
@@ -87,7 +89,7 @@ export const chooseDirectory = async (host, directory, all) => {
   const uploadSome = async () => {
     for (const [index, { name, file }] of queue) {
       try {
-        items[index] = `${JSON.stringify({ name, file: { $file: await upload({ ...host, signal: own.signal }, file) } })}\n`;
+        items[index] = `${JSON.stringify({ name, file: { $file: await upload({ ...host, signal: own.signal }, file, state) } })}\n`;
       } catch (thrown) {
         if (!own.signal.aborted) put(state, `Cannot upload ${name}: ${explain(thrown)}`);
         own.abort();
