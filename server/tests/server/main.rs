@@ -12,6 +12,7 @@ mod clocks;
 mod control;
 mod crashes;
 mod datasets;
+mod earlier_data;
 mod edge;
 mod events;
 mod faults;

@@ -1,6 +1,6 @@
 //! A job that a released server left running finishes from its checkpoint, in a real tab of this version.
 //!
-//! The rest of `must-be-found.json` needs no browser, and is checked in `server/tests/server/released.rs`.
+//! The rest of `must-be-found.json` needs no browser, and is checked in `server/tests/server/earlier_data.rs`.
 
 use std::process::Command;
 use std::time::Duration;

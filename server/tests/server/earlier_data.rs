@@ -1,0 +1,144 @@
+//! Data directories of released versions, taken after `kill -9`: this version must open them and return the same responses.
+//!
+//! `released/data-COMMIT.tar.gz` is a data folder, with `must-be-found.json` beside it. How to add one is in
+//! `docs/DURABILITY.md`.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use flate2::read::GzDecoder;
+use serde_json::{Value, json};
+use shared::ids::Digest32;
+
+use crate::support::{Client, Process};
+
+/// What a program of one release left.
+pub(crate) struct Release {
+    pub(crate) folder: tempfile::TempDir,
+    /// Where `data` and `must-be-found.json` are.
+    pub(crate) home: PathBuf,
+}
+
+impl Release {
+    pub(crate) fn all() -> Vec<Self> {
+        let archives = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
+        let paths = std::fs::read_dir(archives)
+            .unwrap()
+            .map(|it| it.unwrap().path());
+        let all = Vec::from_iter(paths.filter(|it| it.is_file()).map(|it| Self::unpack(&it)));
+        assert!(!all.is_empty());
+        all
+    }
+
+    fn unpack(archive: &Path) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let file = GzDecoder::new(File::open(archive).unwrap());
+        tar::Archive::new(file).unpack(folder.path()).unwrap();
+        let name = archive.file_name().unwrap().to_str().unwrap();
+        let home = folder.path().join(name.strip_suffix(".tar.gz").unwrap());
+        Self { folder, home }
+    }
+
+    pub(crate) fn must_be_found(&self) -> Value {
+        let text = std::fs::read_to_string(self.home.join("must-be-found.json")).unwrap();
+        serde_json::from_str(&text).unwrap()
+    }
+
+    /// Starts this version on the data, and returns a client with the release's key.
+    pub(crate) fn start(&self, environment: &[(&str, &str)]) -> (Process, Client) {
+        // The key is the one in its `secrets.env`.
+        let values = [environment, &[("CLIENT_API_KEY", "")]].concat();
+        let server = Process::start(&self.home, &values);
+        let client = Client::new(&server.url, self.must_be_found()["key"].as_str().unwrap());
+        (server, client)
+    }
+}
+
+#[tokio::test]
+async fn what_released_programs_stored_is_answered_by_this_one() {
+    for release in Release::all() {
+        println!("{}", release.home.display());
+        let (server, client) = release.start(&[]);
+        let said = release.must_be_found();
+        assert_jobs(&client, &said["jobs"]).await;
+        assert_data(&client, &said).await;
+        if let Some(key) = said["readKey"].as_str() {
+            let reader = Client::new(&server.url, key);
+            assert_eq!(reader.get("/api/workers").await.status, 200);
+            let submitted = reader.post("/api/jobs", &json!({"a": 1, "b": 2})).await;
+            assert_eq!(submitted.status, 403);
+        }
+    }
+}
+
+async fn assert_jobs(client: &Client, said: &Value) {
+    for job in said.as_array().unwrap() {
+        let id = job["id"].as_str().unwrap();
+        let mut state = client.job(id).await;
+        if job["result"]["error"].get("type").is_none() {
+            put_name_before_message(&mut state);
+        }
+        for (name, query) in [("results", ""), ("table", "?format=csv")] {
+            if let Some(said) = job[name].as_str() {
+                let path = format!("/api/jobs/{id}/results{query}");
+                assert_eq!(client.get(&path).await.text, said, "{name}");
+            }
+        }
+        if let Some(said) = job.get("lines") {
+            let text = client.get(&format!("/api/jobs/{id}/results")).await.text;
+            let lines = text.lines().map(|line| serde_json::from_str(line).unwrap());
+            assert!(has(&Value::Array(lines.collect()), said), "{id}: {text}");
+        }
+        for (name, said) in job.as_object().unwrap() {
+            if !["id", "kind", "results", "table", "lines"].contains(&name.as_str()) {
+                let answer = &state[name];
+                assert!(has(answer, said), "{id}: {name}: {answer}");
+            }
+        }
+    }
+}
+
+/// Whether an answer has all that a release said. It may say more.
+fn has(answer: &Value, said: &Value) -> bool {
+    match (answer, said) {
+        (Value::Object(answer), Value::Object(said)) => said
+            .iter()
+            .all(|(name, said)| answer.get(name).is_some_and(|answer| has(answer, said))),
+        (Value::Array(answers), Value::Array(said)) => {
+            let mut pairs = answers.iter().zip(said);
+            answers.len() == said.len() && pairs.all(|(answer, said)| has(answer, said))
+        }
+        _ => answer == said,
+    }
+}
+
+/// 95513d8 told the name of a script's error in its message; since then it stands beside it.
+fn put_name_before_message(state: &mut Value) {
+    if let Some(Value::Object(error)) = state.pointer_mut("/result/error")
+        && let (Some(Value::String(name)), Some(Value::String(message))) =
+            (error.get("type"), error.get("message"))
+    {
+        let both = format!("{name}: {message}");
+        error.insert("message".into(), both.into());
+    }
+}
+
+/// What people had sent; the first release knew nothing of it.
+async fn assert_data(client: &Client, said: &Value) {
+    for file in said["files"].as_array().into_iter().flatten() {
+        if let Some(path) = file["path"].as_str() {
+            let hash = Digest32::of(&client.download(path).await);
+            assert_eq!(hash.to_string(), file["sha256"]);
+        } else {
+            let path = format!("/api/files/{}", file["hash"].as_str().unwrap());
+            assert_eq!(client.get(&path).await.text, file["text"].as_str().unwrap());
+        }
+    }
+    for dataset in said["datasets"].as_array().into_iter().flatten() {
+        let path = format!(
+            "/api/datasets/{}/items",
+            dataset["dataset"].as_str().unwrap()
+        );
+        assert_eq!(client.get(&path).await.json()["items"], dataset["items"]);
+    }
+}
