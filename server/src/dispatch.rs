@@ -223,6 +223,11 @@ impl Dispatch {
         self.ask(|reply| Message::Forget(ended, reply)).await
     }
 
+    /// Frees a job's events, which hold copies of its results.
+    pub(crate) async fn drop_events(&self, job: JobId) {
+        let _ = self.letters.send(Message::DropEvents(job)).await;
+    }
+
     /// Reports that the storage quota for results is reached, or no longer is.
     pub(crate) async fn tell_results_full(&self, no_room: scheduler::QuotaExceeded) {
         let _ = self.letters.send(Message::ResultsFull(no_room)).await;

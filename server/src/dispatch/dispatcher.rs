@@ -128,6 +128,7 @@ impl Dispatcher {
                 self.shell.forget(&ended);
                 let _ = reply.send(());
             }
+            Message::DropEvents(job) => self.shell.drop_events(job),
             Message::Capacity(reply) => {
                 let _ = reply.send(self.scheduler.capacity());
             }

@@ -127,6 +127,10 @@ impl EffectRunner {
         }
     }
 
+    pub(super) fn drop_events(&mut self, job: JobId) {
+        self.event_log.remove(job);
+    }
+
     fn open_items(&self, spec: &JobSpec) -> Option<Arc<Items>> {
         if let Some(items) = &spec.program()?.inline_items {
             return Some(Arc::new(Items::inline(items)));

@@ -228,9 +228,14 @@ impl EventLog {
             && self.order.len() > 1
             && let Some((_, job)) = self.order.pop_first()
         {
-            if let Some(ring) = self.jobs.remove(&job) {
-                self.bytes -= ring.bytes;
-            }
+            self.remove(job);
+        }
+    }
+
+    pub(super) fn remove(&mut self, job: JobId) {
+        if let Some(ring) = self.jobs.remove(&job) {
+            self.order.remove(&ring.stamp);
+            self.bytes -= ring.bytes;
         }
     }
 }

@@ -35,6 +35,7 @@ pub(super) enum Message {
     Control(JobId, Command, oneshot::Sender<Option<u64>>),
     CancelAll(Option<String>, oneshot::Sender<Vec<JobId>>),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
+    DropEvents(JobId),
     Workers(oneshot::Sender<Vec<LiveWorker>>),
     ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
     Capacity(oneshot::Sender<Capacity>),

@@ -73,7 +73,13 @@ async fn acknowledged_calls_may_return_more_than_the_quota() {
     assert_eq!(first_line(&response.await.unwrap())["acknowledge"], true);
     let again = client.post(PATH, &json!({"follow": {&id: 1}})).await;
     assert_eq!(first_line(&again)["seq"], 2);
+    let has_copy = async || {
+        let events = client.get(&format!("/api/jobs/{id}/events")).await;
+        events.text.contains("shard_done")
+    };
+    assert!(has_copy().await);
     client.post(PATH, &json!({"received": {&id: 3}})).await;
+    assert!(!has_copy().await, "the event log must not keep the results");
     assert!(!is_stored(&server, 1).await && !is_stored(&server, 2).await);
     let state = client.job(&id).await;
     assert_eq!(

@@ -20,7 +20,7 @@ impl BlobStore {
         Ok(removal)
     }
 
-    /// Deletes results of a call job of `owner`.
+    /// Deletes results of a call job of `owner`. Returns whether there were any.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -29,7 +29,7 @@ impl BlobStore {
         job: JobId,
         owner: String,
         receipt: Receipt,
-    ) -> Result<(), StoreError> {
+    ) -> Result<bool, StoreError> {
         let freed = self.store.acknowledge(job, owner, receipt).await?;
         let bytes = if freed.is_complete {
             u64::MAX
@@ -38,7 +38,7 @@ impl BlobStore {
         };
         self.results.subtract(job, bytes);
         self.remove_orphans(freed.files).await;
-        Ok(())
+        Ok(freed.row_bytes > 0)
     }
 
     /// Deletes the results of some call jobs that have been abandoned since `before`. Returns the number of jobs.

@@ -166,7 +166,10 @@ pub(crate) async fn remove(
 pub(super) async fn delete(app: App, job: JobId) -> Result<(), ApiError> {
     run_to_completion(async move {
         match app.storage.remove_job(job).await? {
-            JobRemoval::Removed(stored, _) => Ok(app.dispatch.forget(&stored).await?),
+            JobRemoval::Removed(stored, _) => {
+                app.dispatch.drop_events(job).await;
+                Ok(app.dispatch.forget(&stored).await?)
+            }
             JobRemoval::Unfinished => Err(ApiError::Conflict(
                 "The job has not ended; cancel it first.",
             )),

@@ -50,16 +50,23 @@ impl Cleanup {
             }
         }
         for jobs in Vec::from_iter(&self.received).chunks(JOBS_AT_ONCE) {
-            let acknowledged = jobs.iter().map(|&(job, seq)| {
-                let receipt = Receipt::Through(*seq);
-                self.app
-                    .storage
-                    .acknowledge(*job, self.owner.clone(), receipt)
-            });
+            let acknowledged = jobs.iter().map(|&(job, seq)| self.acknowledge(*job, *seq));
             join_all(acknowledged)
                 .await
                 .into_iter()
                 .collect::<Result<(), _>>()?;
+        }
+        Ok(())
+    }
+
+    async fn acknowledge(&self, job: JobId, seq: u64) -> Result<(), ApiError> {
+        let (app, owner) = (&self.app, self.owner.clone());
+        if app
+            .storage
+            .acknowledge(job, owner, Receipt::Through(seq))
+            .await?
+        {
+            app.dispatch.drop_events(job).await;
         }
         Ok(())
     }
