@@ -2,9 +2,8 @@
 
 use anyhow::Result;
 
-use crate::{build, tools};
+use crate::{build, clients, tools};
 
-/// Arguments of `cargo xtask soak`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Number of schedules of the joint scheduler and session test. For every option, 0 skips that part.
@@ -19,9 +18,12 @@ pub(crate) struct Args {
     /// Duration of the browser endurance test, in minutes.
     #[arg(long, default_value_t = 30)]
     minutes: u64,
+    /// Duration of the Python client's fault test, in minutes. `FAULT_SEED` selects other faults.
+    #[arg(long, default_value_t = 15)]
+    fault_minutes: u64,
 }
 
-/// Runs schedules in release, and the real thing as the tests do.
+/// Runs the models in release mode, and the end-to-end tests with the usual test build.
 pub(crate) fn run(args: &Args) -> Result<()> {
     soak("joined schedules", args.schedules, |schedules| {
         test(&["--test=joined"], "JOINED_SCHEDULES", schedules)
@@ -31,19 +33,23 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         test(&model, "MODEL_SCHEDULES", schedules)
     })?;
     soak("server crashes", args.kills, |kills| {
-        real_thing("crash::", "CRASH_KILLS", kills)
+        end_to_end("crash::", "CRASH_KILLS", kills)
     })?;
     soak("tab endurance", args.minutes, |minutes| {
-        real_thing("endurance::", "ENDURANCE_SEC", minutes * 60)
+        end_to_end("endurance::", "ENDURANCE_SEC", minutes * 60)
+    })?;
+    soak("Python calls under faults", args.fault_minutes, |minutes| {
+        clients::ensure()?;
+        end_to_end("calls_survive_faults", "FAULT_MINUTES", minutes)
     })
 }
 
-/// Runs a step unless nothing was asked of it.
-fn soak(name: &str, much: u64, step: impl FnOnce(u64) -> Result<()>) -> Result<()> {
-    if much == 0 {
+/// Runs a step unless its amount is 0.
+fn soak(name: &str, amount: u64, step: impl FnOnce(u64) -> Result<()>) -> Result<()> {
+    if amount == 0 {
         return Ok(());
     }
-    tools::step(name, || step(much))
+    tools::step(name, || step(amount))
 }
 
 fn test(which: &[&str], setting: &str, schedules: u64) -> Result<()> {
@@ -52,9 +58,9 @@ fn test(which: &[&str], setting: &str, schedules: u64) -> Result<()> {
     tools::run(command.env(setting, schedules.to_string()))
 }
 
-fn real_thing(tests: &str, setting: &str, much: u64) -> Result<()> {
+fn end_to_end(tests: &str, setting: &str, amount: u64) -> Result<()> {
     build::for_tests()?;
     let mut command = tools::cargo(["test", "--locked", "--workspace", "--test=e2e"])?;
     command.args([tests, "--", "--nocapture"]);
-    tools::run(command.env(setting, much.to_string()))
+    tools::run(command.env(setting, amount.to_string()))
 }

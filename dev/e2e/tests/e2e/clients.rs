@@ -40,6 +40,15 @@ mod scientific {
     }
 }
 
+mod slow {
+    use super::*;
+
+    #[test]
+    fn python_calls_survive_faults() -> Result<()> {
+        pass(pytest("faults")?, SKIPPED)
+    }
+}
+
 mod interpreters {
     use super::*;
 
