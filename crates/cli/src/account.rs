@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::failure::Failure;
 use crate::user_dirs;
 
-/// As it lies in the user's configuration folder, readable by the user alone.
+/// The saved login, a file in the user's configuration directory that only the user can read.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) host: String,
@@ -25,7 +25,7 @@ impl Account {
         }
     }
 
-    /// What was kept last, if anything.
+    /// Reads the saved login; `None` if there is none.
     pub(crate) fn read() -> Result<Option<Self>, Failure> {
         let Some(path) = path() else { return Ok(None) };
         let account = match fs::read(&path) {
@@ -42,14 +42,14 @@ impl Account {
         }
     }
 
-    /// The key, for the server that it belongs to and no other.
+    /// Returns the key only if it was saved for `host`.
     pub(crate) fn key_for(self, host: &Host) -> Option<String> {
         let kept: Option<Host> = self.host.parse().ok();
         kept.is_some_and(|kept| kept.as_str() == host.as_str())
             .then_some(self.key)
     }
 
-    /// Keeps it instead of another one, and says where.
+    /// Replaces the saved login, and returns the path of its file.
     pub(crate) fn write(&self) -> io::Result<PathBuf> {
         let path = path().ok_or_else(|| io::Error::other("there is no home directory"))?;
         user_dirs::write_private(&path, self)?;
@@ -61,7 +61,7 @@ fn path() -> Option<PathBuf> {
     Some(dirs::config_dir()?.join("cluster").join("login.json"))
 }
 
-/// Also where something on the way is no folder.
+/// Returns whether the error means that there is no login, which includes an unusable parent directory.
 fn is_absent(error: &io::Error) -> bool {
     matches!(
         error.kind(),

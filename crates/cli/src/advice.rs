@@ -5,10 +5,10 @@
 use crate::failure::Failure;
 use crate::output;
 
-/// What devices call a program, by its language.
+/// The file names that workers give to programs, one per language.
 const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
 
-/// What an error says, and what helps.
+/// Pairs of an error message fragment and the advice to append.
 const ADVICE: [(&str, &str); 6] = [
     (
         "Execution timeout exceeded",
@@ -31,7 +31,7 @@ const ADVICE: [(&str, &str); 6] = [
 ];
 const RECURSION: &str = "the recursion is too deep: check its base case, or use a loop";
 
-/// The failure of a job that is called `name`.
+/// Puts the job's `name` in place of the generic file name in its failure, and appends advice.
 pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     let Failure::WithReason(reason, mut text) = failure else {
         return failure;
@@ -48,9 +48,9 @@ pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     Failure::WithReason(reason, text)
 }
 
-/// With `name` for `file`, and in front where no file is named but a line is.
+/// Replaces `file` with `name`. A syntax error that names no file gets `name` as a prefix.
 fn named(text: &str, file: &str, name: &str) -> String {
-    // That of a compiled program tells a place in its source, whose name stands before.
+    // In a WebAssembly error, the position after `job.wasm` belongs to the source file named on the line before.
     let text = match file {
         "job.wasm" => text.replace(&format!("\n{file}:"), ":"),
         _ => text.to_owned(),
@@ -110,7 +110,7 @@ mod tests {
             Failure::WithReason(Reason::JobFailed, text.into()),
             Some(name),
         ) else {
-            panic!("it is of another kind");
+            panic!("the failure lost its reason");
         };
         text
     }

@@ -67,7 +67,7 @@ pub(crate) fn add_library_files(
     Ok(())
 }
 
-/// Keeps the other requirements, and memory that the user has stated.
+/// Sets the job's memory requirement from the size of its models, unless the user has set one.
 fn estimate_memory(request: &mut RunRequest, model_bytes: u64) {
     let memory_mb =
         BASE_MEMORY_MB + (model_bytes * MEMORY_PERCENT_OF_MODEL / 100).div_ceil(1_000_000);
@@ -76,7 +76,7 @@ fn estimate_memory(request: &mut RunRequest, model_bytes: u64) {
     requires.memory_mb.get_or_insert(memory_mb);
 }
 
-/// The files from the lock file if that is current, and otherwise from local runs.
+/// Returns the library files from the lock file if that is current, and otherwise from local runs.
 fn find(
     server: &ServerArgs,
     client: &Client,
@@ -131,7 +131,7 @@ fn find(
     Ok(found)
 }
 
-/// The files of the lock, verified. Those that no longer exist are an error only if the program is unchanged.
+/// Returns the files in the lock, verified by hash. A missing one is an error only if the program is unchanged.
 fn locked_files(
     project: &Project,
     library: &LibraryFiles,
@@ -171,7 +171,7 @@ fn hashed(path: Option<PathBuf>) -> Result<Option<(PathBuf, FileDigest)>, Failur
     Ok(Some((path, digest)))
 }
 
-/// Names files by address, since the path of a cached model says nothing.
+/// Replaces local paths in an error message with addresses, since the path of a cached model is only a hash.
 fn with_addresses(failure: Failure, found: &Found) -> Failure {
     let Failure::Message(text) = failure else {
         return failure;
@@ -189,7 +189,7 @@ struct Discovery<'a> {
 }
 
 impl Discovery<'_> {
-    /// Updates `found`. Returns whether the list is complete, which a failing item leaves open.
+    /// Updates `found`. Returns whether the list is known to be complete, which it is not if the item keeps failing.
     fn run(
         &mut self,
         client: &Client,
@@ -215,7 +215,7 @@ impl Discovery<'_> {
                     None => drop(absent.insert(address.clone())),
                 }
             }
-            // An item that succeeds may have done without a file that it can have now.
+            // Success ends the search only if no new file was found: the item may have skipped an optional file.
             if found.len() == known.0 && report.has_succeeded {
                 found.retain(|address, _| report.requests.iter().any(|(it, _)| it == address));
                 return Ok(true);
@@ -235,7 +235,7 @@ impl Discovery<'_> {
         Ok(false)
     }
 
-    /// `None` if the run was stopped at its time limit.
+    /// Runs the item once. Returns `None` if the run was stopped at its time limit.
     fn try_item(
         &mut self,
         client: &Client,

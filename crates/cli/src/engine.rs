@@ -26,11 +26,11 @@ use inspector::Inspector;
 pub(crate) use inspector::InspectorError;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
-/// Lines that are looked through for why it did not start.
+/// The number of stderr lines that are read to explain a failed start.
 const MAX_STDERR_LINES: usize = 100;
 const OLDEST_NODE: u32 = 20;
 
-/// Its name and main version.
+/// A JavaScript expression for the engine's name and major version.
 const NAME: &str = "typeof process === 'object'
     ? 'Node ' + process.versions.node.split('.')[0]
     : 'Chromium ' + (/Chrome\\/(\\d+)/.exec(navigator.userAgent) ?? ['', ''])[1]";
@@ -54,11 +54,11 @@ const CHROMIUM_FLAGS: &[&str] = &[
     "--use-mock-keychain",
 ];
 
-/// Starts a browser with our pipes where it looks for them.
+/// A shell command that moves stdin and stdout to descriptors 3 and 4, where Chromium expects its DevTools pipes.
 const WITH_PIPES: &str =
     r#"exec "$0" "$@" --remote-debugging-pipe 3<&0 4>&1 </dev/null >/dev/null"#;
 
-/// Speaks as Chromium does on its pipes, and ends with whoever started it, whatever becomes of that.
+/// A Node script that serves the DevTools protocol on stdin and stdout like Chromium, and exits when stdin closes.
 const NODE_PROGRAM: &str = r"{
     const session = new (require('node:inspector').Session)();
     session.connect();
@@ -79,19 +79,19 @@ enum Kind {
     Node,
 }
 
-/// A running engine. Dropping it ends it.
+/// A running browser or Node process, which is stopped on drop.
 #[derive(Debug)]
 pub(crate) struct Engine {
     kind: Kind,
     name: String,
     inspector: Inspector,
     _program: Process,
-    /// Removed when the program has ended.
+    /// Declared after the process, so that it is removed only once the process has ended.
     _scratch: TempDir,
 }
 
 impl Engine {
-    /// Starts the best one that is there.
+    /// Starts a Chromium-based browser, or Node if no browser starts.
     pub(crate) fn start() -> Result<Self, Failure> {
         for kind in [Kind::Chromium, Kind::Node] {
             match Self::first_of(kind, None)? {
@@ -117,7 +117,7 @@ impl Engine {
         })
     }
 
-    /// The first installed program that starts, or else each one's path and problem. Fails only at an interrupt.
+    /// Starts the first installed program that works, or returns each one's path and error. Fails only on Ctrl-C.
     fn first_of(kind: Kind, profile: Option<&Path>) -> Result<Result<Self, Vec<String>>, Failure> {
         let mut problems = Vec::new();
         for program in kind.installed() {
@@ -173,22 +173,21 @@ impl Engine {
         })
     }
 
-    /// Opens a page.
     pub(crate) fn open(&mut self, url: &str) -> Result<(), InspectorError> {
         self.inspector.navigate(url, START_LIMIT)
     }
 
-    /// What a JavaScript expression comes to in the page.
+    /// Evaluates a JavaScript expression in the page.
     pub(crate) fn evaluate(&mut self, expression: &str) -> Result<Value, InspectorError> {
         self.inspector.evaluate(expression, START_LIMIT)
     }
 
-    /// Has the page run something, without waiting for what comes of it.
+    /// Evaluates a JavaScript expression in the page without waiting for its result.
     pub(crate) fn tell(&mut self, expression: &str) {
         self.inspector.tell(expression);
     }
 
-    /// What it is, for people.
+    /// Returns the name and major version, such as `Node 22`.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
@@ -221,12 +220,12 @@ impl Kind {
         }
     }
 
-    /// Without a shell a browser cannot be given any.
+    /// Returns whether DevTools runs over pipes. A browser needs a Unix shell to set them up.
     const fn has_pipes(self) -> bool {
         cfg!(unix) || matches!(self, Self::Node)
     }
 
-    /// The command, and a directory for its temporary files.
+    /// Returns the command that starts `program`, and a directory for its temporary files.
     fn command(self, program: &Path, profile: Option<&Path>) -> io::Result<(Command, TempDir)> {
         let confined = dirs::home_dir().and_then(|home| browsers::confined_dir(program, &home));
         let parent = confined.clone().unwrap_or_else(std::env::temp_dir);
@@ -251,7 +250,7 @@ impl Kind {
                 };
                 command.arg(format!("--user-data-dir={}", kept.display()));
                 if confined.is_none() {
-                    // It has a socket in a folder there, which is left if it is killed.
+                    // Chromium keeps a socket in a directory under TMPDIR, and leaves it behind if it is killed.
                     command.env("TMPDIR", scratch.path());
                 }
                 if profile.is_none() {
@@ -259,7 +258,7 @@ impl Kind {
                     command.arg("--enable-unsafe-webgpu");
                 }
                 if is_root() {
-                    // It refuses to run as root with its own process sandbox.
+                    // Chromium refuses to run as root with its process sandbox on.
                     command.arg("--no-sandbox");
                 }
                 command.arg("about:blank");
@@ -276,7 +275,7 @@ impl Kind {
     }
 }
 
-/// Goes on reading when nobody listens any more, so that the pipe never fills.
+/// Forwards the lines of `stderr`. Keeps reading after the receiver is dropped, so that the pipe never fills.
 fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
@@ -287,7 +286,7 @@ fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
     lines
 }
 
-/// Waits until the program says where it listens.
+/// Waits for the DevTools URL that the browser prints on stderr.
 fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
     let mut last = "it printed no address".to_owned();
@@ -304,7 +303,6 @@ fn announced(lines: &Receiver<String>) -> Result<String, String> {
     Err(format!("it did not start: {last}"))
 }
 
-/// Whether this program runs as root.
 #[cfg(unix)]
 pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()

@@ -15,7 +15,7 @@ pub(crate) struct Rate {
 impl Rate {
     /// The first sample is the baseline, so work that was done before it does not count as speed.
     pub(crate) fn record(&mut self, at: Instant, done: f64) {
-        // A shard has started over.
+        // The count went down because a shard restarted, so the old samples no longer apply.
         if self.samples.front().is_some_and(|first| done < first.1) {
             self.samples.clear();
         }
@@ -27,14 +27,14 @@ impl Rate {
         }
     }
 
-    /// `None` until the count has grown.
+    /// Returns the growth per second; `None` until the count has grown.
     pub(crate) fn per_second(&self, now: Instant) -> Option<f64> {
         let (first, last) = (self.samples.front()?, self.samples.back()?);
         let rate = (last.1 - first.1) / (now - first.0).as_secs_f64();
         rate.is_normal().then_some(rate)
     }
 
-    /// The time until the count reaches `total`.
+    /// Estimates the time until the count reaches `total`.
     pub(crate) fn time_left(&self, now: Instant, total: f64) -> Option<Duration> {
         let left = (total - self.samples.back()?.1).max(0.0);
         Duration::try_from_secs_f64(left / self.per_second(now)?).ok()
@@ -45,7 +45,7 @@ impl Rate {
 mod tests {
     use super::*;
 
-    /// Seconds until 100, at the last of these samples.
+    /// Returns the estimated seconds until the count reaches 100, after these (second, count) samples.
     fn left(samples: impl IntoIterator<Item = (u64, f64)>) -> Option<u64> {
         let (start, mut rate) = (Instant::now(), Rate::default());
         let mut now = start;

@@ -5,16 +5,16 @@ use std::process::ExitCode;
 use crate::failure::{Failure, Reason};
 use crate::output;
 
-/// What scripts may expect of a command.
+/// The exit code convention of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ExitStyle {
-    /// Those of the first release: 1 for any failure, and usage on stdout.
+    /// The first release's convention: 1 for any failure, and usage on stdout.
     Legacy,
-    /// A code for each [`Reason`]; stdout has results alone.
+    /// One code per [`Reason`], and only results on stdout.
     Detailed,
 }
 
-/// Prints what went wrong, if anything, and says how the process ends.
+/// Prints the failure, if any, and returns the exit code.
 pub(crate) fn of(outcome: Result<(), Failure>, style: ExitStyle) -> ExitCode {
     let reason = match outcome {
         Ok(()) | Err(Failure::PipeClosed) => return ExitCode::SUCCESS,

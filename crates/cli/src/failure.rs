@@ -4,43 +4,41 @@ use sdk::{CallError, HostError};
 
 use crate::output;
 
-/// Where the right key is to be found.
+/// The hint on where to find the client key.
 pub(crate) const KEY_LOCATION: &str =
     "the server shows the key at its first start, and keeps it in data/secrets.env on its machine";
 
-/// What there is to say, and where.
+/// An early end of a command. The variant decides the output stream and the exit code.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// What was asked for with `--help` or `--version`; not a failure to a shell.
+    /// The text of `--help` or `--version`. Exits with 0.
     Help(String),
-    /// Usage.
+    /// A command-line error from clap, with the usage text.
     Usage(String),
-    /// For stderr: one line, and notes below it.
+    /// A message for stderr: one line, optionally followed by notes.
     Message(String),
-    /// The same, of a kind that scripts may want to tell from others.
+    /// A message for stderr, with a reason that has its own exit code.
     WithReason(Reason, String),
-    /// Everything has been said already.
+    /// A failure whose message has already been printed.
     Reported,
-    /// Nobody reads stdout any more, as after `| head`. Not a failure to a shell.
+    /// The reader closed stdout, as with `| head`. Exits with 0.
     PipeClosed,
 }
 
-/// Why a command failed, as far as its exit code tells.
+/// The cause of a failure, which selects its exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reason {
-    /// What was typed makes no sense.
+    /// The arguments are invalid.
     Usage,
     /// The job ended without a result, or its single run with an error.
     JobFailed,
     /// The job is done, but some of its items have no result.
     ItemsFailed,
-    /// The server does not accept the key, or there is none.
+    /// The key is missing, or the server rejects it.
     KeyRejected,
-    /// Nothing answers.
     Unreachable,
-    /// Somebody ended the job.
     Cancelled,
-    /// A single run took too long.
+    /// A single run exceeded its time limit.
     TimedOut,
 }
 
@@ -49,12 +47,10 @@ impl Failure {
         Self::Message(text.into())
     }
 
-    /// A mistake in what was typed.
     pub(crate) fn usage(text: impl Into<String>) -> Self {
         Self::WithReason(Reason::Usage, text.into())
     }
 
-    /// What there is to say of it.
     pub(crate) fn into_text(self) -> String {
         match self {
             Self::Help(text)
@@ -66,7 +62,7 @@ impl Failure {
     }
 }
 
-/// Scripts look for the server's words alone; people at a terminal are told what to do as well.
+/// Keeps the server's message unchanged for scripts, and adds a hint only on a terminal.
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         let text = output::one_line(&error.to_string());

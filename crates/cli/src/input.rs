@@ -66,11 +66,11 @@ pub(crate) struct Input {
     options: ReadOptions,
 }
 
-/// The input as the server has it.
+/// The input after it has become a dataset on the server.
 #[derive(Debug)]
 pub(crate) struct Uploaded {
     pub(crate) dataset: DatasetId,
-    /// The same for the same content and options, unlike the dataset's id.
+    /// An identifier that is stable for the same content and options, unlike the dataset's id.
     pub(crate) fingerprint: String,
     /// The number of files that were left out because of an error.
     pub(crate) failed_files: u64,
@@ -127,7 +127,7 @@ impl Input {
         let Ok(output) = fs::canonicalize(output) else {
             return Ok(());
         };
-        // A terminal can be both.
+        // A terminal may be both input and output, so only files and directories are compared.
         let is_stored = output.is_file() || output.is_dir();
         let is_output =
             |path: &&PathBuf| is_stored && fs::canonicalize(path).is_ok_and(|it| it == output);
@@ -250,7 +250,7 @@ impl Input {
         }
     }
 
-    /// The format that a file's extension settles. The server detects the others.
+    /// Returns the format that a file's extension implies; `None` lets the server detect it.
     fn format_of(&self, path: &Path) -> Option<DataFormat> {
         let name = path.file_name()?.to_str()?.to_lowercase();
         let name = name.trim_end_matches(".gz").trim_end_matches(".zst");

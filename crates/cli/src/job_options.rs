@@ -73,12 +73,12 @@ pub(crate) fn priority(text: Option<&str>) -> Result<Option<Priority>, Failure> 
     Ok(Some(priority))
 }
 
-/// In the server's words, which are known here as well.
+/// Reports a locally detected request error with the message that the server would send.
 pub(crate) fn refused(error: &JobRequestError) -> Failure {
     Failure::message(error.to_string())
 }
 
-/// One of `words`, which the API has as well, whatever the letter case.
+/// Parses a flag as an API enum, ignoring case. `words` lists its values for the error message.
 pub(crate) fn word<T: DeserializeOwned>(
     name: &str,
     text: Option<&str>,

@@ -6,12 +6,12 @@ use shared::api::Args;
 use crate::failure::Failure;
 use crate::{output, text_file};
 
-/// What scripts look for.
+/// The start of the error message, which scripts match.
 const WRONG: &str = "--args-json must be valid JSON";
-/// Characters of it that are shown.
+/// Limit on the characters of invalid JSON quoted in the message.
 const MAX_SHOWN: usize = 60;
 
-/// Reads what was typed.
+/// Parses the value of `--args-json`.
 pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
     let path = match typed {
         "-" => Some("-"),
@@ -26,8 +26,8 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
     read.or_else(|error| repaired(text).ok_or_else(|| Failure::usage(explained(text, &error))))
 }
 
-/// What is meant beyond doubt: the Windows command line keeps single quotes, and old PowerShells the backslashes that
-/// were typed for newer ones.
+/// Undoes unambiguous quoting damage: cmd.exe keeps single quotes, and some PowerShell versions keep the backslashes
+/// that others need before `"`.
 fn repaired(text: &str) -> Option<Args> {
     let text = text.trim();
     let bare = text
@@ -39,7 +39,7 @@ fn repaired(text: &str) -> Option<Args> {
     read.ok()
 }
 
-/// What arrived, and where it breaks.
+/// Builds the error message: the position, the text as received, and the likely cause.
 fn explained(text: &str, error: &serde_json::Error) -> String {
     if error.classify() == Category::Eof {
         return format!("{WRONG}{}", output::hint("it ends too early"));

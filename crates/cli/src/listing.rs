@@ -44,7 +44,7 @@ pub(crate) fn show(
         .for_each(|line| output::out(&output::one_line(line)));
 }
 
-/// Rows whose columns stand below each other.
+/// Formats rows as lines with aligned columns.
 pub(crate) fn aligned(rows: &[Vec<String>]) -> Vec<String> {
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column));
@@ -61,7 +61,7 @@ pub(crate) fn aligned(rows: &[Vec<String>]) -> Vec<String> {
     rows.iter().map(padded).collect()
 }
 
-/// A text of the answer, or none.
+/// Returns a JSON string's text, or "" for any other value.
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

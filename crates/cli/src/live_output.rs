@@ -13,15 +13,15 @@ use crate::outage::POLL_FOREVER;
 use crate::progress::Progress;
 use crate::{output, settings};
 
-/// A job that ends sooner costs no request.
+/// Delay before the log is requested, so that short jobs cost no extra request.
 const DELAY: Duration = Duration::from_secs(2);
-/// The output stops for good beyond these limits: a number at once, and a number per second.
+/// Limits on the lines and distinct shards shown, as (burst, per second). Exceeding either stops the output for good.
 const MAX_LINES: (f64, f64) = (100.0, 20.0);
 const MAX_SHARDS: (f64, f64) = (20.0, 0.2);
-/// More lines than a run's result keeps.
+/// Limit on the printed lines kept for deduplication. A run's result holds fewer lines than this.
 const MAX_REMEMBERED: usize = 5000;
 
-/// A line for people, with `label` and the shard's index before each of its parts.
+/// Formats a log entry, with `label` and the shard index before each of its lines.
 pub(crate) fn labelled(label: &str, line: &LogLine) -> String {
     let parts = line.line.split('\n');
     let parts = parts.map(|part| format!("{label} {}: {}", line.shard, output::sanitized(part)));
@@ -37,7 +37,7 @@ enum Phase {
     Stopped,
 }
 
-/// What has been printed.
+/// The state of the output so far.
 #[derive(Debug, Default)]
 struct Printed {
     phase: Phase,
@@ -66,7 +66,8 @@ impl Printed {
             .drain(..self.lines.len().saturating_sub(MAX_REMEMBERED));
     }
 
-    /// The lines of `text` that were not printed. Both are in the same order, and either may have gaps.
+    /// Returns the lines of `text` not yet printed. `text` and the printed lines share an order, but either may have
+    /// gaps.
     fn rest_of(&self, text: &str) -> String {
         let mut next = 0;
         let is_new = |line: &&str| {
@@ -97,7 +98,7 @@ impl LiveOutput {
         }
     }
 
-    /// Starts at the first state in which the job is unfinished.
+    /// Starts following the log in the background, at the first call with an unfinished job.
     pub(crate) fn start(&self, state: &JobState) {
         let mut printed = self.printed();
         if printed.phase != Phase::Idle || state.status.is_final() {
@@ -118,13 +119,13 @@ impl LiveOutput {
             }
             printed.phase = Phase::Following(Instant::now());
         }
-        // Waiting for the results reports any trouble with the server.
+        // Errors are ignored here, because the wait for results reports server problems.
         let _ = self.client.follow_logs(&self.job, POLL_FOREVER, |line| {
             line.map_or(Ok(()), |line| self.print(&line))
         });
     }
 
-    /// Fails once the output has stopped.
+    /// Prints a line. Fails once the output has stopped, which ends the log request.
     fn print(&self, line: &LogLine) -> Result<(), Failure> {
         let mut printed = self.printed();
         let Phase::Following(since) = printed.phase else {
@@ -162,7 +163,7 @@ impl LiveOutput {
         self.printed().phase = Phase::Stopped;
     }
 
-    /// The part of a single run's console output that has not been printed.
+    /// Returns the part of a single run's console output that has not been printed.
     pub(crate) fn rest_of(&self, text: &str) -> String {
         self.printed().rest_of(text)
     }

@@ -8,24 +8,24 @@ use std::io::{self, IsTerminal, Write};
 use console::{Term, truncate_str};
 use serde_json::Value;
 
-/// Lines on stdout. A closed pipe (`cluster … | head`) is no error worth a message.
+/// Prints lines on stdout. A closed pipe (`cluster … | head`) is ignored.
 pub(crate) fn out(lines: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{}", sanitized(lines));
 }
 
-/// A picture for the terminal on stdout: of our own making, with colours.
+/// Prints trusted text on stdout without sanitising it, so that colour escapes are kept.
 pub(crate) fn picture(lines: &str) {
-    // Asking switches on escape sequences in a Windows console.
+    // This query enables escape sequences in a Windows console as a side effect.
     Term::stdout().features().colors_supported();
     let _ = writeln!(std::io::stdout().lock(), "{lines}");
 }
 
-/// A JSON value on stdout, indented.
+/// Prints indented JSON on stdout.
 pub(crate) fn json(value: &Value) {
     out(&json_text(value));
 }
 
-/// Lines that take the place of everything on the terminal; where stdout is none, just lines.
+/// Redraws the whole terminal with `lines`, or only prints them if stdout is not a terminal.
 pub(crate) fn screen(lines: &[String]) -> io::Result<()> {
     let terminal = Term::stdout();
     if !terminal.is_term() {
@@ -42,7 +42,7 @@ pub(crate) fn screen(lines: &[String]) -> io::Result<()> {
     terminal.clear_to_end_of_screen()
 }
 
-/// Results on stdout, as they are, unless a terminal shows them.
+/// Returns a writer to stdout, which sanitises the bytes only if stdout is a terminal.
 pub(crate) fn results() -> Box<dyn Write> {
     match std::io::stdout().is_terminal() {
         true => Box::new(Terminal),
@@ -50,7 +50,7 @@ pub(crate) fn results() -> Box<dyn Write> {
     }
 }
 
-/// Shows what it is given without control characters.
+/// A writer to stdout that replaces control characters.
 struct Terminal;
 
 impl Write for Terminal {
@@ -65,17 +65,17 @@ impl Write for Terminal {
     }
 }
 
-/// Whether somebody sits at a terminal and reads what is said beside results.
+/// Returns whether stderr is a terminal.
 pub(crate) fn is_interactive() -> bool {
     io::stderr().is_terminal()
 }
 
-/// Lines on stderr.
+/// Prints lines on stderr.
 pub(crate) fn err(lines: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{}", sanitized(lines));
 }
 
-/// A line that helps people besides: nothing where scripts read. It goes below another one.
+/// Returns a `Note:` line to append to a message, or "" if stderr is not a terminal.
 pub(crate) fn hint(text: &str) -> String {
     match is_interactive() {
         true => format!("\nNote: {text}"),
@@ -83,30 +83,30 @@ pub(crate) fn hint(text: &str) -> String {
     }
 }
 
-/// A line of its own that helps people besides.
+/// Prints a `Note:` line, only if stderr is a terminal.
 pub(crate) fn note(text: &str) {
     if is_interactive() {
         err(&format!("Note: {text}"));
     }
 }
 
-/// A text of others as a part of one line: line breaks become spaces, other control characters are
+/// Makes untrusted text safe within one line: line breaks and tabs become spaces, and other control characters are
 /// replaced.
 pub(crate) fn one_line(text: &str) -> String {
     sanitized(text).replace(['\n', '\t'], " ")
 }
 
-/// `1 item`, `2 items`.
+/// Formats a count with its noun: `1 item`, `2 items`.
 pub(crate) fn counted(number: u64, singular: &str) -> String {
     format!("{number} {singular}{}", if number == 1 { "" } else { "s" })
 }
 
-/// Whether a sign does something to a terminal instead of being shown there.
+/// Returns whether a character is a control character or a bidirectional override.
 fn is_terminal_control(it: char) -> bool {
     it.is_control() || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Lines without control characters but tabs.
+/// Replaces control characters, except line breaks and tabs, with U+FFFD.
 pub(crate) fn sanitized(lines: &str) -> String {
     let plain = |it: char| match it {
         '\n' | '\t' => it,
@@ -116,13 +116,13 @@ pub(crate) fn sanitized(lines: &str) -> String {
     lines.replace("\r\n", "\n").chars().map(plain).collect()
 }
 
-/// Indented JSON. Control characters that JSON allows in a text are escaped like all others.
+/// Formats indented JSON, also escaping the control characters that JSON allows in strings.
 pub(crate) fn json_text(value: &Value) -> String {
     let text = serde_json::to_string_pretty(value).expect("a JSON value can be printed");
     escaped(&text)
 }
 
-/// JSON in which control characters are escaped.
+/// Escapes the control characters in JSON text as `\uXXXX`, except line breaks.
 pub(crate) fn escaped(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for it in json.chars() {
@@ -135,7 +135,7 @@ pub(crate) fn escaped(json: &str) -> String {
     escaped
 }
 
-/// Text as it is, anything else as JSON.
+/// Formats a string without quotes, and any other value as JSON.
 pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -145,7 +145,7 @@ pub(crate) fn plain(value: &Value) -> String {
     }
 }
 
-/// A job's result as people read it: text as it is, a run envelope as lines, anything else as JSON.
+/// Formats a job's result for display: a string as it is, a run envelope as lines, anything else as JSON.
 pub(crate) fn result_text(result: &Value) -> String {
     match result.get("exitCode").and(result.get("output")) {
         Some(_) => envelope_text(result),

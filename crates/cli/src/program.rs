@@ -24,11 +24,11 @@ use crate::project::Project;
 use crate::upload::{Uploader, unreadable};
 use crate::{flags, output, text_file};
 
-/// What is longer travels as a stored file: servers take 32 KiB of code in a request, or what they are set to.
+/// Longer code is uploaded as a file, since servers accept 32 KiB of inline code by default.
 const MAX_INLINE_BYTES: usize = 16 << 10;
-/// As long as the server lets a job's name be.
+/// The server's limit on a job name.
 const MAX_NAME_CHARS: usize = 120;
-/// Between two tries the server may have thrown away what it was sent, to make room.
+/// Submission attempts. The server may evict uploaded files between two attempts to free space.
 const MAX_ATTEMPTS: usize = 3;
 
 #[derive(Debug, Default, clap::Args)]
@@ -82,9 +82,9 @@ pub(crate) struct Program {
     pub(crate) request: RunRequest,
     /// Holds the wheels that pip has fetched.
     downloads: Option<tempfile::TempDir>,
-    /// The files whose hashes stand in the request.
+    /// The files that the request refers to, by hash.
     files: BTreeMap<String, (PathBuf, FileDigest)>,
-    /// Generated files among them.
+    /// The generated files in `files`, which are deleted on drop.
     temporary: Vec<NamedTempFile>,
     /// Hashes of JavaScript job files whose names the server would reject.
     aliased: BTreeMap<String, String>,
@@ -141,7 +141,8 @@ impl Program {
         Ok(program)
     }
 
-    /// Call it once the server has the files: Ctrl-C exits without running destructors.
+    /// Deletes the temporary files. Call this once the server has them, because Ctrl-C exits without running
+    /// destructors.
     pub(crate) fn remove_temporary_files(&mut self) {
         self.temporary.clear();
         self.downloads = None;
@@ -179,7 +180,7 @@ impl Program {
         Ok(hash)
     }
 
-    /// Sends all files that it names, as far as the server does not have them.
+    /// Uploads the program's files that the server does not have yet.
     pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
@@ -190,7 +191,7 @@ impl Program {
         Ok(())
     }
 
-    /// Submits it, with those files that the server does not have. Returns the id of the job.
+    /// Submits the job, uploading the files that the server reports missing. Returns the job id.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
@@ -220,7 +221,7 @@ impl Program {
     }
 }
 
-/// Nobody else submits anything by it.
+/// Generates the idempotency key of a submission.
 fn random_key() -> Result<String, Failure> {
     let mut key = [0; 16];
     getrandom::fill(&mut key).map_err(|error| {
@@ -229,7 +230,7 @@ fn random_key() -> Result<String, Failure> {
     Ok(to_base64url(&key))
 }
 
-/// What the job is called unless somebody has a better name.
+/// Returns the default job name, which is the program's file name.
 fn name_of(path: &str) -> Option<String> {
     let name = Path::new(path).file_name().filter(|_| path != "-")?;
     Some(
@@ -240,7 +241,7 @@ fn name_of(path: &str) -> Option<String> {
     )
 }
 
-/// The language follows from the name; `None` for JavaScript.
+/// Returns the language for the file's extension; `None` for JavaScript.
 fn language_of(path: &str) -> Result<Option<Language>, Failure> {
     let ending = Path::new(path)
         .extension()

@@ -14,7 +14,7 @@ use shared::api::ShardCounts;
 use crate::estimate::Rate;
 use crate::output;
 
-/// Time between two lines.
+/// Interval between progress lines when stderr is not a terminal.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The length of a bar that shows a fraction.
@@ -23,25 +23,25 @@ const BAR_STEPS: u64 = 1000;
 #[derive(Debug, Default)]
 struct Rates {
     completed: Rate,
-    /// Of the fraction that a job's program reports.
+    /// The rate of the progress fraction that the job's program reports.
     reported: Rate,
 }
 
-/// Progress of one thing after the other.
+/// A progress display, reused for consecutive steps.
 #[derive(Debug)]
 pub(crate) struct Progress {
     bar: ProgressBar,
-    /// What is counted.
+    /// The plural noun for the things counted, such as `shards`.
     unit: &'static str,
-    /// When the last line was written; `None` where there are none.
+    /// The time of the last progress line; `None` if no lines are written.
     last_line: Option<Mutex<Instant>>,
-    /// Why the first one failed.
+    /// The error of the first failed shard or item.
     reason: OnceLock<String>,
     rates: Mutex<Rates>,
 }
 
 impl Progress {
-    /// Only for people.
+    /// Creates a display that is shown only on a terminal.
     pub(crate) fn new() -> Self {
         let target = match std::io::stderr().is_terminal() {
             true => ProgressDrawTarget::stderr(),
@@ -58,7 +58,7 @@ impl Progress {
         }
     }
 
-    /// Also for logs.
+    /// Creates a display that counts `unit`, and writes periodic lines if stderr is not a terminal.
     pub(crate) fn of(unit: &'static str) -> Self {
         let progress = Self::new();
         let last_line = progress.bar.is_hidden().then(|| Mutex::new(Instant::now()));
@@ -83,9 +83,9 @@ impl Progress {
         self.advance(counts, fraction);
     }
 
-    /// Tells with the failed ones why the first of them is.
+    /// Sets the error to show next to the count of failures.
     pub(crate) fn explain(&self, reason: String) {
-        // What is known already is as good.
+        // The first reason is kept.
         let _ = self.reason.set(reason);
     }
 
@@ -149,7 +149,7 @@ impl Progress {
         *self.rates.lock().unwrap_or_else(PoisonError::into_inner) = Rates::default();
     }
 
-    /// Shows how much was sent; `total` may not be known.
+    /// Shows the progress of an upload.
     pub(crate) fn sent(&self, bytes: u64, total: Option<u64>) {
         self.bar.set_style(style(match total {
             Some(_) => {
@@ -167,7 +167,7 @@ impl Progress {
         });
     }
 
-    /// Writes a line, if it is time for one.
+    /// Writes a progress line, at most once per [`INTERVAL`].
     fn line(&self, text: impl FnOnce() -> String) {
         let Some(last) = &self.last_line else { return };
         let mut last = last.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
@@ -177,7 +177,7 @@ impl Progress {
         }
     }
 
-    /// Says what is going on, and that it is, until something else is said.
+    /// Shows a status message with a spinner until the next update.
     pub(crate) fn say(&self, what: &str) {
         if !self.bar.is_hidden() {
             self.bar.set_message(output::one_line(what));
@@ -199,7 +199,7 @@ impl Progress {
     }
 }
 
-/// How a job stands that runs as a whole.
+/// Returns the status to show for a job without shards.
 fn status_text(state: &Value) -> &str {
     let status = state["status"].as_str().unwrap_or("");
     match (status, state["controlState"].as_str()) {

@@ -25,7 +25,7 @@ impl Bookmark {
         Self(dirs::cache_dir().map(|cache| cache.join("cluster").join("interrupted").join(name)))
     }
 
-    /// The interrupted job, unless it has failed, was cancelled or was deleted since.
+    /// Returns the id of the interrupted job, unless it has since failed, been cancelled or been deleted.
     pub(crate) fn resume(&self, client: &Client) -> Result<Option<String>, Failure> {
         let job = self
             .0

@@ -7,10 +7,10 @@ use ureq::http::Method;
 
 use crate::output;
 
-/// How the place of an error begins in a stack.
+/// The prefix of an error's position in a stack trace.
 const PLACE: &str = "job.js:";
 
-/// Tells of a job that is done.
+/// Prints the notes for a finished job.
 pub(crate) fn report(client: &Client, job: &str, state: &Value) {
     let notes = match state["task"]["shards"]["failed"].as_u64() {
         Some(failed) if failed > 0 => vec![of_shards(client, job, state, failed)],
@@ -22,11 +22,11 @@ pub(crate) fn report(client: &Client, job: &str, state: &Value) {
     }
 }
 
-/// Of the envelope of a single run; nothing of another result.
+/// Returns the notes for a single run's envelope, and none for any other result.
 pub(crate) fn of_run(run: &Value) -> Vec<String> {
     let mut notes = Vec::new();
     let stack = run["error"]["stack"].as_str().unwrap_or_default();
-    // A compile error has its place in the message.
+    // A compile error's stack starts with the position, which its message already has.
     if let Some((_, place)) = stack
         .split_once(PLACE)
         .filter(|(before, _)| !before.is_empty())
@@ -52,7 +52,7 @@ pub(crate) fn of_run(run: &Value) -> Vec<String> {
     notes
 }
 
-/// How many failed, and why the first one did, where the server still knows that.
+/// Describes how many shards failed, with the first one's error if the server still has it.
 fn of_shards(client: &Client, job: &str, state: &Value, failed: u64) -> String {
     let total = HumanCount(state["task"]["shards"]["total"].as_u64().unwrap_or(0));
     let why = first_failure(client, job).map_or_else(String::new, |(shard, error)| {
@@ -62,7 +62,7 @@ fn of_shards(client: &Client, job: &str, state: &Value, failed: u64) -> String {
 }
 
 fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
-    /// Pages of events that are looked at.
+    /// Limit on the pages of events that are searched.
     const MAX_PAGES: usize = 40;
     let mut after = 0;
     for _ in 0..MAX_PAGES {

@@ -13,7 +13,7 @@ use crate::account::Account;
 use crate::failure::{Failure, Reason};
 use crate::{connection_file, output};
 
-/// The server's address in the environment.
+/// The environment variable that holds the server address.
 const HOST: &str = "CLUSTER_HOST";
 
 #[derive(Debug, clap::Args)]
@@ -39,7 +39,7 @@ impl ServerArgs {
         self.client_with(self.key()?)
     }
 
-    /// A client whose server has accepted the key. Later failures are outages, and worth retrying.
+    /// Returns a client after checking its key with the server, so that later failures can be retried as outages.
     pub(crate) fn checked_client(&self) -> Result<Client, Failure> {
         let client = self.client()?;
         client.check_key::<IgnoredAny>()?;
@@ -103,7 +103,7 @@ fn configured_host() -> Result<Option<String>, Failure> {
     }
 }
 
-/// What has to be typed behind another command for the same server.
+/// Returns the ` --host` flag that a suggested command needs to reach `server`, or "" if that is the default.
 pub(crate) fn same_server(server: &Host) -> String {
     match given_key(None).and_then(|key| host(None, key.as_deref())) {
         Ok(usual) if usual.as_str() == server.as_str() => String::new(),
@@ -130,7 +130,7 @@ pub(crate) fn overriding_local_cluster() -> Option<String> {
     })
 }
 
-/// Waits of which nobody needs to be told, which are shorter.
+/// Rate limit pauses up to this length are not reported.
 const NOTED_PAUSE: Duration = Duration::from_secs(2);
 
 fn report_rate_limit(host: &Host, pause: Duration) {
@@ -142,7 +142,7 @@ fn report_rate_limit(host: &Host, pause: Duration) {
     }
 }
 
-/// Fails for what cannot be a key.
+/// Rejects a key that is not printable ASCII, or that is a mistyped mnemonic.
 pub(crate) fn check_key(key: &str) -> Result<(), Failure> {
     if !is_header_safe(key) {
         return Err(Failure::message(
@@ -157,7 +157,7 @@ pub(crate) fn check_key(key: &str) -> Result<(), Failure> {
     }
 }
 
-/// The pairs of an env file, as the server reads it.
+/// Parses an env file as the server does, and warns about misspelled secret names.
 pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
     let unreadable =
         |cause: String| Failure::message(format!("Failed to read env file '{path}': {cause}"));
@@ -175,7 +175,6 @@ pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
     Ok(pairs.into_iter().map(owned).collect())
 }
 
-/// The client key that an env file sets.
 pub(crate) fn key_of_env_file(path: &str) -> Result<Option<String>, Failure> {
     let pairs = env_file(path)?.into_iter();
     let mut keys = pairs.filter(|(name, _)| name == secrets::CLIENT_KEY);
@@ -185,7 +184,7 @@ pub(crate) fn key_of_env_file(path: &str) -> Result<Option<String>, Failure> {
         .filter(|key| !key.is_empty()))
 }
 
-/// The secret whose name this nearly is.
+/// Returns the secret of which `name` is probably a misspelling.
 fn mistyped_secret(name: &str) -> Option<&'static str> {
     let known = [
         secrets::CLIENT_KEY,
@@ -200,10 +199,7 @@ fn mistyped_secret(name: &str) -> Option<&'static str> {
     env_file::probably_meant(name, known)
 }
 
-/// `--client-token`, else the environment, else the key that the login or the local cluster has for this server.
-///
-/// # Errors
-/// What the environment holds is no text.
+/// Returns `--client-token`, else the environment's key, else that of the login or the local cluster for this server.
 pub(crate) fn client_key(
     flag: Option<&str>,
     host_flag: Option<&str>,
@@ -225,13 +221,12 @@ fn given_key(flag: Option<&str>) -> Result<Option<String>, Failure> {
     Ok(key.filter(|key| !key.is_empty()))
 }
 
-/// Whether a header can carry the key, as every server asks of its own.
+/// Returns whether the key is printable ASCII, which servers also require of their keys.
 pub(crate) fn is_header_safe(key: &str) -> bool {
     key.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
-/// Whether a job or an invite can have this id. It becomes a part of a path, where other characters have a
-/// meaning.
+/// Returns whether `text` could be a job or invite id. Ids go into URL paths, where other characters are special.
 pub(crate) fn is_id(text: &str) -> bool {
     let is_of_ids = |it: char| it.is_ascii_alphanumeric() || it == '-';
     !text.is_empty() && text.chars().all(is_of_ids)
@@ -248,10 +243,7 @@ pub(crate) fn job_id(job: Option<&str>) -> Result<&str, Failure> {
     }
 }
 
-/// A variable of the environment, if it is set.
-///
-/// # Errors
-/// It is set to what is no text.
+/// Reads an environment variable. Fails if it is not UTF-8.
 pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
     let text = std::env::var_os(name).map(OsString::into_string);
     text.transpose().map_err(|_| {

@@ -7,7 +7,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 use crate::output;
 
-/// The text of a file, or of standard input for `-`.
+/// Reads and decodes a file, or standard input for `-`.
 pub(crate) fn read(path: &str) -> io::Result<String> {
     let mut bytes = Vec::new();
     match path {
@@ -28,12 +28,12 @@ pub(crate) fn read(path: &str) -> io::Result<String> {
     Ok(text)
 }
 
-/// The text without its byte order mark, and how it was read where that is a guess.
+/// Returns the text without its byte order mark, and the name of the encoding if that was guessed.
 fn decoded(bytes: Vec<u8>) -> (String, Option<&'static str>) {
     if let Some((encoding, _)) = Encoding::for_bom(&bytes) {
         return (encoding.decode(&bytes).0.into_owned(), None);
     }
-    // Of the Latin letters that code and JSON are made of, UTF-16 has one byte that is zero.
+    // Code and JSON start with an ASCII character, which has one zero byte in UTF-16.
     let utf16 = match bytes.first_chunk() {
         Some([_, 0]) => Some(UTF_16LE),
         Some([0, _]) => Some(UTF_16BE),

@@ -16,13 +16,13 @@ use crate::program::Program;
 use crate::settings::ServerArgs;
 use crate::{interrupt, outcome, output};
 
-/// For programs with a short time limit, and for those without one.
+/// Time limits of a trial: the lower bound, and the limit for a program that has none.
 const MIN_RUN_TIME: Duration = Duration::from_secs(10);
 const MAX_RUN_TIME: Duration = Duration::from_secs(600);
-/// For the page, for what runs Python, and for the files of the program.
+/// Extra time to load the page, the Python runtime and the program's files.
 const MAX_START_TIME: Duration = Duration::from_secs(180);
 
-/// Has the client page run a shard once it is there, for ten seconds at most.
+/// JavaScript that waits up to ten seconds for the dashboard to load, and then runs one shard in it.
 const TRY: &str = "async ({ request, more }) => {
     for (let looks = 0; typeof late !== 'function'; looks += 1) {
         if (looks === 200) throw 'its dashboard cannot run programs';
@@ -32,15 +32,15 @@ const TRY: &str = "async ({ request, more }) => {
     return { run, request: await late('withKnown', request) };
 }";
 
-/// What the page answers, each a JSON text.
+/// The result of [`TRY`]. Both fields are JSON text.
 #[derive(Deserialize)]
 struct Tried {
     run: String,
-    /// The same one, with what was computed for it.
+    /// The request, with the run's result added as a known result.
     request: String,
 }
 
-/// What a request has gained.
+/// The fields that the trial adds to the request.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Known {
@@ -74,7 +74,7 @@ pub(crate) fn run_first(
     program.send_files(client)?;
     let longest = match program.request.timeout_ms {
         None | Some(0) => MAX_RUN_TIME,
-        // The start of its page counts.
+        // The lower bound leaves time for the sandbox to start.
         Some(limit) => Duration::from_millis(limit).max(MIN_RUN_TIME),
     };
     let mut page = TrialPage::open(server, client)?;
@@ -93,7 +93,7 @@ pub(crate) fn run_first(
     Ok(())
 }
 
-/// A result's JSON in one line, with the size in place of bytes.
+/// Formats a result's JSON on one line, with byte arrays replaced by their size.
 fn described(json: &str) -> String {
     fn sizes(value: &mut Value) {
         if let Some(base64) = value["$bytes"].as_str() {

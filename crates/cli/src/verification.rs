@@ -4,7 +4,7 @@ use shared::api::{Checked, JobState};
 
 use crate::output;
 
-/// Tells on standard error what the owner of a job with checks should know.
+/// Prints the summary on stderr, if any results were checked.
 pub(crate) fn report(state: &JobState) {
     if let Some(checked) = state.checks.as_deref().filter(|it| it.checked > 0) {
         output::err(&format!("Note: {}", output::one_line(&line(checked))));

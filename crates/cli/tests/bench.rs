@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use support::Server;
 use tempfile::TempDir;
 
-/// With nothing but what `folder` holds, and with files in it.
+/// Builds a local benchmark command with an empty environment, and `directory` as its `PATH` and working directory.
 fn command(folder: &TempDir, flags: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cluster"));
     command
@@ -96,7 +96,7 @@ fn a_script_sees_what_it_would_in_the_cluster() {
     assert_eq!(sums(&single), r#"{"units":10,"offset":0}"#);
 }
 
-/// What a benchmark of Node says about its numbers.
+/// Runs a benchmark in Node, and returns the report's verdict on its sums.
 fn verdict(flags: &[&str]) -> String {
     let folder = folder_with_node();
     let output = bench(&folder, &[flags, &["--json"]].concat());
@@ -113,7 +113,7 @@ fn numbers_are_only_called_the_same_if_they_were_compared() {
     let small_pi = [&small[..], &["--benchmarks", "pi"]].concat();
     assert_eq!(verdict(&small_pi), "not compared");
     assert_eq!(verdict(&[&small_pi[..], &["--runs", "2"]].concat()), "same");
-    // What finds out how large a job must be has a size that is recorded.
+    // The calibration run has a size with recorded sums.
     let calibrated = ["--benchmarks", "primes", "--target-suite-seconds", "0.1"];
     assert_eq!(verdict(&calibrated), "same, as recorded");
 }
@@ -139,7 +139,7 @@ fn a_wrong_number_is_told_and_fails() {
         "{output:?}"
     );
 
-    // A job of a size that is not recorded has nothing to differ from.
+    // A size without recorded sums has nothing to be compared with.
     let quick = [
         "--target-suite-seconds",
         "0.1",
@@ -202,7 +202,7 @@ fn what_fails_keeps_nothing_else_from_being_measured() {
     assert_eq!(lines.last(), Some(&"Failed: endless"));
 }
 
-/// The first child of a process, once there is one.
+/// Waits for the first child of a process, and returns its id.
 #[cfg(target_os = "linux")]
 fn child_of(process: u32) -> String {
     let children = format!("/proc/{process}/task/{process}/children");
@@ -220,7 +220,7 @@ fn child_of(process: u32) -> String {
 fn ctrl_c_ends_it_and_its_engine_without_a_complaint() {
     let folder = folder_with_node();
     write(&folder, "endless.js", "for (;;);");
-    // Node may be starting or calculating then.
+    // The signal arrives while Node starts, or while it runs the script.
     for pause_ms in [0, 1000] {
         let running = command(&folder, &["--script", "endless.js"])
             .stdout(Stdio::piped())
@@ -240,7 +240,7 @@ fn ctrl_c_ends_it_and_its_engine_without_a_complaint() {
     }
 }
 
-/// Never says where it listens, and has a child.
+/// A fake browser that starts a child process and never responds.
 #[cfg(target_os = "linux")]
 const SILENT_BROWSER: &str = "#!/bin/sh
 sleep 1000 &
@@ -308,7 +308,7 @@ const CREATED: &str = r#"{"jobId": "id-1", "status": "queued"}"#;
 const RUNNING: &str =
     r#"{"status": "running", "task": {"shards": {"completed": 1, "total": 100}}}"#;
 
-/// Measures a cluster alone.
+/// Starts a benchmark of the cluster only.
 fn cluster_bench(server: &Server, flags: &[&str]) -> Child {
     let fixed = ["bench", "--mode", "cluster", "--benchmarks", "pi"];
     let own = ["--host", &server.host, "--client-token", "key"];

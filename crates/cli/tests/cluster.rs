@@ -612,7 +612,7 @@ fn a_server_that_is_not_there_is_named() {
         "k",
         "--host",
     ];
-    // One that was ours until now.
+    // A port that was just released, so that nothing listens on it.
     let left = std::net::TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr();

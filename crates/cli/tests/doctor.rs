@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection};
 
-/// Exit code and the lines on the server; the rest is skipped then.
+/// Asserts that the `server` check fails with these lines, and that all other checks are skipped.
 #[track_caller]
 fn assert_server_fails(host: &str, seen: &str, fix: &str) {
     let folder = tempfile::tempdir().unwrap();
@@ -35,7 +35,7 @@ fn assert_server_fails(host: &str, seen: &str, fix: &str) {
     );
 }
 
-/// Serves every connection by `serve`; its port.
+/// Starts a listener that passes each connection to `serve`, and returns its port.
 fn listen(serve: impl Fn(std::net::TcpStream) + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -47,7 +47,7 @@ fn listen(serve: impl Fn(std::net::TcpStream) + Send + 'static) -> u16 {
     port
 }
 
-/// Answers every request with the same bytes.
+/// Starts a server that sends the same bytes for every request, and returns its port.
 fn answering(answer: &'static str) -> u16 {
     listen(move |mut stream| {
         let mut head = [0; 4096];
@@ -56,7 +56,7 @@ fn answering(answer: &'static str) -> u16 {
     })
 }
 
-/// Speaks TLS alone, with a certificate that nobody has signed but itself.
+/// Starts a TLS server with a self-signed certificate, and returns its port.
 fn over_tls() -> u16 {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
@@ -76,7 +76,7 @@ fn over_tls() -> u16 {
 
 #[test]
 fn an_address_at_which_nothing_listens_is_told_from_a_name_without_address() {
-    // One that was ours until now.
+    // A port that was just released, so that nothing listens on it.
     let left = TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()
@@ -86,7 +86,7 @@ fn an_address_at_which_nothing_listens_is_told_from_a_name_without_address() {
         &format!("nothing listens at {left}"),
         "start the server there, or set --host to its address and port",
     );
-    // So long that nobody is asked for it.
+    // A DNS label has at most 63 characters, so this lookup fails without a query.
     let name = "n".repeat(64);
     assert_server_fails(
         &format!("http://{name}"),

@@ -31,7 +31,7 @@ fn server() -> Server {
     Server::answering(&[(201, r#"{"jobId":"id-1"}"#), (200, DONE)])
 }
 
-/// What was submitted.
+/// Returns the body of the first request.
 fn sent(server: &Server) -> Value {
     let asked = server.asked();
     let body = asked[0].rsplit_once(" | ").unwrap().1;
@@ -79,7 +79,7 @@ fn args_come_from_a_file_standard_input_or_a_shell_that_changed_them() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("args.json");
     let text = "{\"n\": 12}";
-    // As PowerShell writes what is redirected.
+    // PowerShell writes redirected output as UTF-16 with a byte order mark.
     let utf16 = format!("\u{feff}{text}");
     let utf16: Vec<u8> = utf16.encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(&path, utf16).unwrap();
@@ -136,7 +136,7 @@ fn no_time_limit_is_none() {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Runs the command on a terminal; what it shows there.
+/// Runs the command with stderr on a pseudo-terminal, and returns what it printed there.
 fn on_terminal(server: &Server, args: &[&str]) -> String {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
@@ -151,7 +151,7 @@ fn on_terminal(server: &Server, args: &[&str]) -> String {
     let command = command.stdout(Stdio::null()).stderr(terminal.unwrap());
     let status = command.status().unwrap();
     assert!(status.success(), "{status}");
-    // The last one who could write there is gone: so reading ends, with an error where nothing was shown.
+    // Close the last writer, so that the read cannot block. The read fails if nothing was printed.
     command.stderr(Stdio::null());
     let mut shown = vec![0; 1 << 16];
     let length = File::from(controller).read(&mut shown).unwrap_or(0);

@@ -27,10 +27,10 @@ use crate::{flags, output};
 use files::Files;
 use finding::{Finding, Report};
 
-/// Why a check was left out whose answer needs the key.
+/// The reason shown for a skipped check that needs the client key.
 const NEEDS_KEY: &str = "needs a key that the server accepts";
 const NEEDS_SERVER: &str = "needs a server that answers";
-/// The checks after the first, in their order.
+/// The names of all checks after `server`, in order.
 const OTHERS: [&str; 12] = [
     "clock",
     "store",
@@ -62,10 +62,7 @@ pub(crate) struct DoctorArgs {
     server: ServerArgs,
 }
 
-/// Looks at everything and says what was found.
-///
-/// # Errors
-/// Flags or files that cannot be read; [`Failure::Reported`] if a check failed.
+/// Runs all checks and prints the report. Returns [`Failure::Reported`] if a check failed.
 pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
     let host = args.server.host()?;
     let files = Files::read(args.env_file.as_deref())?;

@@ -80,7 +80,7 @@ pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Of a job's state, which has its shards elsewhere.
+/// Formats a row of the job list, which has its shard counts under `task.shards`, unlike a row of the metrics.
 fn columns_with_name(state: &Value) -> Vec<String> {
     let (mut row, shards) = (state.clone(), &state["task"]["shards"]);
     row["totalShards"] = shards["total"].clone();
@@ -121,7 +121,7 @@ pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failu
     Ok(())
 }
 
-/// The contract has words for programs; people get what they mean beside them.
+/// Appends an explanation to the API's error codes.
 fn explained(error: CallError, job: &str) -> Failure {
     let meaning = match &error {
         CallError::Refused { text, .. } => match text.as_str() {

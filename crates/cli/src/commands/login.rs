@@ -33,7 +33,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the key without showing it, or the first line of what is piped in.
+/// Prompts for the key without echo, or reads the first line of piped input.
 fn ask(host: &Host) -> Result<String, Failure> {
     output::err(&format!(
         "API key or its words for {host} ({KEY_LOCATION}):"

@@ -15,7 +15,7 @@ use crate::progress::Progress;
 use crate::settings::ServerArgs;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Jobs that are asked for.
+/// The query for the jobs to show.
 const FILTERS: [(&str, &str); 2] = [("status", "unfinished"), ("limit", "20")];
 
 pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
@@ -39,7 +39,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     }
 }
 
-/// `rate` is in runs a second.
+/// Returns the lines of one screen. `rate` is in shards per second.
 fn page(host: &str, metrics: &ClusterMetrics, jobs: &Value, rate: Option<f64>) -> Vec<String> {
     let workers = metrics
         .workers

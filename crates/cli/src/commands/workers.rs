@@ -51,7 +51,7 @@ fn columns(row: &Value) -> Vec<String> {
     ]
 }
 
-/// In how many jobs other devices have refuted one.
+/// Describes the number of jobs in which a device was outvoted; empty if there are none.
 fn refuted(row: &Value) -> String {
     match row["refuted"].as_u64() {
         None | Some(0) => String::new(),

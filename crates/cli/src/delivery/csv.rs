@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// So much of a file is looked at.
+/// The number of leading bytes of a file that are scanned for warnings.
 const HEAD_BYTES: u64 = 1 << 20;
-/// Digits that spreadsheets keep of a number.
+/// The significant digits that a spreadsheet keeps.
 const SPREADSHEET_DIGITS: usize = 15;
 
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
@@ -20,7 +20,7 @@ pub(crate) struct CsvOptions {
 }
 
 impl CsvOptions {
-    /// What is said to the server behind the format.
+    /// Returns the query parameters to append after `format`.
     pub(super) fn query(self) -> String {
         let parts = [(self.bom, "&bom=1"), (self.raw_formulas, "&formulas=raw")];
         parts
@@ -30,7 +30,7 @@ impl CsvOptions {
             .collect()
     }
 
-    /// What its owner should know of a file that was written so.
+    /// Returns warnings about cells in the CSV file that were escaped, or that a spreadsheet would change.
     pub(super) fn warnings(self, path: &Path) -> Vec<String> {
         let mut head = Vec::new();
         let _ = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));

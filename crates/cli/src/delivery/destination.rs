@@ -11,21 +11,20 @@ use super::format::Format;
 use crate::failure::Failure;
 use crate::output;
 
-/// Where results go.
+/// The destination of a job's results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
-    /// To standard output.
     Stdout(Format),
-    /// Into a file.
     File(PathBuf, Format),
-    /// Into a file each.
+    /// One file per result.
     Directory(PathBuf, Option<NameTemplate>),
-    /// Into a ZIP file, with the files that a directory would get.
+    /// A ZIP file with one entry per result.
     Archive(PathBuf, NameTemplate),
 }
 
 impl Destination {
-    /// The destination that the flags and `--format` select; `from_directory` if the input was one.
+    /// Returns the destination that the flags and `--format` select. `from_directory` is set if the input is a
+    /// directory.
     pub(crate) fn read(
         args: &OutputArgs,
         format: Option<&str>,
@@ -90,7 +89,7 @@ impl Destination {
         {
             return Ok(Self::Directory(path.to_owned(), None));
         }
-        // The results would have no place to go to in the end.
+        // Fail before the job runs, not when its results arrive.
         if path
             .parent()
             .is_some_and(|directory| directory != Path::new("") && !directory.is_dir())
@@ -129,12 +128,12 @@ impl Destination {
         }
     }
 
-    /// Whether the results become cells.
+    /// Returns whether the format is tabular, such as CSV or XLSX.
     pub(super) fn is_table(&self) -> bool {
         !self.has_files() && self.check_single_result().is_err()
     }
 
-    /// Whether each result becomes a file.
+    /// Returns whether each result is written as its own file.
     pub(crate) fn has_files(&self) -> bool {
         matches!(
             self,
@@ -145,7 +144,7 @@ impl Destination {
         )
     }
 
-    /// The path that is written. On Unix, that of standard output resolves to the file it is redirected to.
+    /// Returns the output path. On Unix, that of standard output resolves to the file it is redirected to.
     pub(crate) fn path(&self) -> &Path {
         match self {
             Self::Stdout(_) => Path::new("/dev/stdout"),
@@ -185,7 +184,7 @@ impl Destination {
         matches!(self, Self::Stdout(_))
     }
 
-    /// As it was typed.
+    /// Returns the flags that select this destination, quoted for a suggested command.
     pub(crate) fn option(&self) -> String {
         if self.is_stdout() {
             return String::new();

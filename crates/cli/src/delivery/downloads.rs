@@ -56,7 +56,8 @@ impl<'c> Downloads<'c> {
         }
     }
 
-    /// Starts the next result, and returns its JSON text, which a large value has in a stored file.
+    /// Resets the download budget for the next result, and returns its JSON text, downloading it if it is stored as a
+    /// file.
     pub(super) fn start<'v>(&mut self, value: &'v str) -> Result<Cow<'v, str>, WriteError> {
         self.budget = MAX_RESULT_BYTES;
         let Some(hash) = outputs::json_file(value) else {
@@ -101,13 +102,13 @@ impl<'c> Downloads<'c> {
         Ok(to.flush()?)
     }
 
-    /// Writes JSON with its stored bytes as base64; nothing, unless all of them have arrived.
+    /// Writes JSON with its stored files inlined as base64. Writes nothing if a download fails.
     pub(super) fn inline(&mut self, json: &str, to: &mut dyn Write) -> Result<(), WriteError> {
         io::copy(&mut self.inlined(json)?, to)?;
         Ok(())
     }
 
-    /// A temporary file with that JSON.
+    /// Returns a temporary file that holds the JSON with its stored files inlined as base64.
     pub(super) fn inlined(&mut self, json: &str) -> Result<impl Read + use<>, WriteError> {
         let mut file = tempfile::tempfile()?;
         self.write(&outputs::json_pieces(json), &mut file)?;

@@ -9,19 +9,19 @@ use shared::api::RESULT_FORMATS;
 /// One of [`RESULT_FORMATS`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Format {
-    /// A line for each result, as it comes.
+    /// One line per result, written as results arrive.
     Ndjson,
-    /// Once the job has ended.
+    /// A format that is written after the job has ended.
     Whole(&'static str),
 }
 
 impl Format {
-    /// Endings of names that ask for one, as a text.
+    /// Returns the supported file extensions, as a list for messages.
     pub(super) fn endings() -> String {
         format!(".{}", RESULT_FORMATS.replace(", ", ", ."))
     }
 
-    /// What the name of a file asks for.
+    /// Returns the format that a file's extension selects.
     pub(super) fn of(path: &Path) -> Option<Self> {
         let ending = path.extension()?.to_str()?.to_lowercase();
         match ending.as_str() {

@@ -6,7 +6,7 @@ use shared::api::{DatasetItems, JobState, TaskView};
 
 use crate::failure::Failure;
 
-/// Items that are read at a time.
+/// Items per request.
 const PAGE: u64 = 1000;
 
 pub(super) struct Items<'c> {
@@ -26,7 +26,7 @@ impl<'c> Items<'c> {
         })
     }
 
-    /// An item; `Null` in a job without a dataset.
+    /// Returns the item at `index`; `Null` if the job has no dataset.
     pub(super) fn get(&mut self, index: u64) -> Result<&Value, Failure> {
         if self.in_page(index).is_none()
             && let Some(dataset) = &self.dataset
@@ -45,7 +45,7 @@ impl<'c> Items<'c> {
     }
 }
 
-/// The id of a job's dataset, if it has one.
+/// Returns the id of a job's dataset, if it has one.
 pub(crate) fn dataset_of(client: &Client, job: &str) -> Result<Option<String>, Failure> {
     Ok(match client.job::<JobState>(job)?.task {
         TaskView::RunJs(task) => task.items,

@@ -50,14 +50,14 @@ impl<'c, W: Write> Lines<'c, W> {
         if !self.is_array {
             self.to.write_all(b"\n")?;
         }
-        // A slow job's result is visible as soon as it has come.
+        // Flush when no further line is buffered, so that a slow job's results appear at once.
         if !line.has_next {
             self.to.flush()?;
         }
         written
     }
 
-    /// The line of a result that refers to stored files; `None` for any other.
+    /// Returns the result's line with its stored files inlined; `None` if it refers to none.
     fn resolved(&mut self, result: &ResultLine) -> Result<Option<impl Read + use<W>>, WriteError> {
         let Some(stored) = result.value.as_deref().or(result.rows.as_deref()) else {
             return Ok(None);

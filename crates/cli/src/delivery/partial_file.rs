@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-/// The results of a job on their way. What an attempt that broke off has left is gone on with.
+/// An output file in progress. Opening it again after an interruption keeps its content.
 #[derive(Debug)]
 pub(super) struct PartialFile {
     file: BufWriter<File>,
@@ -36,7 +36,7 @@ impl PartialFile {
         })
     }
 
-    /// Shows the lines that are there to `keeps`, and drops all from the first one on that it does not want.
+    /// Truncates the file before the first line that is incomplete or that `keeps` rejects.
     pub(super) fn keep(&mut self, mut keeps: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
         let mut reader = BufReader::new(self.file.get_ref());
         reader.rewind()?;
@@ -49,17 +49,16 @@ impl PartialFile {
         self.file.seek(SeekFrom::Start(kept)).map(drop)
     }
 
-    /// Where it is until it is whole.
+    /// Returns the path of the `.part` file.
     pub(super) fn path(&self) -> &Path {
         &self.partial_path
     }
 
-    /// Removes it.
     pub(super) fn discard(self) -> io::Result<()> {
         fs::remove_file(self.partial_path)
     }
 
-    /// It is whole.
+    /// Syncs the file and renames it to its destination.
     pub(super) fn finish(self) -> io::Result<()> {
         let file = self.file.into_inner()?;
         file.sync_all()?;
@@ -90,13 +89,13 @@ mod tests {
         part.write_all(b"1\n2\n3").unwrap();
         assert!(
             PartialFile::open(&destination, "j").is_err(),
-            "one at a time"
+            "the file is locked"
         );
         drop(part);
         let mut part = PartialFile::open(&destination, "j").unwrap();
         part.keep(|line| line != b"2\n").unwrap();
         part.write_all(b"b\n").unwrap();
-        assert_eq!(fs::read(&destination).unwrap(), b"old", "until it is whole");
+        assert_eq!(fs::read(&destination).unwrap(), b"old", "not replaced yet");
         part.finish().unwrap();
         assert_eq!(fs::read(&destination).unwrap(), b"1\nb\n");
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);

@@ -16,7 +16,7 @@ const NAMES: [&str; 8] = [
     "microsoft-edge-stable",
     "msedge",
 ];
-/// Below a Windows program directory.
+/// Browser paths, relative to a Windows program directory.
 const WINDOWS: [&str; 3] = [
     "Google/Chrome/Application/chrome.exe",
     "Chromium/Application/chrome.exe",
@@ -31,7 +31,7 @@ const FLATPAKS: [&str; 3] = [
 /// A larger file is a program, not a script that starts a snap.
 const MAX_SCRIPT_BYTES: u64 = 64 * 1024;
 
-/// The browsers to try, in order. `CHROMIUM` names the only one.
+/// Returns the browsers to try, in order. If `CHROMIUM` is set, only that one is tried.
 pub(super) fn installed() -> Vec<PathBuf> {
     if let Some(path) = env::var_os("CHROMIUM").filter(|path| !path.is_empty()) {
         return vec![path.into()];
@@ -44,7 +44,7 @@ pub(super) fn installed() -> Vec<PathBuf> {
     found
 }
 
-/// The programs with these names on the `PATH`, in the order of the names.
+/// Finds the programs with these names on the `PATH`, in the order of the names.
 pub(crate) fn on_path(names: &[&str]) -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let find = |name: &&str| {
@@ -55,7 +55,7 @@ pub(crate) fn on_path(names: &[&str]) -> Vec<PathBuf> {
     names.iter().filter_map(find).collect()
 }
 
-/// Where installers put browsers that are not on the `PATH`.
+/// Returns the paths where installers put browsers that are not on the `PATH`.
 fn usual_paths(os: &str, variable: impl Fn(&str) -> Option<OsString>) -> Vec<PathBuf> {
     let below = |name: &str, path: &str| variable(name).map(|it| Path::new(&it).join(path));
     let (roots, programs) = match os {

@@ -9,8 +9,8 @@ use crate::{children, interrupt};
 
 const STOP_LIMIT: Duration = Duration::from_secs(5);
 
-/// Waits for the end of its input, which comes with the end of this program, whatever becomes of that. Then it
-/// kills a process group and removes a folder.
+/// A shell script that kills a process group and removes a directory once its stdin closes, which happens however this
+/// process ends.
 #[cfg(unix)]
 const GUARD: &str = r#"read -r _; kill -s KILL -- "-$1"; rm -rf -- "$2""#;
 
@@ -18,12 +18,12 @@ const GUARD: &str = r#"read -r _; kill -s KILL -- "-$1"; rm -rf -- "$2""#;
 #[derive(Debug)]
 pub(super) struct Process {
     child: Child,
-    /// Ends the child and whatever that has started.
+    /// The process that runs `GUARD`, to kill the child and its descendants.
     guard: Option<Child>,
 }
 
 impl Process {
-    /// Starts it; `profile` is a folder of its own.
+    /// Spawns the child. On Unix, the directory `profile` is removed after it ends.
     pub(super) fn start(mut command: Command, profile: &Path) -> io::Result<Self> {
         children::adopt(&mut command);
         let child = command.spawn()?;
@@ -31,19 +31,19 @@ impl Process {
         Ok(Self { child, guard })
     }
 
-    /// What it complains of, once.
+    /// Takes the child's stderr. Panics on a second call.
     pub(super) fn stderr(&mut self) -> impl Read + Send + 'static {
         let stderr = self.child.stderr.take();
-        stderr.expect("it is piped, and taken once")
+        stderr.expect("stderr is piped, and taken once")
     }
 
-    /// Its input and output, once.
+    /// Takes the child's stdin and stdout. Panics on a second call.
     pub(super) fn pipes(&mut self) -> (ChildStdin, ChildStdout) {
         let pipes = self.child.stdin.take().zip(self.child.stdout.take());
-        pipes.expect("they are piped, and taken once")
+        pipes.expect("stdin and stdout are piped, and taken once")
     }
 
-    /// Node ends with its input, Chromium was asked to.
+    /// Waits for a clean exit: Node exits when its stdin closes, and Chromium has been asked to close.
     fn wait(&mut self) {
         drop(self.child.stdin.take());
         let deadline = Instant::now() + STOP_LIMIT;
@@ -82,7 +82,7 @@ fn guard(group: u32, profile: &Path) -> Option<Child> {
     command.spawn().ok()
 }
 
-/// The job object of `children` does this.
+/// Does nothing: on Windows, the job object in `children` kills the child.
 #[cfg(windows)]
 fn guard(_: u32, _: &Path) -> Option<Child> {
     None

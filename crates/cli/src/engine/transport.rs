@@ -11,7 +11,7 @@ use std::time::Duration;
 use tungstenite::http::Uri;
 use tungstenite::{Message, WebSocket};
 
-/// How long to wait for a message before looking whether anyone still wants it.
+/// The longest blocking read, so that callers can check for Ctrl-C and their deadline.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Transport {
         }
     }
 
-    /// The next message; `None` if there was none for a moment.
+    /// Returns the next message; `None` if none arrives within [`READ_TIMEOUT`].
     pub(super) fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         use ErrorKind::{Interrupted, TimedOut, WouldBlock};
         match self {

@@ -10,14 +10,14 @@ use crate::user_dirs;
 const LOCK: &str = "up.lock";
 const PORT: &str = "port";
 
-/// A data directory that no other `cluster up` uses while this lives.
+/// A data directory, locked against other `cluster up` processes until it is dropped.
 pub(crate) struct DataDir {
     path: PathBuf,
     _lock: File,
 }
 
 impl DataDir {
-    /// The directory that the user named, or the default one.
+    /// Locks the directory that the user named, or the default one.
     pub(crate) fn take(named: Option<&Path>) -> Result<Self, Failure> {
         let default = || user_dirs::data().map(|data| data.join("up"));
         let path = named.map_or_else(default, std::path::absolute);
@@ -33,13 +33,13 @@ impl DataDir {
         })
     }
 
-    /// The first free directory for a cluster that a program manages. Reusing them keeps downloads and browser caches.
+    /// Locks the first free directory for a cluster that a program manages. Reuse keeps downloads and browser caches.
     pub(crate) fn take_any() -> Result<Self, Failure> {
         let parent = user_dirs::data().map_err(unusable)?.join("managed");
         let mut attempts = (1_u32..).map(|number| Self::try_take(&parent.join(number.to_string())));
         attempts
             .find_map(Result::transpose)
-            .expect("the numbers do not end")
+            .expect("the range is unbounded")
     }
 
     fn try_take(path: &Path) -> Result<Option<Self>, Failure> {

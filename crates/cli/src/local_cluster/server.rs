@@ -39,7 +39,7 @@ const FOREIGN: [&str; 14] = [
 ];
 
 pub(crate) struct ServerOptions<'a> {
-    /// `None` for the last one if it is free, or else any.
+    /// `None` reuses the previous run's port if it is free, and otherwise takes any.
     pub(crate) port: Option<u16>,
     pub(crate) is_local_only: bool,
     /// Replaces the key in the data directory for this run.
@@ -121,12 +121,12 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Waiting closes its input first.
+        // `wait` first closes the server's stdin, which makes it stop.
         let _ = self.child.wait();
     }
 }
 
-/// The server beside this program, which has the same version, or else the one on the `PATH`.
+/// Finds the server next to this executable, where it has the same version, or else on the `PATH`.
 fn program() -> Result<PathBuf, Failure> {
     let name = format!("{PROGRAM}{}", env::consts::EXE_SUFFIX);
     let beside = env::current_exe().map(|own| own.with_file_name(name));
@@ -139,7 +139,7 @@ fn program() -> Result<PathBuf, Failure> {
     })
 }
 
-/// Our settings are variables, so that the user's flags override them.
+/// Configures the server through environment variables, so that the user's flags override them.
 fn configure(
     command: &mut Command,
     data: &DataDir,

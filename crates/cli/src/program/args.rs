@@ -7,7 +7,7 @@ use shared::limits::MAX_SAFE_INTEGER;
 use crate::failure::Failure;
 use crate::json_arg;
 
-/// Both together are one object.
+/// Merges `--args-json` and the `--arg` pairs, which take precedence.
 pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>, Failure> {
     let whole = json.map(json_arg::read).transpose()?;
     let mut members = pairs.iter().map(|pair| member(pair)).peekable();
@@ -36,7 +36,7 @@ fn member(typed: &str) -> Result<(String, Value), Failure> {
     Ok((name.to_owned(), value(text)))
 }
 
-/// What JSON calls a number, true, false or null; all else is text. So is a whole number that would lose digits.
+/// Parses a JSON number, boolean or null. Anything else is a string, including an integer that would lose digits.
 fn value(text: &str) -> Value {
     match text {
         "true" => Value::Bool(true),

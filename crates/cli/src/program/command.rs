@@ -31,7 +31,7 @@ fn variable(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl CommandArgs {
-    /// The program of `cluster run -- PROGRAM`, where `--` only ends the flags.
+    /// Takes the program from `cluster run -- PROGRAM`, where `--` only ends the flags.
     pub(crate) fn take_program(&mut self) -> Option<String> {
         if self.separated.len() != 2 {
             return None;

@@ -13,11 +13,11 @@ use crate::failure::Failure;
 use crate::input::{files_in, name_in};
 use crate::project::{GENERATED, Project};
 
-/// The server's limit.
+/// The server's limit on a job file name.
 const MAX_NAME_BYTES: usize = 200;
 
 impl ProgramArgs {
-    /// Only the flags that decide which files a job has.
+    /// Builds arguments from only the flags that decide which files a job has.
     pub(crate) fn of(program: String, args_json: Option<String>, file: Vec<String>) -> Self {
         Self {
             program: Some(program),
@@ -60,7 +60,8 @@ impl Program {
         Ok(hash)
     }
 
-    /// `NAME=PATH`, or a path whose last part is the name. A directory's files are called `NAME/RELATIVE_PATH`.
+    /// Adds a `--file`: `NAME=PATH`, or a path whose last part is the name. A directory's files are named
+    /// `NAME/RELATIVE_PATH`.
     pub(super) fn read_file(&mut self, typed: &str) -> Result<(), Failure> {
         let (name, path) = match typed.split_once('=') {
             Some((name, path)) => (name.into(), Path::new(path)),
@@ -113,7 +114,7 @@ impl Program {
         }
     }
 
-    /// The request with the aliased files, and with `more` by their addresses.
+    /// Returns the request with the aliased files and the library files in `more`, which are keyed by address.
     pub(crate) fn with_files(
         &mut self,
         more: &BTreeMap<String, (PathBuf, FileDigest)>,
@@ -144,14 +145,14 @@ impl Program {
         Ok(request)
     }
 
-    /// The local file with this hash, and whether it is deleted with the program.
+    /// Returns the path of the file with this hash, and whether it is temporary.
     pub(crate) fn local_file(&self, hash: &str) -> Option<(&Path, bool)> {
         let (path, _) = self.files.get(hash)?;
         Some((path, self.temporary.iter().any(|it| it.path() == path)))
     }
 }
 
-/// Whether the name is too long for the server, or has a character that it rejects. It still rejects `..`.
+/// Returns whether the server would reject the name for its length or characters. Names with `..` are not aliased.
 fn needs_alias(name: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte);
     name.len() > MAX_NAME_BYTES || !name.bytes().all(is_plain)

@@ -5,7 +5,6 @@ use shared::reduce::{self, Parameter};
 
 use crate::failure::Failure;
 
-/// What there is to say of the option.
 pub(super) fn help() -> String {
     format!(
         "How to combine the results: {}. Takes fields, like sum:hits,samples or min:value, or JSON \
@@ -14,7 +13,7 @@ pub(super) fn help() -> String {
     )
 }
 
-/// The server judges the parameters.
+/// Parses `--reducer`. The server validates the parameters.
 pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
     if typed.trim_start().starts_with('{') {
         let whole = serde_json::from_str(typed);

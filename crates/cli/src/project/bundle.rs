@@ -25,7 +25,7 @@ const BUILTIN_SOURCE: &str = include_str!("node_builtin.js");
 const BUILTINS_PREFIX: &str = "node-builtins-";
 const SOURCE_MAP_COMMENT: &str = "//# sourceMappingURL=data:application/json;base64,";
 
-/// Part of an error message of esbuild, and what helps.
+/// Pairs of an esbuild error fragment and the advice to append.
 const ADVICE: [(&str, &str); 4] = [
     (
         "Could not resolve \".",

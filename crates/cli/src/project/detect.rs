@@ -14,7 +14,7 @@ const LITERAL: &str = "\"";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bundling {
     Unneeded,
-    /// It has only `import("…")`, which may also name a job file.
+    /// The program has only dynamic imports, which may also name job files.
     Optional,
     Required,
 }
@@ -22,7 +22,7 @@ pub(super) enum Bundling {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Shape {
     pub(super) bundling: Bundling,
-    /// It exports nothing, and runs from the top for each shard.
+    /// Whether the program exports nothing, and so runs from the top for each shard.
     pub(super) is_function_body: bool,
 }
 
@@ -34,7 +34,7 @@ pub(super) fn shape(path: &Path, code: &str) -> Shape {
         indices.filter(move |index| at(index.wrapping_sub(1)) != ".")
     };
     let is_top = |index: &usize| tokens[*index].1 == 0;
-    // Neither declared, nor a parameter, nor tested with `typeof`.
+    // A word is free if it is not declared, not a parameter and not tested with `typeof`.
     let is_free = |word| {
         uses(word).all(|index| {
             matches!(at(index + 1), "(" | "." | ":" | "[")

@@ -14,7 +14,7 @@ use crate::{output, settings};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
-/// More than a browser can hold in memory.
+/// Limit on a download, which is more than a browser can hold in memory.
 const MAX_BYTES: u64 = 4 << 30;
 
 /// The address in the first of these environment variables that is set, without a final slash.

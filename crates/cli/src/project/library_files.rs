@@ -35,7 +35,7 @@ impl LibraryFiles {
         }
     }
 
-    /// Whether this bundle could name a library file.
+    /// Returns whether the bundle could refer to a library file.
     pub(super) fn may_serve(&self, bundle: &str) -> bool {
         let mut marks = CDNS.iter().chain(&[HUB, NODE_MODULES]);
         !self.sources.is_empty() || marks.any(|mark| bundle.contains(mark))
@@ -50,7 +50,7 @@ impl LibraryFiles {
         }
     }
 
-    /// What to do about an address that has no file; `None` for a model's, which are often optional.
+    /// Returns advice for an address without a file; `None` for a model file, since those are often optional.
     pub(crate) fn advice(address: &str) -> Option<String> {
         match cdn_path(address) {
             Some((package, ..)) => Some(format!("run `npm install {package}`")),

@@ -18,7 +18,7 @@ pub(crate) struct Lock {
     version: u32,
     /// The hash of the bundle and arguments for which the list is complete.
     pub(crate) program: Option<String>,
-    /// By address.
+    /// The files, keyed by address.
     files: BTreeMap<String, LockedFile>,
 }
 
@@ -44,7 +44,7 @@ impl Lock {
         }
     }
 
-    /// An empty lock if the file does not exist.
+    /// Reads the lock file. Returns an empty lock if it does not exist.
     pub(crate) fn read(path: Option<&Path>) -> Result<Self, Failure> {
         let empty = Self::new(None, std::iter::empty());
         let Some(path) = path else { return Ok(empty) };

@@ -36,7 +36,7 @@ impl Origins {
             positions: Vec::new(),
         };
         let mut is_own = false;
-        // Column, source, line and column there: each segment has the differences to the one before.
+        // Bundle column, source index, source line and source column. Each segment holds deltas to the previous one.
         let mut fields = [0; 4];
         for (line, (text, segments)) in (0..).zip(code.lines().zip(map.mappings.split(';'))) {
             // The map follows the packages' own maps, to files that may not exist. esbuild's comments name real ones.

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc;
 
-/// A server that gives one recorded answer a request, in order, and tells what it was asked.
+/// A mock server that sends scripted responses in order, one per request, and records the requests.
 pub(crate) struct Server {
     pub(crate) host: String,
     pub(crate) asked: mpsc::Receiver<String>,
@@ -41,7 +41,7 @@ impl Server {
     }
 }
 
-/// Request line, authorization and body, in one text.
+/// Reads a request, and returns its request line, Authorization header and body, joined by ` | `.
 fn read_request(reader: &mut impl BufRead) -> String {
     let mut kept = Vec::new();
     let mut length = 0;

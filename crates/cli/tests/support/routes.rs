@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 pub(crate) struct Request {
     /// Method, path and query.
     pub(crate) line: String,
-    /// These two headers, in lower case like the line.
+    /// The values of `Authorization` and `X-Client-Token`, in lower case like `line`.
     pub(crate) authorization: String,
     pub(crate) client_token: String,
     /// The start of a `Range` header.
@@ -22,11 +22,11 @@ pub(crate) enum Reply {
     Json(u16, String),
     /// A redirect.
     Moved(u16, String),
-    /// A refusal that says in how many seconds to come again.
+    /// An error status, with `Retry-After` in seconds.
     Later(u16, u64),
-    /// The connection is cut.
+    /// Closes the connection without a response.
     Cut,
-    /// The beginning of an answer that breaks off.
+    /// A 200 response that is cut off after this part of its body.
     Broken(String),
 }
 
@@ -55,7 +55,7 @@ impl Routes {
         Self { host, asked }
     }
 
-    /// Requests whose line begins so.
+    /// Returns the requests whose request line starts with `line`.
     pub(crate) fn asked(&self, line: &str) -> Vec<Request> {
         let asked = self.asked.lock().unwrap();
         let those = asked
@@ -99,7 +99,7 @@ fn read(stream: &mut impl BufRead) -> Request {
     }
 }
 
-/// Who asked may be gone already.
+/// Writes the response. Errors are ignored, since the client may have disconnected.
 fn write(mut stream: TcpStream, reply: Reply) {
     let _ = match reply {
         Reply::Json(status, body) => write!(

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::{output, waiting};
 
-/// A server with devices.
+/// A server with its connected workers.
 #[derive(Debug)]
 pub(super) struct Cluster {
     client: Client,
@@ -26,7 +26,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Looks who is there.
+    /// Counts the connected workers and their slots. Fails if there are none.
     pub(super) fn open(client: Client, options: &Options) -> Result<Self, Failure> {
         let workers = workers(&client)?;
         let number = |name: &str| workers[name].as_u64().unwrap_or_default();
@@ -55,7 +55,6 @@ impl Cluster {
         })
     }
 
-    /// Whether it runs jobs in shards.
     pub(super) fn is_sharded(&self) -> bool {
         self.is_sharded
     }
@@ -68,7 +67,7 @@ impl Cluster {
             let sharding = Sharding::new(job.size.units, job.size.units_per_shard);
             let sharding = sharding.map_err(|error| Failure::message(error.to_string()))?;
             request.plan = Some(Plan::Sharded(sharding));
-            // Devices may leave meanwhile; a job that then ran as a whole would be another one.
+            // If workers leave, a downgrade to a single run would measure a different job.
             request.allow_downgrade = Some(false);
             let fields = Parameter::Texts(job.preset.sum_fields.clone());
             request.reducer = Some(ReducerView::new("sum").with("fields", fields));
@@ -81,7 +80,7 @@ impl Cluster {
         Ok(request)
     }
 
-    /// The state of a job that has ended, well or not.
+    /// Waits until the job has succeeded or failed, and returns its final state.
     fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<Value, Failure> {
         let mut waiting = String::new();
         let look = |state: &Value| {
@@ -104,7 +103,7 @@ impl Cluster {
         })
     }
 
-    /// How long the server had the job, by its own clock: what passes between looks does not count.
+    /// Returns the job's duration by the server's clock, which excludes polling delay.
     fn seconds(&self, id: &str) -> Option<f64> {
         let metrics: Value = self.client.metrics().ok()?;
         let jobs = metrics["runtime"]["jobs"].as_array()?;
@@ -115,7 +114,7 @@ impl Cluster {
     }
 }
 
-/// Who is connected; fails if nobody is.
+/// Returns the worker list. Fails if no worker is connected.
 fn workers(client: &Client) -> Result<Value, Failure> {
     let workers: Value = client.workers()?;
     if workers["count"].as_u64().unwrap_or_default() > 0 {
@@ -161,7 +160,7 @@ impl Side for Cluster {
         let created: Value = created.map_err(|error| failed(&error.to_string()))?;
         let id = created["jobId"].as_str().unwrap_or_default();
         let state = self.ended(id, name, progress).inspect_err(|_| {
-            // Nobody wants its result any more, and the devices have better things to do.
+            // Cancel the abandoned job to free the workers.
             let _: Result<Value, _> = self.client.control_job(id, JobAction::Cancel);
         })?;
         let watched = started.elapsed().as_secs_f64();

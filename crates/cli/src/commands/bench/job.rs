@@ -6,7 +6,6 @@ use super::presets::Preset;
 use crate::failure::Failure;
 use crate::progress::Progress;
 
-/// The size of a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Size {
     pub(super) units: u64,
@@ -22,14 +21,14 @@ pub(super) struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// What its script gets, wherever it runs.
+    /// Returns the script's `args`, which are the same on both sides.
     pub(super) fn args(&self) -> Map<String, Value> {
         let mut args = self.preset.args.clone();
         args.insert("benchmark".into(), self.preset.name.as_str().into());
         args
     }
 
-    /// The sums that the preset names, of all `numbers` that a script gave.
+    /// Picks the preset's sum fields from the `numbers` that a script returned.
     pub(super) fn sums(&self, numbers: &Value) -> Result<Map<String, Value>, Failure> {
         let fields = &self.preset.sum_fields;
         let mut sums = Map::new();
@@ -50,27 +49,27 @@ impl Job<'_> {
     }
 }
 
-/// How a job went.
+/// The duration and sums of one finished job.
 #[derive(Debug, Clone)]
 pub(super) struct Outcome {
     pub(super) seconds: f64,
     pub(super) sums: Map<String, Value>,
 }
 
-/// Where jobs can run.
+/// One side of the comparison: this machine or a cluster.
 pub(super) trait Side {
-    /// `local` or `cluster`.
+    /// Returns `local` or `cluster`.
     fn name(&self) -> &'static str;
 
-    /// What it is, in a line for people.
+    /// Returns a one-line description for the report.
     fn about(&self) -> String;
 
-    /// How many shards it works on at the same time.
+    /// Returns the number of shards that run in parallel.
     fn slots(&self) -> u64;
 
-    /// Runs a job to its end.
+    /// Runs a job and waits for it to finish.
     fn run(&mut self, job: &Job<'_>, progress: &Progress) -> Result<Outcome, Failure>;
 
-    /// Becomes ready for the next job after one that failed, or says why there need be none.
+    /// Prepares for the next job after a failed one. Fails if this side cannot continue.
     fn recover(&mut self) -> Result<(), Failure>;
 }

@@ -13,10 +13,10 @@ use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::{interrupt, output};
 
-/// Runs a script on threads.
+/// JavaScript that runs a benchmark script on worker threads.
 const THREADS: &str = include_str!("threads.js");
 
-/// An engine with its threads.
+/// The local JavaScript engine, and the number of threads to use.
 #[derive(Debug)]
 pub(super) struct Local {
     engine: Engine,
@@ -69,7 +69,7 @@ impl Side for Local {
         });
         let name = &job.preset.name;
         let answer = self.engine.call(THREADS, &request, self.limit);
-        // Ctrl-C ends the engine, too, which then is not what went wrong.
+        // Ctrl-C also kills the engine, so report the interrupt instead of the engine's error.
         interrupt::check()?;
         let answer = answer.map_err(|error| match &error {
             InspectorError::Late => Failure::message(format!(
@@ -87,7 +87,7 @@ impl Side for Local {
     }
 
     fn recover(&mut self) -> Result<(), Failure> {
-        // The old one may still be calculating.
+        // The old engine may still be running the failed job.
         self.engine = Engine::start()?;
         Ok(())
     }

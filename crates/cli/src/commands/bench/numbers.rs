@@ -4,26 +4,26 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-/// Sums of numbers that are no integers may differ by this part, as the order of adding decides.
+/// Relative tolerance for fractional sums, which depend on the order of addition.
 const ROUNDING: f64 = 1e-9;
 
-/// The sums of jobs of one size.
+/// The sums from all runs of one benchmark at one size.
 #[derive(Debug)]
 pub(super) struct Numbers<'a> {
-    /// What is known of them beforehand.
+    /// The expected sums from the preset, if it has them for this size.
     pub(super) recorded: Option<&'a Map<String, Value>>,
-    /// Where each job ran, and what it came to.
+    /// The name of the side and the sums of each run.
     pub(super) jobs: Vec<(&'static str, &'a Map<String, Value>)>,
 }
 
 impl Numbers<'_> {
-    /// Whether there is anything to compare.
+    /// Returns whether there are at least two sets of sums to compare.
     pub(super) fn are_compared(&self) -> bool {
         let others = self.jobs.len().saturating_sub(1);
         !self.fields().is_empty() && (self.recorded.is_some() || others > 0)
     }
 
-    /// Every number that is not what it must be, in words.
+    /// Returns a message for each sum that differs from its expected value.
     pub(super) fn differences(&self) -> Vec<String> {
         let mut differences = Vec::new();
         for field in self.fields() {
@@ -47,7 +47,7 @@ impl Numbers<'_> {
         all.map(String::as_str).collect()
     }
 
-    /// What is recorded, or else what the first job came to.
+    /// Returns the source and expected value of a field: the recorded sum, or else that of the first run.
     fn expected(&self, field: &str) -> (&'static str, Option<&Value>) {
         let recorded = self.recorded.and_then(|recorded| recorded.get(field));
         match (recorded, self.jobs.first()) {

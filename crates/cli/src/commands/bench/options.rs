@@ -65,24 +65,24 @@ pub(crate) struct BenchArgs {
     pub(super) server: ServerArgs,
 }
 
-/// How to measure.
+/// The validated flags of `cluster bench`.
 #[derive(Debug)]
 pub(super) struct Options {
     /// Whether this machine is measured.
     pub(super) is_local: bool,
     /// Whether a cluster is measured.
     pub(super) is_cluster: bool,
-    /// Whether jobs are cut into shards, or run as a whole.
+    /// Whether jobs are sharded instead of run once.
     pub(super) is_sharded: bool,
-    /// How many times each job runs.
+    /// Runs per job.
     pub(super) runs: u32,
-    /// What the units of all jobs are multiplied by.
+    /// Multiplier for the units of every job.
     pub(super) scale: f64,
-    /// How to find the size of a job; `None` to take it as its preset says.
+    /// Job size calibration; `None` to use the preset sizes.
     pub(super) calibration: Option<Calibration>,
-    /// Time between looks at a job in the cluster.
+    /// Interval between job status requests.
     pub(super) poll: Duration,
-    /// How long one job may take.
+    /// Time limit for one job.
     pub(super) limit: Duration,
 }
 
@@ -128,7 +128,7 @@ impl Options {
     }
 }
 
-/// One of some words; the first of them unless it was typed.
+/// Parses a flag whose value is one of `words`. The first word is the default.
 fn one_of(name: &str, text: Option<&str>, words: &[&'static str]) -> Result<&'static str, Failure> {
     let Some(typed) = text else {
         return Ok(words[0]);
@@ -152,7 +152,7 @@ fn millis(name: &str, text: Option<&str>, default: u32) -> Result<Duration, Fail
     Ok(Duration::from_millis(millis.into()))
 }
 
-/// A kind of number that flags hold.
+/// The type of a numeric flag, with its name for error messages.
 trait Number: FromStr + PartialOrd + Default + Display + Copy + Into<f64> {
     const KIND: &'static str;
 }

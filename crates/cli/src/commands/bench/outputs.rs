@@ -7,7 +7,7 @@ use super::report::Report;
 use crate::failure::Failure;
 use crate::output;
 
-/// What `--json` and `--md` ask for.
+/// The destinations selected by `--json` and `--md`.
 #[derive(Debug)]
 pub(super) struct Outputs {
     json: Output,
@@ -33,7 +33,7 @@ impl Outputs {
         Ok(Self { json, markdown })
     }
 
-    /// Gives the report out in every form that was asked for, or as plain tables. Returns what went wrong.
+    /// Writes the report in each requested format, and prints plain tables if stdout is unused. Returns the errors.
     pub(super) fn give(&self, report: &Report) -> Vec<String> {
         let json = || output::json_text(&report.json()) + "\n";
         let given = [
@@ -71,7 +71,7 @@ impl Output {
     }
 }
 
-/// Leaves everything as it was.
+/// Tests that `path` is writable, without changing it or leaving a new file.
 fn try_to_write(path: &str) -> io::Result<()> {
     let is_new = fs::symlink_metadata(path).is_err();
     OpenOptions::new().append(true).create(true).open(path)?;

@@ -11,34 +11,32 @@ use crate::failure::Failure;
 const SCRIPT: &str = include_str!("../../../../../benchmarks/cluster_benchmark_suite.js");
 const PRESETS: &str = include_str!("../../../../../benchmarks/presets.json");
 
-/// The benchmark that is all others in one job. It is measured only if it is asked for.
+/// The benchmark that combines all others in one job. Only `--benchmarks suite` selects it.
 const ALL_IN_ONE: &str = "suite";
 
 /// One benchmark of a preset file.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Preset {
-    /// Its name, which the script gets as `args.benchmark`.
+    /// Passed to the script as `args.benchmark`.
     #[serde(skip)]
     pub(super) name: String,
-    /// Units of a job.
     pub(super) total_units: u64,
-    /// Units of one of its shards.
     pub(super) units_per_shard: u64,
     /// Fields of the script's results that are added up; `*` for every number.
     pub(super) sum_fields: Vec<String>,
-    /// What the script gets beside them.
+    /// Further `args` for the script.
     #[serde(default)]
     pub(super) args: Map<String, Value>,
-    /// Whether chance decides the sums, so that no two runs give the same.
+    /// Whether the sums are random, and so cannot be compared between runs.
     #[serde(default)]
     pub(super) random: bool,
-    /// Sums that are known, by the number of units that give them.
+    /// Expected sums, keyed by the job's total units.
     #[serde(default)]
     pub(super) recorded: BTreeMap<u64, Map<String, Value>>,
 }
 
-/// The script of `--script`, or ours.
+/// Returns the `--script` file's text, or the built-in script.
 pub(super) fn script(path: Option<&str>) -> Result<String, Failure> {
     let Some(path) = path else {
         return Ok(SCRIPT.to_owned());
@@ -47,8 +45,7 @@ pub(super) fn script(path: Option<&str>) -> Result<String, Failure> {
         .map_err(|error| Failure::message(format!("Failed to read script file '{path}': {error}")))
 }
 
-/// The benchmarks that `names` lists, or all but the one that repeats the others; from the file
-/// `path`, or of ours.
+/// Returns the benchmarks in `names`, by default all except `suite`, from the file `path` or the built-in presets.
 pub(super) fn select(path: Option<&str>, names: Option<&str>) -> Result<Vec<Preset>, Failure> {
     let text = match path {
         None => PRESETS.to_owned(),

@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 
 use super::presets;
 
-/// Compares everything that is recorded of a benchmark with what `count` says of so many units.
+/// Asserts that a benchmark's recorded sums equal `count(units)` for every recorded size.
 fn check(name: &str, mut count: impl FnMut(u64) -> Value) {
     let preset = presets::select(None, Some(name)).unwrap().remove(0);
     assert!(
@@ -34,8 +34,8 @@ fn hashes_are_those_of_another_implementation() {
     });
 }
 
-/// Takes numbers apart where the script crosses out multiples: who crosses a number out is one of its
-/// factors, and no larger than its root.
+/// Factorises each number, whereas the script sieves. The sieve crosses a number out once for each distinct prime
+/// factor up to its square root.
 #[test]
 fn primes_are_those_of_another_algorithm() {
     const FIRST: u64 = 4_000_001;
@@ -80,7 +80,7 @@ fn smallest_factors(end: u64) -> Vec<u64> {
     smallest
 }
 
-/// Knows of most points that never escape without trying.
+/// Skips most points that never escape, using closed-form tests that the script does not have.
 #[test]
 fn the_mandelbrot_set_is_where_geometry_has_it() {
     let (width, height, most) = (2560, 1440, 1600);
@@ -105,7 +105,7 @@ fn the_mandelbrot_set_is_where_geometry_has_it() {
     });
 }
 
-/// The cardioid, and the disc left of it.
+/// Returns whether the point is in the main cardioid or the period-2 bulb.
 fn is_in_largest_parts(re: f64, im: f64) -> bool {
     let q = (re - 0.25).powi(2) + im * im;
     q * (q + re - 0.25) < 0.25 * im * im || (re + 1.0).powi(2) + im * im < 0.0625

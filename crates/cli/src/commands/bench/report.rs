@@ -9,14 +9,14 @@ use super::presets::Preset;
 use super::sizing::Trial;
 use super::table::Table;
 
-/// Everything that was measured, and where.
+/// The measurements, and the sides on which they were taken.
 #[derive(Debug)]
 pub(super) struct Report {
     sides: Vec<Destination>,
     measured: Measured,
 }
 
-/// What became of the benchmarks.
+/// The benchmarks that finished and those that failed.
 #[derive(Debug, Default)]
 pub(super) struct Measured {
     pub(super) rows: Vec<Row>,
@@ -30,32 +30,32 @@ pub(super) struct Failed {
     pub(super) why: String,
 }
 
-/// A side, and what it is.
+/// The name and description of a side.
 #[derive(Debug)]
 struct Destination {
     name: &'static str,
     about: String,
 }
 
-/// One benchmark.
+/// The measurements of one benchmark.
 #[derive(Debug)]
 pub(super) struct Row {
     pub(super) preset: Preset,
     pub(super) size: Size,
-    /// What found that size.
+    /// The first calibration run, if the size was calibrated.
     pub(super) trial: Option<Trial>,
-    /// Its runs on each side, in the order of the sides.
+    /// The runs of each side, indexed like the report's sides.
     pub(super) runs: Vec<Vec<Outcome>>,
 }
 
 impl Row {
-    /// Seconds of each run on a side.
+    /// Returns the seconds of each run on a side.
     fn times(&self, side: usize) -> impl Iterator<Item = f64> {
-        // No clock tells less than a millisecond from nothing.
+        // The clocks have millisecond resolution, and the times are used as divisors.
         self.runs[side].iter().map(|run| run.seconds.max(0.001))
     }
 
-    /// Those in the middle of all.
+    /// Returns the median duration of the runs on a side.
     fn seconds(&self, side: usize) -> f64 {
         let mut seconds: Vec<f64> = self.times(side).collect();
         seconds.sort_by(f64::total_cmp);
@@ -63,18 +63,18 @@ impl Row {
         f64::midpoint(seconds[low], seconds[high])
     }
 
-    /// How much faster the second side is than the first.
+    /// Returns the cluster's speedup over the local machine, from the medians.
     fn speedup(&self) -> f64 {
         self.seconds(0) / self.seconds(1)
     }
 
-    /// The same for each run with the one that came after it.
+    /// Returns the speedup of each pair of a local run and a cluster run.
     fn speedups(&self) -> impl Iterator<Item = f64> {
         let pairs = self.times(0).zip(self.times(1));
         pairs.map(|(local, cluster)| local / cluster)
     }
 
-    /// The sums of its jobs, by size.
+    /// Returns the sums to compare, grouped by job size: the calibration run, then the measured runs.
     fn numbers(&self, sides: &[Destination]) -> Vec<Numbers<'_>> {
         let trial = self.trial.iter();
         let trial = trial.map(|trial| (trial.units, trial.outcomes.chunks(1).collect()));
@@ -87,7 +87,7 @@ impl Row {
         .collect()
     }
 
-    /// Where the numbers are not what they must be, in words.
+    /// Returns a message for each sum that differs from its expected value.
     fn errors(&self, sides: &[Destination]) -> Vec<String> {
         if self.preset.random {
             return Vec::new();
@@ -116,7 +116,7 @@ impl Row {
     }
 }
 
-/// The sums of each run, with the name of its side.
+/// Pairs the sums of each run with the name of its side.
 fn named<'a>(
     sides: &[Destination],
     runs: Vec<&'a [Outcome]>,
@@ -127,7 +127,7 @@ fn named<'a>(
 }
 
 impl Report {
-    /// What was `measured` on `sides`, this machine first.
+    /// Builds the report. With two `sides`, the local one must come first.
     pub(super) fn new(sides: &[Box<dyn Side>], measured: Measured) -> Self {
         let places = sides.iter().map(|side| Destination {
             name: side.name(),
@@ -139,12 +139,11 @@ impl Report {
         }
     }
 
-    /// Whether there is nothing to report.
     pub(super) fn is_empty(&self) -> bool {
         self.measured.rows.is_empty() && self.measured.failed.is_empty()
     }
 
-    /// Every number that is not what it must be, and every benchmark that gave none.
+    /// Returns a message for each wrong sum and each failed benchmark.
     pub(super) fn errors(&self) -> Vec<String> {
         let rows = self.measured.rows.iter();
         let wrong = rows.flat_map(|row| row.errors(&self.sides));
@@ -152,7 +151,7 @@ impl Report {
         wrong.chain(failed).collect()
     }
 
-    /// The tables, plain or in Markdown.
+    /// Renders the tables as plain text or Markdown.
     pub(super) fn text(&self, is_markdown: bool) -> String {
         let mut parts = self.tables(is_markdown);
         let failed = self.measured.failed.iter();
@@ -225,13 +224,12 @@ impl Report {
         table
     }
 
-    /// Cells that only make sense where jobs ran more than once.
+    /// Returns the minimum and maximum `cells` if any job ran more than once, and otherwise none.
     fn spread<T>(&self, cells: [T; 2]) -> Vec<T> {
         let has_spread = self.measured.rows.iter().any(|row| row.runs[0].len() > 1);
         cells.into_iter().filter(|_| has_spread).collect()
     }
 
-    /// Everything, for programs.
     pub(super) fn json(&self) -> Value {
         let sides = self
             .sides
@@ -287,7 +285,7 @@ fn factor(speedup: f64) -> String {
     format!("{speedup:.2}x")
 }
 
-/// The least and the most of some numbers.
+/// Returns the minimum and maximum.
 fn ends(numbers: impl Iterator<Item = f64>) -> [f64; 2] {
     numbers.fold([f64::INFINITY, 0.0], |[least, most], number| {
         [least.min(number), most.max(number)]
@@ -299,7 +297,7 @@ mod tests {
     use super::super::presets;
     use super::*;
 
-    /// Runs of `primes` at the size that is recorded, with these seconds and counts.
+    /// Builds a report for `primes` from the (seconds, prime count) of each local and cluster run.
     fn report(runs: [&[(f64, u64)]; 2], units: u64) -> Report {
         let preset = presets::select(None, Some("primes")).unwrap().remove(0);
         let outcome = |&(seconds, count): &(f64, u64)| {

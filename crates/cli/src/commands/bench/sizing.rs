@@ -7,41 +7,40 @@ use super::presets::Preset;
 use crate::failure::Failure;
 use crate::progress::Progress;
 
-/// A job that ends sooner says little about the speed of a side: an engine begins slowly, and other programs
-/// come between.
+/// Minimum duration of a usable calibration run. Shorter runs are dominated by engine warm-up and noise.
 const SIGNIFICANT_SECONDS: f64 = 0.1;
-/// Nor does one that takes a smaller part of what it is to foretell.
+/// Minimum duration of a usable calibration run, as a fraction of the duration that it is to predict.
 const SIGNIFICANT_FRACTION: f64 = 0.1;
-/// A single job that takes so long tells enough: what it takes to begin is little of that.
+/// A calibration run this long is enough by itself, because startup time is a small part of it.
 const LONG_SECONDS: f64 = 1.0;
-/// How much larger the next one is then.
+/// Factor by which the units grow after a calibration run that was too short.
 const GROWTH: u64 = 4;
-/// The part of its time that a benchmark has left at least when its size is found.
+/// Minimum fraction of a benchmark's time budget that remains for measuring after calibration.
 const LEAST_REST: f64 = 0.5;
-/// Shards for each thread or slot at least, so that all are busy until the end.
+/// Minimum shards per thread or slot, so that all stay busy until the end.
 const SHARDS_PER_SLOT: u64 = 8;
 
-/// How to find out how large a job must be.
+/// The parameters for choosing job sizes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Calibration {
-    /// What all jobs shall take on all sides together, with those that find out how large they must be.
+    /// Target duration of all jobs on all sides together, including calibration.
     pub(super) seconds: f64,
-    /// The part of a preset's units that is tried first.
+    /// Fraction of a preset's units in the first calibration run.
     pub(super) fraction: f64,
-    /// Units that are tried first at least.
+    /// Minimum units in the first calibration run.
     pub(super) min_units: u64,
 }
 
-/// The first job of a size that was tried on every side.
+/// The first calibration run, which has the same size on every side.
 #[derive(Debug)]
 pub(super) struct Trial {
     pub(super) units: u64,
-    /// How it went, in the order of the sides.
+    /// One outcome per side, in order.
     pub(super) outcomes: Vec<Outcome>,
 }
 
 impl Size {
-    /// As the preset says, `scale` times: as many shards, each of them larger or smaller.
+    /// Returns the preset's size times `scale`. The number of shards stays the same.
     pub(super) fn of_preset(preset: &Preset, scale: f64) -> Self {
         Self {
             units: scaled(preset.total_units, scale),
@@ -49,7 +48,7 @@ impl Size {
         }
     }
 
-    /// `units` in as many shards as the preset has, or more where there are many to work on them.
+    /// Splits `units` into as many shards as the preset has, or more if there are many `slots`.
     fn in_shards(units: u64, preset: &Preset, slots: u64) -> Self {
         let shards = preset.total_units.div_ceil(preset.units_per_shard);
         let shards = shards.max(slots * SHARDS_PER_SLOT);
@@ -65,7 +64,7 @@ fn scaled(units: u64, scale: f64) -> u64 {
 }
 
 impl Calibration {
-    /// The size with which one run of `preset` takes what its trials leave of `seconds` on all `sides` together.
+    /// Finds the size at which one run of `preset` on all `sides` uses up the `seconds` left after calibration.
     pub(super) fn size(
         &self,
         preset: &Preset,
@@ -109,7 +108,7 @@ impl Calibration {
         Ok((Size::in_shards(units, preset, slots), trial))
     }
 
-    /// Rather a size of which the sums are known, if there is one that is not much larger.
+    /// Returns the units of the first calibration run, rounded up to a size with recorded sums if one is close.
     fn first_units(&self, preset: &Preset) -> u64 {
         let units = scaled(preset.total_units, self.fraction).max(self.min_units);
         let mut known = preset.recorded.range(units..=units.saturating_mul(GROWTH));
@@ -117,13 +116,12 @@ impl Calibration {
     }
 }
 
-/// Of the last two trials, units and seconds each, what the larger one took longer: what every job takes to begin
-/// says nothing of its units.
+/// Returns the slope between the last two calibration runs, each (units, seconds), which cancels out startup time.
 fn seconds_per_unit_of(before: Option<(u64, f64)>, last: (u64, f64)) -> f64 {
     let (units, taken) = last;
     let (fewer, shorter) = before.unwrap_or_default();
     let slope = (taken - shorter) / (units - fewer) as f64;
-    // Something else may have held up the smaller one.
+    // Bound the slope from below, since other load may have delayed the smaller run.
     slope.max(taken / units as f64 / GROWTH as f64)
 }
 
@@ -132,7 +130,7 @@ mod tests {
     use super::super::presets;
     use super::*;
 
-    /// Does so many units a second.
+    /// A fake side with a constant rate: (units per second, slots).
     struct Steady(f64, u64);
 
     impl Side for Steady {
@@ -192,21 +190,21 @@ mod tests {
 
     #[test]
     fn both_sides_together_take_the_time_that_their_trials_leave() {
-        // 3 s for a million units here, 2 s there; 800,000 are tried.
+        // A million units take 3 s on one side and 2 s on the other. Calibration runs 800,000.
         let sides = || vec![Steady(1e6 / 3.0, 2), Steady(5e5, 4)];
         let size = calibrated(14.0, sides());
         assert_eq!((size.units, size.units_per_shard), (2_000_000, 20_000));
         assert_eq!(
             calibrated(4.0, sides()).units,
             400_000,
-            "half of it at least"
+            "at least half of the time budget remains"
         );
     }
 
     #[test]
     fn what_a_job_takes_to_begin_does_not_count() {
         let per_unit = |before, last| (1e9 * seconds_per_unit_of(before, last)).round();
-        // 0.1 s to begin, and 100 ns a unit.
+        // 0.1 s of startup time, and 100 ns per unit.
         let trials = (Some((1_000_000, 0.2)), (4_000_000, 0.5));
         assert_eq!(per_unit(trials.0, trials.1), 100.0);
         assert_eq!(per_unit(None, (10_000_000, 1.1)), 110.0);
@@ -227,8 +225,12 @@ mod tests {
         assert_eq!(first("primes", 0.02), 90_000);
         assert_eq!(first("sha256_pow", 0.02), 25_000);
         assert_eq!(first("mandelbrot", 0.02), 400_000);
-        assert_eq!(first("primes", 0.01), 18_000, "much less was asked for");
-        assert_eq!(first("pi", 0.02), 800_000, "nothing is known");
+        assert_eq!(
+            first("primes", 0.01),
+            18_000,
+            "the recorded size is too much larger"
+        );
+        assert_eq!(first("pi", 0.02), 800_000, "pi has no recorded size here");
     }
 
     #[test]

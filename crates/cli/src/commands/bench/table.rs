@@ -18,7 +18,7 @@ impl Table {
         self.rows.push(cells.into());
     }
 
-    /// With columns that a terminal shows below each other.
+    /// Renders the table as text with aligned columns.
     pub(super) fn plain(&self) -> String {
         let lines = self.padded();
         let lines = lines
@@ -27,7 +27,6 @@ impl Table {
         lines.collect()
     }
 
-    /// As Markdown has them.
     pub(super) fn markdown(&self) -> String {
         let mut lines: Vec<String> = self
             .padded()

@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 use super::finding::Finding;
 use super::server::ServerInfo;
 
-/// Beyond what a network delays. Date has whole seconds.
+/// Skew that causes a warning. Network delay and the whole seconds of the Date header stay below it.
 const NOTABLE: Duration = Duration::from_secs(5);
-/// Beyond what any clock that is kept by NTP shows.
+/// Skew that fails the check. No clock synchronised by NTP drifts this far.
 const WRONG: Duration = Duration::from_secs(60);
 
-/// How two clocks stand to each other.
+/// The offset of another clock from the local one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Skew {
     by: Duration,
@@ -53,7 +53,7 @@ fn check_status(server: Skew, date: Option<Skew>) -> Finding {
     }
     let seen = format!("the server's is {} this one", server.in_words());
     let fix = match date {
-        // Two against one.
+        // The proxy's clock agrees with the local one, so the server's is wrong.
         Some(_) if odd_date.is_none() => {
             "set the clock of the server's machine (NTP); the proxy's agrees with this one"
         }
@@ -102,7 +102,7 @@ mod tests {
         assert!(matches!(check_status(by(2), None), Finding::Ok(_)));
         assert!(matches!(check_status(by(-30), None), Finding::Warn { .. }));
         let Finding::Fail { seen, .. } = check_status(by(-180), None) else {
-            panic!("three minutes");
+            panic!("a skew of three minutes must fail");
         };
         assert!(
             seen.starts_with("the server's is 3 min behind this one"),
@@ -113,15 +113,15 @@ mod tests {
     #[test]
     fn of_three_clocks_the_odd_one_is_named() {
         let Finding::Warn { fix, .. } = check_status(by(0), Some(by(600))) else {
-            panic!("the proxy's alone is off");
+            panic!("a wrong proxy clock must warn");
         };
         assert!(fix.contains("proxy"), "{fix}");
         let Finding::Fail { fix, .. } = check_status(by(600), Some(by(1))) else {
-            panic!("the server's alone is off");
+            panic!("a wrong server clock must fail");
         };
         assert!(fix.contains("the server's machine"), "{fix}");
         let Finding::Fail { fix, .. } = check_status(by(600), Some(by(600))) else {
-            panic!("this one, or both of theirs");
+            panic!("a skew against both server and proxy must fail");
         };
         assert!(fix.contains("of the two"), "{fix}");
     }

@@ -7,7 +7,7 @@ use super::key::Accepted;
 use crate::commands::doctor::probe::Probe;
 
 const PATH: &str = "/api/connection/stream";
-/// The server sends its two events a second apart. What is collected on the way arrives together.
+/// Minimum gap between the two events, which the server sends a second apart. Buffered events arrive together.
 const APART: Duration = Duration::from_millis(300);
 
 pub(super) fn check(probe: &Probe, key: &Accepted<'_>) -> Finding {

@@ -10,14 +10,14 @@ use shared::secrets::{CLIENT_KEY, PUBLIC_KEY};
 use crate::failure::Failure;
 use crate::settings;
 
-/// Read by the server if it is there.
+/// The env file that the server reads by default.
 const DEFAULT_ENV_FILE: &str = ".env";
 const DATA_DIR: &str = "DATA_DIR";
 const DEFAULT_DATA_DIR: &str = "./data";
-/// The secrets that the server made, in its data folder.
+/// The file in the server's data directory that holds its generated secrets.
 const SECRETS_FILE: &str = "secrets.env";
 
-/// Values and where each was found, the one that counts first.
+/// The sources of settings, highest precedence first.
 #[derive(Debug, Default)]
 pub(super) struct Files(Vec<Source>);
 
@@ -29,21 +29,18 @@ struct Source {
     pairs: Vec<(String, String)>,
 }
 
-/// A value of a server's settings.
+/// The value of a server setting, with its source.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Value<'f> {
     pub(super) text: &'f str,
-    /// Where it stands.
+    /// The file or environment that the value came from.
     pub(super) place: &'f str,
-    /// Whether that is said to be the server that is asked.
+    /// Whether the value came from `--env-file`, and so belongs to the server being checked.
     pub(super) is_named: bool,
 }
 
 impl Files {
-    /// Reads all of them. Only a file that was named has to be there.
-    ///
-    /// # Errors
-    /// The file that was named cannot be read, or a variable is no text.
+    /// Reads all sources. Only the `named` file has to exist.
     pub(super) fn read(named: Option<&str>) -> Result<Self, Failure> {
         let mut files = Self::default();
         if let Some(path) = named {
@@ -57,12 +54,12 @@ impl Files {
         Ok(files)
     }
 
-    /// The key that signs assignments.
+    /// Returns the public key that verifies assignments.
     pub(super) fn public_key(&self) -> Option<Value<'_>> {
         self.value(PUBLIC_KEY)
     }
 
-    /// The file that holds a client key, of those that are no environment.
+    /// Returns the client key from the files. The environment is not consulted.
     pub(super) fn client_key(&self) -> Option<Value<'_>> {
         self.value(CLIENT_KEY)
     }
@@ -79,7 +76,7 @@ impl Files {
         })
     }
 
-    /// A file that is not there, or not for us to read, says nothing.
+    /// Adds a file as a source. A missing or unreadable file counts as empty.
     fn add_found(&mut self, path: &Path) {
         let bytes = std::fs::read(path).unwrap_or_default();
         let text = env_file::text(&bytes);
@@ -97,7 +94,7 @@ impl Files {
     }
 }
 
-/// The client key of the environment is the one that is tried, not one to compare with.
+/// Reads the settings in the environment, except the client key: that is the key under test, not a reference.
 fn environment() -> Result<Vec<(String, String)>, Failure> {
     let mut pairs = Vec::new();
     for name in [PUBLIC_KEY, DATA_DIR] {

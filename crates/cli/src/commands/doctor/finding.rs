@@ -4,30 +4,24 @@ use serde_json::{Value, json};
 
 use crate::output;
 
-/// Width of the first two columns of a line.
+/// Widths of the report's first two columns.
 const VERDICT_WIDTH: usize = 5;
 const NAME_WIDTH: usize = 11;
 
-/// What one check found. Whatever is not well comes with what to do.
+/// The result of one check: what was observed (`seen`) and, for a problem, how to `fix` it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Finding {
-    /// As it should be.
     Ok(String),
-    /// It works, but not for everybody or not for long.
+    /// A problem that affects only some clients, or will matter later.
     Warn {
-        /// What was seen.
         seen: String,
-        /// What to do.
         fix: String,
     },
-    /// It does not work.
     Fail {
-        /// What was seen.
         seen: String,
-        /// What to do.
         fix: String,
     },
-    /// It could not be looked at; why.
+    /// The reason why the check could not run.
     Skipped(String),
 }
 
@@ -79,7 +73,7 @@ fn line(verdict: &str, name: &str, text: &str) -> String {
     format!("{verdict:VERDICT_WIDTH$} {name:NAME_WIDTH$} {text}")
 }
 
-/// The findings in the order in which they were made.
+/// The findings by check name, in the order in which the checks ran.
 #[derive(Debug, Default)]
 pub(super) struct Report(Vec<(&'static str, Finding)>);
 
@@ -88,12 +82,12 @@ impl Report {
         self.0.push((check, finding));
     }
 
-    /// Whether nothing failed.
+    /// Returns whether no check failed. Warnings do not count.
     pub(super) fn is_healthy(&self) -> bool {
         self.count("fail") == 0
     }
 
-    /// A line for each check, a second one for what to do, and the sum of it.
+    /// Renders a line per check, a `Fix:` line per problem, and the totals.
     pub(super) fn to_lines(&self) -> String {
         let (told, rest) = self.0.split_at(self.0.len() - self.skipped_at_the_end());
         let mut lines = Vec::new();
@@ -112,7 +106,7 @@ impl Report {
         lines.join("\n")
     }
 
-    /// How many checks at the end were left out for one reason, if it is more than one.
+    /// Returns the number of trailing checks skipped for the same reason, or 0 if there are fewer than two.
     fn skipped_at_the_end(&self) -> usize {
         let Some((_, last @ Finding::Skipped(_))) = self.0.last() else {
             return 0;
@@ -128,7 +122,6 @@ impl Report {
         }
     }
 
-    /// The same for programs.
     pub(super) fn to_json(&self, host: &str) -> Value {
         let checks: Vec<Value> = self
             .0

@@ -14,12 +14,12 @@ use crate::commands::doctor::unexpected;
 use crate::output::one_line;
 
 const MAKE_ANOTHER: &str = "make another with `cluster invite`";
-/// Where the token stands in the address of the worker page.
+/// The query parameter that holds the token in a worker page URL.
 const TOKEN_PARAMETER: &str = "invite=";
-/// Paths that lead to an invite.
+/// Path prefixes of short links and phrase links.
 const LINKS: [&str; 2] = ["/j/", "/p/"];
 
-/// `given` is a token, the worker page's address with one, or a link that leads there.
+/// Checks `given`, which is a token, a worker page URL with a token, or a link that redirects to one.
 pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &ServerInfo) -> Finding {
     let Some(given) = given else {
         return Finding::skipped("pass one with --invite to check it");
@@ -40,7 +40,7 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Serve
     }
 }
 
-/// The server's word for why the invite does not hold; `None` where it does, or nothing is known.
+/// Returns the server's reason code for rejecting the invite; `None` if it is accepted or the request fails.
 fn refusal(probe: &Probe, token: &str) -> Option<String> {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
@@ -80,14 +80,14 @@ fn token_in(url: &str) -> Option<&str> {
     rest.split(['&', '#']).next()
 }
 
-/// What the invite says. Its signature only the server can check.
+/// Decodes the invite's claims without verifying the signature, which only the server can do.
 fn claims(token: &str) -> Option<Value> {
     let payload = token.trim().strip_prefix("v1.")?.split('.').next()?;
     let claims: Value = serde_json::from_slice(&BASE64URL.decode(payload).ok()?).ok()?;
     (claims["typ"] == "worker_invite").then_some(claims)
 }
 
-/// For how many seconds it holds, as far as it says itself.
+/// Checks the signing key and expiry in the claims. Returns the seconds of validity left.
 fn check_status(claims: &Value, met: &ServerInfo) -> Result<u64, Finding> {
     let ours = met.config.job_signing_key_id;
     let previous = met

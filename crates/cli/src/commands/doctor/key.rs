@@ -11,7 +11,7 @@ use crate::commands::doctor::unexpected;
 use crate::settings;
 
 const PATH: &str = "/api/auth/check";
-/// Where the server reads a key besides `Authorization`.
+/// The header that the server accepts as an alternative to `Authorization`.
 const OTHER_HEADER: &str = "x-client-token";
 
 /// A key that the server has accepted.
@@ -21,13 +21,13 @@ pub(super) struct Accepted<'k> {
 }
 
 impl Accepted<'_> {
-    /// The header that shows it.
+    /// Returns the request header that carries the key.
     pub(super) fn header(&self) -> (&'static str, &str) {
         (OTHER_HEADER, self.key)
     }
 }
 
-/// The key, once the server has accepted it as other commands show it.
+/// Checks that the server accepts the key in the header that other commands use.
 pub(super) fn check<'k>(
     probe: &Probe,
     host: &Host,
@@ -42,7 +42,7 @@ pub(super) fn check<'k>(
         ));
     }
     let bearer = format!("Bearer {key}");
-    // Where a proxy wants a login, that stands in the other header.
+    // A proxy login occupies `Authorization`, so the key goes in the other header.
     let shown = match host.login() {
         Some(_) => (OTHER_HEADER, key),
         None => ("authorization", bearer.as_str()),
@@ -55,7 +55,7 @@ pub(super) fn check<'k>(
     if !is_refused {
         return unexpected::read::<AuthCheck>(&answer, host).map(|_| Accepted { key });
     }
-    // A second look costs nothing: the same key in another header.
+    // Retry with the other header, to detect a proxy that drops or rewrites `Authorization`.
     let other = probe.get(PATH, &[(OTHER_HEADER, key)])?;
     if other.status == 200 {
         return Err(Finding::fail(
@@ -77,7 +77,7 @@ fn no_key(files: &Files) -> Finding {
     Finding::fail("there is none", fix)
 }
 
-/// A key that nobody throttles may still be one request too many for the whole API.
+/// Explains a 429, which comes either from the general rate limit or from the limit on wrong keys.
 fn held_off(answer: &Reply, host: &Host) -> Finding {
     if answer.header("ratelimit-remaining") == Some("0") {
         return unexpected::check_status(answer, host);
@@ -103,7 +103,7 @@ fn not_accepted(key: &str, files: &Files) -> Finding {
     }
 }
 
-/// The shell line that takes the key from a file, without showing it.
+/// Returns a shell command that exports the key from a file without printing it.
 fn from_file(place: &str) -> String {
     format!("export CLIENT_API_KEY=\"$(sed -n 's/^CLIENT_API_KEY=//p' {place} | tail -n 1)\"")
 }
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_key_that_no_header_can_carry_is_not_taken_for_a_fault_of_the_server() {
-        // Nothing is asked: nothing listens there.
+        // An invalid key fails before any request, so no server is needed.
         let host = "http://127.0.0.1:1".parse().unwrap();
         let seen = |key: &str| match check(&Probe::new(&host), &host, Some(key), &Files::default())
         {

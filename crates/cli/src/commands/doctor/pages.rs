@@ -10,9 +10,9 @@ use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
 
 const PATH: &str = "/client";
-/// Bytes of a SHA-256 that an `ETag` of the server has.
+/// The number of leading SHA-256 bytes in the server's `ETag`.
 const TAG_BYTES: usize = 12;
-/// Compressed ones have a hash of their own.
+/// Requests an uncompressed response, since each encoding has its own `ETag`.
 const PLAIN: (&str, &str) = ("accept-encoding", "identity");
 
 pub(super) fn check(probe: &Probe, host: &Host) -> Finding {

@@ -9,10 +9,9 @@ use super::finding::Finding;
 use crate::commands::doctor::unreachable;
 use crate::commands::doctor::unreachable::POLL_FOREVER;
 
-/// Bytes of an answer that are read; the server's are far smaller, but for lists of workers.
+/// Limit on a response body. Only the worker list can come close to it.
 const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 
-/// Asks one server.
 #[derive(Debug)]
 pub(super) struct Probe(Http);
 
@@ -27,15 +26,12 @@ impl Probe {
         Self(Http::new(host.clone(), &options))
     }
 
-    /// The proxy that this machine's environment names for the server.
+    /// Returns the forward proxy that the environment selects for the server.
     pub(super) fn via(&self) -> Option<&Proxy> {
         self.0.via()
     }
 
-    /// The time between the first two events of a stream; `None` where it has not two.
-    ///
-    /// # Errors
-    /// Why there is no stream.
+    /// Returns the time between the first two events of a stream; `None` if it has fewer.
     pub(super) fn time_between_events(
         &self,
         path: &str,
@@ -52,15 +48,12 @@ impl Probe {
         Ok(first.zip(second).map(|(first, second)| second - first))
     }
 
-    /// The answer to a GET of `path` below `--host`.
-    ///
-    /// # Errors
-    /// Why there is none.
+    /// Sends a GET request for `path`, relative to `--host`.
     pub(super) fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
         self.check_outcome(self.0.get(path, headers))
     }
 
-    /// As [`Self::get`], of any address.
+    /// Sends a GET request for an absolute URL.
     pub(super) fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Finding> {
         self.check_outcome(self.0.get_url(url, headers))
     }

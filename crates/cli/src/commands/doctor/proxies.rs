@@ -15,25 +15,24 @@ use crate::commands::doctor::unexpected;
 use crate::commands::doctor::unreachable::POLL_FOREVER;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
-/// Of the block for documentation (RFC 5737): the address of nobody.
+/// An address reserved for documentation (RFC 5737), which no real client has.
 const SPOOFED_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 77));
 const FORWARD_CLIENT: &str = "make the proxy forward the client address (nginx: proxy_set_header \
      X-Forwarded-For $proxy_add_x_forwarded_for;)";
 
-/// What there is to judge by.
+/// The observations from which the proxy setup is diagnosed.
 #[derive(Debug)]
 struct Seen {
-    /// Our own address on the way to the server, as this machine knows it.
+    /// The local address of a TCP connection to the server.
     own: Option<IpAddr>,
-    /// Whether we asked over HTTPS.
     is_https: bool,
-    /// How a plain request came in.
+    /// The server's view of a request without forwarding headers.
     plain: Connection,
-    /// How one came in that pretends to be forwarded for [`SPOOFED_ADDRESS`].
+    /// The server's view of a request that claims to be forwarded for [`SPOOFED_ADDRESS`].
     spoofed: Connection,
 }
 
-/// Findings on `TRUST_PROXY`, and on the address that invites would have.
+/// Returns two findings: on `TRUST_PROXY`, and on the base URL of invites.
 pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
     match look(probe, host, key) {
         Ok(seen) => [
@@ -75,7 +74,7 @@ fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding>
     })
 }
 
-/// The address that this machine has on its way to the host.
+/// Connects to the host, and returns the connection's local address.
 fn own_address(host: &Host) -> Option<IpAddr> {
     use std::net::ToSocketAddrs;
     let mut addresses = (host.name(), host.port()).to_socket_addrs().ok()?;
@@ -147,7 +146,7 @@ fn check_status(seen: &Seen) -> Finding {
     }
 }
 
-/// The server took our word for an address that is not ours.
+/// Diagnoses a server that accepted the spoofed address.
 fn check_trusted(seen: &Seen) -> Finding {
     let plain = &seen.plain;
     let is_local = plain.peer.is_loopback() && seen.own.is_none_or(|own| own.is_loopback());
@@ -186,7 +185,7 @@ fn check_trusted(seen: &Seen) -> Finding {
     )
 }
 
-/// Nobody has said whom a plain request is for.
+/// Diagnoses a plain request that arrived without `X-Forwarded-For`.
 fn check_unforwarded(seen: &Seen) -> Finding {
     let peer = seen.plain.peer;
     if is_proxied(seen) {
@@ -215,8 +214,8 @@ fn check_unforwarded(seen: &Seen) -> Finding {
     }
 }
 
-/// Whether there is a proxy for sure: it terminates TLS, writes headers, drops ours, or connects from
-/// the server's own machine while we are on another.
+/// Returns whether a proxy is certain: something terminates TLS, adds forwarding headers, alters ours, or connects from
+/// the server's loopback while this machine is remote.
 fn is_proxied(seen: &Seen) -> bool {
     let arrived = seen.spoofed.forwarded.get(FORWARDED_FOR);
     let is_near = seen.own.is_some_and(|own| !own.is_loopback()) && seen.plain.peer.is_loopback();
@@ -227,7 +226,7 @@ fn is_proxied(seen: &Seen) -> bool {
         || is_near
 }
 
-/// Whom the proxies serve, the outermost first.
+/// Returns the `X-Forwarded-For` entries, original client first.
 fn hops(plain: &Connection) -> Vec<String> {
     let line = plain
         .forwarded
@@ -239,7 +238,7 @@ fn hops(plain: &Connection) -> Vec<String> {
         .collect()
 }
 
-/// A hop, which some proxies write with its port.
+/// Parses an `X-Forwarded-For` entry, which some proxies write with a port.
 fn address(hop: &str) -> Option<IpAddr> {
     let bare = hop.trim_start_matches('[').trim_end_matches(']');
     let with_port = || hop.parse().ok().map(|address: SocketAddr| address.ip());
@@ -247,7 +246,7 @@ fn address(hop: &str) -> Option<IpAddr> {
     address.map(|address| address.to_canonical())
 }
 
-/// The value under which all these proxies are believed, and no more than these.
+/// Returns the advice for a `TRUST_PROXY` value that trusts exactly these proxies.
 fn set_trust(peer: IpAddr, hops: &[String]) -> String {
     let others = hops.iter().skip(1).filter_map(|hop| address(hop));
     let proxies: Vec<String> = std::iter::once(peer)
@@ -261,7 +260,7 @@ fn set_trust(peer: IpAddr, hops: &[String]) -> String {
     format!("{line}, or to 1 if nobody reaches the server but through that proxy")
 }
 
-/// Whether invites will have the address by which we came.
+/// Checks that the base `url` of invites is the address by which the doctor reached the server.
 fn check_address(host: &Host, url: &str) -> Finding {
     let ours = format!("{}{}", host.origin(), host.base_path());
     if url.eq_ignore_ascii_case(&ours) || is_same(url, host) {
@@ -285,7 +284,7 @@ fn check_address(host: &Host, url: &str) -> Finding {
     )
 }
 
-/// The same but for letter case and a usual port that is spelled out.
+/// Compares two base URLs, ignoring letter case and an explicit default port.
 fn is_same(url: &str, host: &Host) -> bool {
     let other = url.parse::<Host>();
     other.is_ok_and(|other| {
@@ -299,7 +298,7 @@ mod tests {
 
     const PEER: &str = "10.0.0.2";
 
-    /// What a server behind the described proxies would tell.
+    /// A proxy setup, as the server would report it.
     struct Case {
         own: &'static str,
         peer: &'static str,
@@ -308,9 +307,9 @@ mod tests {
         url: &'static str,
         trust: ProxiesTrusted,
         is_peer_trusted: bool,
-        /// X-Forwarded-For of the plain request and of the other.
+        /// X-Forwarded-For of the plain request and of the spoofed one.
         lines: [&'static str; 2],
-        /// Whom the server takes us for in each.
+        /// The client address that the server derives for each of the two requests.
         clients: [&'static str; 2],
     }
 

@@ -7,16 +7,16 @@ use super::finding::Finding;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
 
-/// A server that has answered.
+/// The server's first responses, which later checks reuse.
 #[derive(Debug)]
 pub(super) struct ServerInfo {
     pub(super) health: Health,
     pub(super) config: PublicConfig,
-    /// The answer that held `health`.
+    /// The `/health` response, for its timing and Date header.
     pub(super) answer: Reply,
 }
 
-/// Whether the server answers. `/health` alone does not tell: it answers outside of BASE_PATH, too.
+/// Checks that the server is reachable. `/health` alone is not enough, since it also responds outside `BASE_PATH`.
 pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo), Finding> {
     let answer = probe.get("/health", &[])?;
     let health: Health = match unexpected::read(&answer, host) {
@@ -38,7 +38,7 @@ pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo),
     Ok((Finding::ok(seen), met))
 }
 
-/// `/readyz`
+/// Checks with `/readyz` that the server can store jobs.
 pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
     let answer = match probe.get("/readyz", &[]) {
         Ok(answer) => answer,
@@ -56,12 +56,12 @@ pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
     }
 }
 
-/// A server of ours says that there is nothing below this path.
+/// Returns whether the response is a Cluster server's own 404, which suggests a wrong base path.
 fn is_elsewhere(answer: &Reply) -> bool {
     answer.status == 404 && answer.error().is_some()
 }
 
-/// The root of a server with a BASE_PATH leads there.
+/// Diagnoses a wrong base path. A server with `BASE_PATH` redirects its root to that path.
 fn elsewhere(probe: &Probe, host: &Host) -> Finding {
     let (root, base) = (host.origin(), host.base_path());
     let twice = probe.get(&format!("{base}/api/public-config"), &[]);

@@ -8,7 +8,7 @@ use shared::envelope::VerifyingKey;
 use super::files::Files;
 use super::finding::Finding;
 
-/// Characters of a key's id that are shown.
+/// The number of leading characters shown of a key id.
 const SHOWN: usize = 12;
 
 pub(super) fn check(config: &PublicConfig, files: &Files) -> Finding {
@@ -54,7 +54,7 @@ pub(super) fn check(config: &PublicConfig, files: &Files) -> Finding {
     }
 }
 
-/// The beginning of an id, as the worker page shows it.
+/// Shortens a key id as the worker page does.
 pub(super) fn short(kid: &impl Display) -> String {
     kid.to_string().chars().take(SHOWN).collect()
 }
@@ -94,11 +94,11 @@ mod tests {
         assert!(matches!(check(&config(&key, kid), &files), Finding::Ok(_)));
         let other = Digest32::from_bytes([7; 32]);
         let Finding::Fail { seen, .. } = check(&config(&key, other), &files) else {
-            panic!("another id");
+            panic!("a mismatched id must fail");
         };
         assert!(seen.contains("is not that of the published key"), "{seen}");
         let Finding::Fail { seen, .. } = check(&config("AAAA", kid), &files) else {
-            panic!("no key");
+            panic!("an invalid key must fail");
         };
         assert!(seen.contains("no key that workers can read"), "{seen}");
     }

@@ -7,19 +7,16 @@ use serde_json::Value;
 use super::finding::Finding;
 use crate::commands::doctor::unreachable::not_plain;
 
-/// Characters of what others wrote that are shown.
+/// Limit on the untrusted text quoted in a finding.
 const SHOWN_CHARS: usize = 120;
 
-/// What the server says, in the shape that it has.
-///
-/// # Errors
-/// What came instead.
+/// Parses a 200 response as `T`, and diagnoses any other response.
 pub(super) fn read<T: DeserializeOwned>(answer: &Reply, host: &Host) -> Result<T, Finding> {
     let read = answer.json().filter(|_| answer.status == 200);
     read.ok_or_else(|| check_status(answer, host))
 }
 
-/// What came instead of what was asked for.
+/// Diagnoses a response that is not the expected one.
 pub(super) fn check_status(answer: &Reply, host: &Host) -> Finding {
     let status = answer.status.as_u16();
     if let Some(to) = answer.redirect() {
@@ -95,7 +92,7 @@ fn kind(answer: &Reply) -> &'static str {
     }
 }
 
-/// The beginning of what others wrote, on one line and without control characters.
+/// Returns the start of untrusted text, on one line and without control characters.
 fn shown(text: &str) -> String {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let plain = words.chars().filter(|c| !c.is_control());

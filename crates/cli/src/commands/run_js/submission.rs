@@ -69,7 +69,7 @@ fn reducer_help() -> String {
     )
 }
 
-/// What was typed without effect, if anything: flags of shards for a job that has none.
+/// Returns a note if sharding flags were given for a job that is not sharded.
 pub(super) fn ignored(args: &ScriptArgs) -> Option<String> {
     let is_sharded = args
         .execution_model
@@ -97,7 +97,7 @@ pub(super) fn ignored(args: &ScriptArgs) -> Option<String> {
     })
 }
 
-/// What is sent. The server judges the parameters of the reducer.
+/// Builds the request from the flags. The server validates the reducer's parameters.
 pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
     if args.file.as_deref() == Some("-") && args.args_json.as_deref() == Some("-") {
         return Err(Failure::message(
@@ -179,7 +179,7 @@ fn plan(args: &ScriptArgs) -> Result<Plan, Failure> {
     }
 }
 
-/// A reducer with parameters that no flag has.
+/// The example in error messages of a reducer that can only be given as JSON.
 const HISTOGRAM: &str = r#"'{"type": "histogram", "field": "x", "from": 0, "to": 1, "bins": 10}'"#;
 
 fn reducer(args: &ScriptArgs) -> Result<Value, Failure> {

@@ -5,7 +5,7 @@
 pub(super) struct Import {
     /// Absolute and dotted.
     pub(super) module: String,
-    /// The program runs without it: it is guarded by `except ImportError` or `if TYPE_CHECKING`.
+    /// Whether the import is guarded by `except ImportError` or `if TYPE_CHECKING`.
     pub(super) is_optional: bool,
 }
 

@@ -17,7 +17,7 @@ const SCRIPT: &str = include_str!("pip_wheels.py");
 /// Declared dependencies, divided by where they come from.
 #[derive(Default, Deserialize)]
 pub(super) struct Resolved {
-    /// For the server to provide and check.
+    /// The requirements that the server provides and checks.
     pub(super) requirements: Vec<String>,
     pub(super) wheels: Vec<PathBuf>,
     /// Holds the wheels.
