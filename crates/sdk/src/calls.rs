@@ -21,39 +21,37 @@ use crate::poll::PollOptions;
 use crate::query::{query, quoted};
 use crate::reply::{Reply, error_text};
 
-/// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
+/// A stream that is silent for longer counts as broken, since the server sends keep-alive comments.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// The server tells how a job stands at once. Where that does not arrive by then, a proxy holds it back.
+/// The server sends a stream's first event at once. If it takes longer than this, a proxy is buffering the stream.
 pub(crate) const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Between two looks at a submission that is being answered.
+/// Pause before repeating a submission that the server is still processing.
 const IN_FLIGHT_PAUSE: Duration = Duration::from_secs(1);
-/// Who asks for a longer pause is not waited for by a single call.
+/// The longest `Retry-After` that a single call waits for.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
 
-/// A server and the key to it. Clones share their connections.
+/// A client for one server, with its API key. Clones share a connection pool.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) http: Http,
-    /// The header that shows the key.
+    /// The name and value of the header that carries the key.
     key: (&'static str, String),
     told: fn(&Host, Duration),
 }
 
-/// Whether what the server tells by itself gets here.
+/// Whether streamed responses reach this client without buffering.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamHealth {
-    /// Not known yet.
     Untried,
-    /// It does.
     Live,
-    /// Something on the way holds it back, or it is not wanted.
+    /// A proxy buffers the stream, or streaming is turned off.
     Buffered,
 }
 
 impl StreamHealth {
-    /// After a while of listening. Who was heard once is only silent.
+    /// Updates the state after an attempt to stream. A stream that has delivered events once stays `Live`.
     pub(crate) const fn learn(&mut self, has_events: bool) {
         *self = match (has_events, *self) {
             (true, _) | (false, Self::Live) => Self::Live,
@@ -62,42 +60,37 @@ impl StreamHealth {
     }
 }
 
-/// What became of a program that was submitted.
+/// The outcome of submitting a program.
 #[derive(Debug, Clone)]
 pub enum Submission<T> {
-    /// The server has taken it.
     Accepted(T),
-    /// It names files that the server does not have: send those with these hashes, and submit it again.
+    /// The hashes of files that the server lacks. Upload them and submit again.
     Missing(Vec<String>),
 }
 
-/// What the owner of a job may tell it.
+/// An action of a job's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JobAction {
-    /// Hand out no more shards.
+    /// Stop assigning shards.
     Pause,
-    /// Hand them out again.
     Resume,
-    /// End without a result.
     Cancel,
-    /// Try the failed shards or items again.
+    /// Run the failed shards or items again.
     Retry,
 }
 
-/// What an operator may tell a worker.
+/// An operator's action on a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WorkerAction {
-    /// Leave after what it runs.
+    /// Disconnect after the running shards have finished.
     Drain,
-    /// Leave at once.
     Disconnect,
-    /// Leave, and never come back.
+    /// Disconnect, and block the device from rejoining.
     Ban,
-    /// Be let in again.
     Unban,
 }
 
-/// As the API names it.
+/// Formats the action as its path segment in the API.
 impl fmt::Display for JobAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -109,7 +102,7 @@ impl fmt::Display for JobAction {
     }
 }
 
-/// As the API names it.
+/// Formats the action as its path segment in the API.
 impl fmt::Display for WorkerAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -130,14 +123,14 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
-    /// A client for everyday calls. `key` is the client key, or an invite or session token for who has only that.
+    /// Creates a client with default options. `key` is a client key, an invite token or a session token.
     pub fn new(host: Host, key: &str) -> Self {
         Self::with(Http::new(host, &HttpOptions::default()), key)
     }
 
-    /// A client that asks in a manner of its own.
+    /// Creates a client on a transport with custom options.
     pub fn with(http: Http, key: &str) -> Self {
-        // Where a proxy wants a login, that stands where the key would be.
+        // A proxy login occupies `Authorization`, so the key goes in another header.
         let key = match http.host().login() {
             Some(_) => ("x-client-token", key.to_owned()),
             None => ("authorization", format!("Bearer {key}")),
@@ -149,29 +142,22 @@ impl Client {
         }
     }
 
-    /// Tells of each pause that the server asks for because this address is rate limited.
+    /// Sets a callback that is called before each pause for a rate limit.
     #[must_use]
     pub fn telling(self, told: fn(&Host, Duration)) -> Self {
         Self { told, ..self }
     }
 
-    /// Who is asked.
     pub fn host(&self) -> &Host {
         self.http.host()
     }
 
     /// Submits an addition (`AddCreated`).
-    ///
-    /// # Errors
-    /// [`CallError`], as of every call.
     pub fn add<T: DeserializeOwned>(&self, a: i64, b: i64) -> Result<T, CallError> {
         self.post("/api/jobs", &Operands { a, b })
     }
 
     /// Submits a script (`JobCreated`).
-    ///
-    /// # Errors
-    /// [`CallError`]
     pub fn run_js<T: DeserializeOwned>(
         &self,
         request: &RunJsRequest<impl Serialize>,
@@ -179,11 +165,7 @@ impl Client {
         self.post("/api/jobs/run-js", request)
     }
 
-    /// Submits a program with its data (`JobCreated`). With the same `key`, which should be random, it is submitted
-    /// once however often this is called.
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Submits a program (`JobCreated`). `key` is a random idempotency key: calls with the same one create one job.
     pub fn run<T: DeserializeOwned>(
         &self,
         request: &RunRequest,
@@ -196,7 +178,7 @@ impl Client {
             let response = self
                 .http
                 .send(Method::POST, "/api/jobs/run", &headers, body)?;
-            // The server still works at what it was asked before the line broke.
+            // The server is still processing an earlier request with this key, whose connection broke.
             let is_in_flight = response.status == StatusCode::CONFLICT
                 && response.headers.contains_key(RETRY_AFTER);
             if !is_in_flight {
@@ -212,26 +194,17 @@ impl Client {
         self.read(response).map(Submission::Accepted)
     }
 
-    /// The state of a job, with its result (`JobState`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Returns the state of a job, with its result (`JobState`).
     pub fn job<T: DeserializeOwned>(&self, job: &str) -> Result<T, CallError> {
         self.get(&format!("/api/jobs/{job}"))
     }
 
-    /// Jobs, the newest first (`JobList`). `filters` are those of the API, such as `("status", "unfinished")`.
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Lists jobs, newest first (`JobList`). `filters` are query parameters, such as `("status", "unfinished")`.
     pub fn jobs<T: DeserializeOwned>(&self, filters: &[(&str, &str)]) -> Result<T, CallError> {
         self.get(&format!("/api/jobs?{}", query(filters)))
     }
 
-    /// Tells a job something (`Controlled`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Pauses, resumes, cancels or retries a job (`Controlled`).
     pub fn control_job<T: DeserializeOwned>(
         &self,
         job: &str,
@@ -240,42 +213,27 @@ impl Client {
         self.post(&format!("/api/jobs/{job}/{order}"), &json!({}))
     }
 
-    /// Cancels every job that has not ended (`Stopped`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Cancels every unfinished job (`Stopped`).
     pub fn stop_all<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.post("/api/jobs/stop-all", &json!({}))
     }
 
-    /// Makes an invite for workers (`InviteCreated`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Creates an invite for workers (`InviteCreated`).
     pub fn invite<T: DeserializeOwned>(&self, wishes: &impl Serialize) -> Result<T, CallError> {
         self.post("/api/invites/worker", wishes)
     }
 
-    /// Whether the server accepts the key (`AuthCheck`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Fails unless the server accepts the key (`AuthCheck`).
     pub fn check_key<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/auth/check")
     }
 
-    /// The named keys, without the keys themselves (`KeyList`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Lists the named keys, without their secrets (`KeyList`).
     pub fn keys<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/keys")
     }
 
-    /// Makes a key (`KeyCreated`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Creates a named key (`KeyCreated`).
     pub fn add_key<T: DeserializeOwned>(&self, name: &str, role: KeyRole) -> Result<T, CallError> {
         let wish = KeyWish {
             name: name.to_owned(),
@@ -284,10 +242,7 @@ impl Client {
         self.post("/api/keys", &wish)
     }
 
-    /// Makes a key good for nothing.
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Revokes a named key.
     pub fn remove_key(&self, name: &str) -> Result<(), CallError> {
         let path = format!("/api/keys/{}", quoted(name));
         let response = self.ask(Method::DELETE, &path, None)?;
@@ -300,42 +255,27 @@ impl Client {
         }
     }
 
-    /// The invites that the server remembers, the newest first (`InviteList`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Lists invites, newest first (`InviteList`).
     pub fn invites<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/invites")
     }
 
-    /// Withdraws an invite and disconnects who came by it (`InviteRevoked`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Revokes an invite and disconnects the workers that used it (`InviteRevoked`).
     pub fn revoke_invite<T: DeserializeOwned>(&self, jti: &str) -> Result<T, CallError> {
         self.call(Method::DELETE, &format!("/api/invites/{jti}"), None)
     }
 
-    /// The workers that are connected (`WorkerList`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Lists the connected workers (`WorkerList`).
     pub fn workers<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/workers")
     }
 
-    /// The Python packages that the server offers (`PackageList`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Lists the Python packages that the server offers (`PackageList`).
     pub fn packages<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/packages")
     }
 
-    /// Tells a worker something (`WorkerOrdered`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Drains, disconnects, bans or unbans a worker (`WorkerOrdered`).
     pub fn control_worker<T: DeserializeOwned>(
         &self,
         worker: &str,
@@ -344,23 +284,17 @@ impl Client {
         self.post(&format!("/api/workers/{worker}/{order}"), &json!({}))
     }
 
-    /// Jobs and workers with all that is counted of them (`ClusterMetrics`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Returns the statistics of jobs and workers (`ClusterMetrics`).
     pub fn metrics<T: DeserializeOwned>(&self) -> Result<T, CallError> {
         self.get("/api/metrics/cluster")
     }
 
-    /// Looks at a job until `look` says that this is what was waited for; `None` if it was not in time.
+    /// Passes each state of a job to `on_state` until that returns `true`, and returns that state; `None` on timeout.
     ///
-    /// Where it listens, `look` is shown states without a result in between, but the state that is returned has it.
+    /// Streamed states lack the job's result, but the returned state has it.
     ///
-    /// A job outlives the server that has it: while that starts again, has too much to do, or is behind a proxy that
-    /// does, `look` is shown why there is no state. It ends the wait by failing.
-    ///
-    /// # Errors
-    /// Those of `look`, and calls that are refused.
+    /// Temporary errors, as during a server restart or overload, also go to `on_state` and are then retried. An error
+    /// from `on_state` ends the wait.
     pub fn watch<T: DeserializeOwned, E: From<CallError>>(
         &self,
         job: &str,
@@ -405,8 +339,8 @@ impl Client {
         }
     }
 
-    /// Shows the states that the server tells of; whether one of them is what was waited for. Older servers tell of
-    /// none, and busy ones have no room for another listener. `health` is found out.
+    /// Passes streamed states to `on_state`, and updates `health`. Returns whether `on_state` accepted one. Returns
+    /// `false` if the stream is unavailable, as on an old or busy server.
     fn listen<T: DeserializeOwned, E>(
         &self,
         job: &str,
@@ -439,10 +373,7 @@ impl Client {
         Ok(false)
     }
 
-    /// The answer to any request, also if it is a refusal. `json` is the body.
-    ///
-    /// # Errors
-    /// Nothing answers.
+    /// Sends an authenticated request with `json` as its body, and returns the response whatever its status.
     pub fn ask(
         &self,
         method: Method,
@@ -452,7 +383,7 @@ impl Client {
         self.http.send(method, path, &[self.authorization()], json)
     }
 
-    /// The header that shows the key.
+    /// Returns the header that carries the key.
     pub(crate) fn authorization(&self) -> (&'static str, &str) {
         (self.key.0, &self.key.1)
     }
@@ -466,8 +397,8 @@ impl Client {
         self.call(Method::POST, path, Some(body))
     }
 
-    /// What was asked for, if not at once: a refusal for having asked too often says when to come back, and who named
-    /// another path than the server's is led there.
+    /// Sends a request and parses the response. Waits and retries after `Retry-After`, and searches for the server's
+    /// base path if the given one is wrong.
     fn call<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -499,7 +430,7 @@ impl Client {
         })
     }
 
-    /// Why an answer is none that was asked for.
+    /// Converts an unexpected response into an error.
     pub(crate) fn refusal(
         &self,
         status: StatusCode,

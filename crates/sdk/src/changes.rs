@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 use shared::sse::{Message, Parser};
 
-/// States of a job without its result: the first at once, each later one when something has changed. They end
-/// with the job, and where the stream breaks.
+/// An iterator over a job's states, without its result: a snapshot first, then one per change. Ends when the job ends
+/// or the stream breaks.
 pub(crate) struct Changes<T, R> {
     stream: R,
     parser: Parser,
@@ -31,7 +31,7 @@ impl<T, R> Changes<T, R> {
 }
 
 impl<T: DeserializeOwned, R: Read> Changes<T, R> {
-    /// `None` for news of another kind.
+    /// Applies an event, and returns the new state; `None` for other event types.
     fn state_after(&mut self, message: &Message) -> Option<T> {
         let members = serde_json::from_str(&message.data).ok()?;
         match message.event.as_str() {

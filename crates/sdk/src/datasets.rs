@@ -12,21 +12,20 @@ use crate::calls::Client;
 use crate::error::CallError;
 use crate::query::query;
 
-/// The server reads everything before it answers, at 80 MB a second or more.
+/// Timeout for creating a dataset. The server parses the whole file before it responds, at 80 MB/s or more.
 const READ_LIMIT: Duration = Duration::from_secs(3600);
 
-/// How a file is to be read, as its owner says. What is `None` the server finds out.
+/// Options for parsing a file. The server detects each one that is `None`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReadOptions {
-    /// What the file is.
     pub format: Option<DataFormat>,
-    /// Types of columns: `zip:text,price:number`.
+    /// Column types, such as `zip:text,price:number`.
     pub types: Option<String>,
-    /// The line of a table's header, or `none`.
+    /// The line number of a table's header, or `none`.
     pub header: Option<String>,
-    /// What separates cells: a character, or `tab`.
+    /// The cell separator: a character, or `tab`.
     pub delimiter: Option<String>,
-    /// The sheet of a workbook.
+    /// The name of the worksheet to read from a workbook.
     pub sheet: Option<String>,
     /// The text encoding, as a WHATWG label.
     pub encoding: Option<String>,
@@ -57,10 +56,7 @@ impl ReadOptions {
 }
 
 impl Client {
-    /// Has the server read a file whose `pieces`, in this order, it has stored (`DatasetView`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Creates a dataset from a file that was uploaded as these `pieces`, in order (`DatasetView`).
     pub fn create_dataset<T: DeserializeOwned>(
         &self,
         pieces: &[Digest32],
@@ -82,10 +78,7 @@ impl Client {
         self.read(response?)
     }
 
-    /// Some items of a data set, from an index on (`DatasetItems`).
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Returns up to `limit` items of a dataset, starting at index `from` (`DatasetItems`).
     pub fn dataset_items<T: DeserializeOwned>(
         &self,
         dataset: &str,

@@ -11,23 +11,19 @@ use crate::calls::Client;
 use crate::error::CallError;
 use crate::files::FileDigest;
 
-/// The node may first have to copy the file from another.
+/// Read timeout. Long, because the node may first have to copy the file from another node.
 const SILENCE_LIMIT: Duration = Duration::from_secs(120);
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// A failed download that repeating the call would not fix.
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadError {
-    /// The server responded with 404.
     #[error("is not on the server")]
     Missing,
-    /// The file is larger than the caller's limit.
     #[error("exceeds the remaining limit of {0} bytes")]
     TooLarge(u64),
-    /// The bytes have another hash.
     #[error("arrived with another SHA-256")]
     Mismatch,
-    /// The local file failed.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
@@ -36,8 +32,7 @@ impl Client {
     /// Completes `file`, which is empty or holds the start of the stored file `hash`, and verifies it. Returns its
     /// size, and leaves it positioned at its start.
     ///
-    /// # Errors
-    /// [`CallError`], also if the response breaks off; calling again then resumes. Within it, [`DownloadError`].
+    /// The outer error includes a response that was cut off; calling again then resumes the download.
     pub fn download(
         &self,
         hash: Digest32,
@@ -47,7 +42,7 @@ impl Client {
         let is_resumed = file.metadata().is_ok_and(|it| it.len() > 0);
         let mut outcome = self.append(hash, file, max_bytes);
         if is_resumed && matches!(outcome, Err(Stop::Download(DownloadError::Mismatch))) {
-            // The part that was there may have been the damaged one.
+            // The existing part may be the damaged one, so download the whole file again.
             outcome = (file.set_len(0).map_err(Stop::from))
                 .and_then(|()| self.append(hash, file, max_bytes));
         }

@@ -18,30 +18,28 @@ use crate::host::Host;
 use crate::proxy::Proxy;
 use crate::trust;
 
-/// Longest wait for a connection.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
-/// Servers and proxies close connections that nobody uses, the most hasty after 5 s. A request on its way to one that
-/// is just being closed is lost.
+/// Limit on a pooled connection's idle time. Some servers and proxies close idle connections after 5 s, and a request
+/// sent just then is lost.
 const MAX_IDLE: Duration = Duration::from_secs(4);
 
 /// An upload that makes no progress for this long has failed.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How a server is asked.
 #[derive(Debug, Clone)]
 pub struct HttpOptions {
-    /// Longest wait for an answer to begin, and for each next piece of it.
+    /// Timeout for the response head, and for each read of the body.
     pub limit: Duration,
-    /// Bytes of an answer that are taken at most.
+    /// Limit on the size of a response body.
     pub max_bytes: u64,
-    /// Whether redirects are followed within the same machine, or are the answer. Others always are.
+    /// Whether to follow redirects within the same host. Redirects to other hosts are never followed.
     pub follows_redirects: bool,
-    /// Where to connect, whatever the server's name resolves to. Certificates are not checked then, nor is a
-    /// proxy used: it is a machine that one knows, asked as if by its public name.
+    /// A socket address to connect to instead of resolving the host name, for reaching a known machine under its public
+    /// name. Disables certificate checks and proxies.
     pub address: Option<SocketAddr>,
 }
 
-/// For everyday calls: a collected result may be large.
+/// The defaults allow a large body, since a collected result may be large.
 impl Default for HttpOptions {
     fn default() -> Self {
         Self {
@@ -53,13 +51,13 @@ impl Default for HttpOptions {
     }
 }
 
-/// An address with its connections, which clones share.
+/// A server address with its connection pool, which clones share.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoint {
     pub(crate) host: Host,
     pub(crate) agent: ureq::Agent,
     pub(crate) via: Option<Proxy>,
-    /// What a proxy in front of the server is shown.
+    /// The `Authorization` header value for a reverse proxy with Basic authentication.
     pub(crate) login: Option<String>,
 }
 
@@ -78,7 +76,7 @@ impl Endpoint {
         }
     }
 
-    /// As this one, but for the path; or a new one.
+    /// Returns an endpoint for `host`, reusing the connection pool if the origin is the same.
     pub(crate) fn moved_to(&self, host: Host, options: &HttpOptions) -> Self {
         if host.origin() == self.host.origin() {
             let endpoint = self.clone();
@@ -87,7 +85,7 @@ impl Endpoint {
         Self::new(host, options)
     }
 
-    /// Whether a cluster server answers here. It is shown no key.
+    /// Returns whether a Cluster server responds at this address. Sends no key.
     pub(crate) fn has_server(&self) -> bool {
         let config = self.agent.get(format!("{}/api/public-config", self.host));
         let config = match &self.login {
@@ -140,14 +138,14 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
     ureq::Agent::with_parts(config, DefaultConnector::default(), to)
 }
 
-/// Whom connections are made to.
+/// A resolver that chooses the address to connect to.
 #[derive(Debug)]
 enum Meeting {
-    /// Whoever has the name.
+    /// The request's host, resolved by the system.
     FileDigest,
-    /// Whoever has this address, whatever the name.
+    /// A fixed address, whatever the request's host.
     Known(SocketAddr),
-    /// A proxy, whatever the name.
+    /// A forward proxy, whatever the request's host.
     Proxy(Uri),
 }
 
@@ -171,14 +169,14 @@ impl Resolver for Meeting {
     }
 }
 
-/// Scheme, name and port of an address.
+/// Returns the scheme, host and port of a URL.
 pub(crate) fn origin_of(url: &str) -> &str {
     let authority = url.find("://").map_or(0, |at| at + 3);
     let path = url[authority..].find(['/', '?', '#']);
     path.map_or(url, |at| &url[..authority + at])
 }
 
-/// What a `Location` means in the answer to a request for `url`.
+/// Resolves a `Location` header against the request's `url`.
 pub(crate) fn resolved(url: &str, location: &str) -> String {
     let location = location.split('#').next().unwrap_or_default();
     let origin = origin_of(url);

@@ -14,29 +14,24 @@ use crate::calls::Client;
 use crate::error::CallError;
 use crate::http::Content;
 
-/// Large input is stored in pieces of this size: an upload that broke off goes on at the last of them.
+/// Large input is uploaded in pieces of this size, so that an interrupted upload only repeats one piece.
 pub const PIECE_BYTES: usize = 8 << 20;
-/// What is smaller is sent sooner than asked for.
+/// Minimum size for `Expect: 100-continue`. A smaller body is quicker to send than the extra round trip.
 const MIN_EXPECT_BYTES: u64 = 64 << 10;
-/// What becomes hardly smaller is not worth unpacking.
+/// Data that does not compress below this ratio is sent uncompressed.
 const MAX_COMPRESSION_RATIO: f64 = 0.9;
-/// The server has to write the last bytes to its disk.
+/// Timeout for the response to an upload, which the server sends after writing the file to disk.
 const STORE_LIMIT: Duration = Duration::from_secs(120);
 
-/// Bytes by the name that they have at the server.
+/// The SHA-256 and size of a file. The server names files by this hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileDigest {
-    /// Their SHA-256.
     pub hash: Digest32,
-    /// How many there are.
     pub bytes: u64,
 }
 
 impl FileDigest {
-    /// Reads `content` to its end, a little at a time.
-    ///
-    /// # Errors
-    /// It cannot be read.
+    /// Hashes `content` to its end, in chunks.
     pub fn of(mut content: impl Read) -> io::Result<Self> {
         let mut hasher = Sha256::new();
         let mut chunk = vec![0; 64 << 10];
@@ -58,23 +53,17 @@ impl FileDigest {
 }
 
 impl Client {
-    /// Sees to it that the server has what `digest` names; `content` is read if it has not.
-    ///
-    /// # Errors
-    /// [`CallError`], also where `content` is something else by now.
+    /// Uploads `content` unless the server already has it. Fails if `content` no longer matches `digest`.
     pub fn store(
         &self,
         digest: FileDigest,
         mut content: impl Read + Seek,
     ) -> Result<(), CallError> {
-        // What has become shorter is filled up: then the server refuses it for its hash, and does not wait.
+        // A file that has shrunk is padded, so that the server rejects its hash instead of waiting for more bytes.
         self.put(digest, &[], digest.bytes, &mut content)
     }
 
-    /// As [`Self::store`], of bytes that are at hand. They are packed where the line may be slower than that.
-    ///
-    /// # Errors
-    /// [`CallError`]
+    /// Uploads bytes from memory, compressed unless the server is on this machine. Returns their hash.
     pub fn store_bytes(&self, bytes: &[u8]) -> Result<Digest32, CallError> {
         let digest = FileDigest {
             hash: Digest32::of(bytes),
@@ -95,7 +84,7 @@ impl Client {
         Ok(digest.hash)
     }
 
-    /// Sends `content`, which has `length` bytes. Of a large file the server is asked first whether it wants it.
+    /// Uploads `length` bytes of `content`. A large body waits for `100 Continue`, so that the server can decline it.
     fn put(
         &self,
         digest: FileDigest,
@@ -119,7 +108,7 @@ impl Client {
     }
 }
 
-/// `None` where that saves too little.
+/// Compresses with gzip; `None` if that saves too little.
 fn compressed(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(bytes).ok()?;

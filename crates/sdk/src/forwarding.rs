@@ -7,10 +7,10 @@ use ureq::unversioned::transport::{Buffers, ConnectionDetails, Connector, NextTi
 
 use crate::proxy::Proxy;
 
-/// Makes connections to a proxy speak as such.
+/// A connector that rewrites requests to absolute form for a forward proxy.
 #[derive(Debug)]
 pub(crate) struct Forwarding {
-    /// A header with its line end, or nothing.
+    /// The `Proxy-Authorization` header line with its CRLF, or empty.
     login: String,
 }
 
@@ -43,7 +43,7 @@ impl<T: Transport> Connector<T> for Forwarding {
 #[derive(Debug)]
 pub(crate) struct Forwarded<T> {
     proxy: T,
-    /// What the head needs, until it is sent.
+    /// The origin and login line to insert into the request head; `None` once the head is sent.
     unsaid: Option<(String, String)>,
 }
 
@@ -70,13 +70,13 @@ impl<T: Transport> Transport for Forwarded<T> {
         self.proxy.await_input(timeout)
     }
 
-    /// It is not used again: where the next head begins is not known here.
+    /// Prevents reuse of the connection, because this layer cannot tell where the next request head starts.
     fn is_open(&mut self) -> bool {
         false
     }
 }
 
-/// A head whose path has its origin in front, and a line more behind the first.
+/// Inserts `origin` before the path in a request head, and `login` after the request line.
 fn with_origin(head: &[u8], origin: &str, login: &str) -> Vec<u8> {
     let behind = |byte| {
         head.iter()

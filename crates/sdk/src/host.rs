@@ -7,10 +7,9 @@ use std::str::FromStr;
 use percent_encoding::percent_decode_str;
 use ureq::http::Uri;
 
-/// Where a server is looked for unless `--host` says otherwise.
 const DEFAULT: &str = "http://127.0.0.1:8080";
 
-/// Pages of a server, whose addresses people copy from their browser.
+/// The server's pages. Users paste their URLs as the server address.
 const PAGES: [&str; 5] = [
     "client",
     "worker",
@@ -18,13 +17,13 @@ const PAGES: [&str; 5] = [
     "raytrace-viewer",
     "parallel-guide",
 ];
-/// What stands in front of the code of an invite.
+/// Path prefixes of short links and phrase links.
 const LINKS: [&str; 2] = ["/j/", "/p/"];
-/// What texts are put into, and what programs add to them.
+/// Quotes and brackets that may surround a pasted address.
 const WRAPPING: [char; 10] = [
     '"', '\'', '`', '<', '>', '\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}',
 ];
-/// What follows an address in a text.
+/// Punctuation that may follow an address copied from a sentence.
 const SENTENCE: [char; 4] = ['.', ',', ';', ')'];
 
 /// An http or https address with the base path and without a trailing slash.
@@ -35,47 +34,46 @@ pub struct Host {
     login: Option<Login>,
 }
 
-/// What a proxy in front of a server asks for: `NAME:PASSWORD@` in the address.
+/// The `NAME:PASSWORD` in an address, for a reverse proxy with Basic authentication.
 #[derive(Clone, PartialEq, Eq)]
 struct Login(String);
 
-/// Why a text is no address, with the one that was probably meant.
+/// An invalid server address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HostError {
-    /// `ftp://…`
+    /// The scheme is not a web scheme, as in `ftp://…`.
     #[error("--host {text} is not a web address; write --host http://{rest} or https://{rest}")]
     NoWebAddress {
-        /// As it was given.
         text: String,
-        /// Without its scheme.
+        /// `text` without its scheme.
         rest: String,
     },
-    /// No host in it, or more than one can have.
+    /// The address is malformed, lacks a host, or has a query.
     #[error("--host {0} is not a server address; write it like --host {DEFAULT}")]
     NoAddress(String),
 }
 
 impl Default for Host {
     fn default() -> Self {
-        DEFAULT.parse().expect("it is an address")
+        DEFAULT.parse().expect("the default address is valid")
     }
 }
 
-/// Only a login of a proxy is secret.
+/// Omits the proxy login, which is secret.
 impl fmt::Debug for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Host").field(&self.text).finish()
     }
 }
 
-/// An address as programs write it, its path taken for the base path. Without a scheme it is the likely one.
+/// Parses an exact address, whose whole path is the base path. A missing scheme is guessed.
 impl FromStr for Host {
     type Err = HostError;
 
     fn from_str(text: &str) -> Result<Self, HostError> {
         let text = text.trim_end_matches('/');
         let (mut scheme, mut rest) = split_scheme(text);
-        // Pasted behind one that was there.
+        // A URL pasted after an existing scheme, as in `http://https://…`.
         if let (inner @ ("http" | "https"), endpoint) = split_scheme(rest) {
             (scheme, rest) = (inner, endpoint);
         }
@@ -104,11 +102,7 @@ impl FromStr for Host {
 }
 
 impl Host {
-    /// The server that somebody means who typed or copied this: perhaps in quotes, perhaps the address of one of its
-    /// pages or of an invite, perhaps only the port.
-    ///
-    /// # Errors
-    /// [`HostError`]
+    /// Parses user input leniently. Accepts quotes, the URL of one of the server's pages or invites, or only a port.
     pub fn typed(text: &str) -> Result<Self, HostError> {
         let bare = without_name(without_wrapping(text));
         let bare = bare.split(['?', '#']).next().unwrap_or_default();
@@ -120,12 +114,12 @@ impl Host {
         }
     }
 
-    /// As it was given, without a trailing slash and without a login.
+    /// Returns the address without a trailing slash or login.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// As [`Self::as_str`], with the login: only for who keeps it.
+    /// Returns the address including its login, which must not be displayed.
     pub fn with_login(&self) -> String {
         let Some(Login(login)) = &self.login else {
             return self.text.clone();
@@ -133,18 +127,18 @@ impl Host {
         self.text.replacen("://", &format!("://{login}@"), 1)
     }
 
-    /// What a proxy in front is shown: name and password, with `:` between them.
+    /// Returns the proxy login as percent-decoded `NAME:PASSWORD`.
     pub fn login(&self) -> Option<String> {
         let Login(login) = self.login.as_ref()?;
         Some(percent_decode_str(login).decode_utf8_lossy().into_owned())
     }
 
-    /// Whether it is plain http.
+    /// Returns whether the scheme is http, not https.
     pub fn is_plain(&self) -> bool {
         self.uri.scheme_str() != Some("https")
     }
 
-    /// Whether it is this very machine.
+    /// Returns whether the host is `localhost`, a loopback address or the unspecified address.
     pub fn is_here(&self) -> bool {
         let name = self.name().to_ascii_lowercase();
         let address: Option<IpAddr> = name.parse().ok();
@@ -154,30 +148,30 @@ impl Host {
         )
     }
 
-    /// Host name and port, as typed.
+    /// Returns the host name and port, as typed.
     pub fn authority(&self) -> &str {
         let authority = self.uri.authority();
         authority.map_or("", |authority| authority.as_str())
     }
 
-    /// The name or address alone, without the brackets of IPv6.
+    /// Returns the host name or IP address, without IPv6 brackets.
     pub fn name(&self) -> &str {
         let name = self.uri.host().unwrap_or_default();
         name.trim_start_matches('[').trim_end_matches(']')
     }
 
-    /// The port that is connected to.
+    /// Returns the explicit port, or the scheme's default.
     pub fn port(&self) -> u16 {
         let usual = if self.is_plain() { 80 } else { 443 };
         self.uri.port_u16().unwrap_or(usual)
     }
 
-    /// The base path: empty, or with a leading slash.
+    /// Returns the base path, which is empty or starts with a slash.
     pub fn base_path(&self) -> &str {
         self.uri.path().trim_end_matches('/')
     }
 
-    /// Scheme, name and port as browsers write an origin: in lower case, without a usual port.
+    /// Returns the origin as browsers serialise it: in lower case, without a default port.
     pub fn origin(&self) -> String {
         let scheme = if self.is_plain() { "http" } else { "https" };
         let usual = if self.is_plain() { 80 } else { 443 };
@@ -188,12 +182,12 @@ impl Host {
         }
     }
 
-    /// The same over https. A port that was named belongs to plain http, unless it speaks TLS.
+    /// Returns the address with https. An explicit port is kept, unless it is 80.
     pub fn secure(&self) -> String {
         self.with_scheme("https", 80)
     }
 
-    /// The same over plain http.
+    /// Returns the address with http. An explicit port is kept, unless it is 443.
     pub fn plain(&self) -> String {
         self.with_scheme("http", 443)
     }
@@ -205,19 +199,20 @@ impl Host {
         format!("{scheme}://{authority}{}", self.base_path())
     }
 
-    /// The same machine below another base path.
+    /// Returns the same origin with another base path.
     pub(crate) fn below(&self, base_path: &str) -> Option<Self> {
         self.moved_to(&format!("{}{base_path}", self.origin()))
     }
 
-    /// Another address of this server. Who may log in here may there.
+    /// Parses another address of the same server, keeping the login.
     pub(crate) fn moved_to(&self, text: &str) -> Option<Self> {
         let host: Self = text.parse().ok()?;
         let login = self.login.clone();
         Some(Self { login, ..host })
     }
 
-    /// Whether what is for this server may be shown to another address: on the same machine, and not less secret.
+    /// Returns whether credentials may follow a redirect to `other`: the same origin, or an upgrade to https on the
+    /// same host.
     pub(crate) fn may_lead_to(&self, other: &Self) -> bool {
         let is_same = self.origin() == other.origin();
         let is_safer = self.is_plain() && !other.is_plain();
@@ -235,7 +230,7 @@ fn without_wrapping(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || WRAPPING.contains(&c))
 }
 
-/// The address alone of a line such as `export CLUSTER_HOST=…`.
+/// Extracts the address from a line such as `export CLUSTER_HOST=…`.
 fn without_name(line: &str) -> &str {
     let is_of_names = |it: char| it.is_ascii_alphanumeric() || matches!(it, '_' | ' ');
     match line.split_once('=') {
@@ -244,14 +239,14 @@ fn without_name(line: &str) -> &str {
     }
 }
 
-/// Systems take a mere number for an IPv4 address, that of a stranger.
+/// Returns whether the host is more than digits, which a resolver would read as an unintended IPv4 address.
 fn has_name(uri: &Uri) -> bool {
     let host = uri.host().unwrap_or_default();
     host.bytes().any(|byte| !byte.is_ascii_digit())
 }
 
-/// Whether what stands behind the host is a port, where anything does: else the usual one would be asked, at which
-/// another program may listen.
+/// Returns whether the port is absent or valid. An invalid one would fall back to the default port, where another
+/// program may listen.
 fn has_real_port(uri: &Uri) -> bool {
     let host = uri.host().unwrap_or_default();
     let behind = uri
@@ -260,7 +255,7 @@ fn has_real_port(uri: &Uri) -> bool {
     behind.is_none_or(|behind| matches!(behind, "" | ":")) || uri.port().is_some()
 }
 
-/// A scheme and what follows it, however many slashes somebody has typed; an empty one if there is none.
+/// Splits off the scheme, which is "" if absent, and any number of slashes after it.
 fn split_scheme(text: &str) -> (&str, &str) {
     let (scheme, rest) = text.split_once(':').unwrap_or(("", text));
     let is_scheme = !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -280,7 +275,7 @@ fn split_login(rest: &str) -> (Option<&str>, &str) {
     }
 }
 
-/// The address without the page that it is the address of.
+/// Strips the path of a known page or invite link from a URL.
 fn server_of_page(address: &str) -> &str {
     if let Some((server, code)) = LINKS.iter().find_map(|link| address.rsplit_once(link))
         && !code.contains('/')
@@ -292,7 +287,7 @@ fn server_of_page(address: &str) -> &str {
     };
     let page = page.strip_suffix(".html").unwrap_or(page);
     let is_page = PAGES.iter().any(|known| known.eq_ignore_ascii_case(page));
-    // Of `http://client` it is the name.
+    // In `http://client`, `client` is the host and not a page.
     if is_page && !server.ends_with('/') {
         server
     } else {
@@ -300,7 +295,7 @@ fn server_of_page(address: &str) -> &str {
     }
 }
 
-/// A name with a dot and without a port is a public server, which speaks https; all else is near.
+/// Guesses https for a public name (with a dot, without a port), and http for anything else.
 fn likely_scheme(text: &str) -> &'static str {
     let authority = text.split('/').next().unwrap_or_default();
     let is_public = authority.contains('.')
@@ -370,7 +365,7 @@ mod tests {
             );
         }
         let exact: Host = "http://h/client".parse().unwrap();
-        assert_eq!(exact.base_path(), "/client", "programs mean what they say");
+        assert_eq!(exact.base_path(), "/client", "`parse` keeps a page's path");
     }
 
     #[test]

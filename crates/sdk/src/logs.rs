@@ -10,10 +10,7 @@ use crate::error::CallError;
 use crate::poll::PollOptions;
 
 impl Client {
-    /// Passes on the stored lines whose `seq` is above `after`.
-    ///
-    /// # Errors
-    /// Those of `take`, and [`CallError`], also if the response breaks off.
+    /// Passes the stored lines whose `seq` is above `after` to `take`. Fails if the response is cut off.
     pub fn logs<E: From<CallError>>(
         &self,
         job: &str,
@@ -23,10 +20,7 @@ impl Client {
         self.read_logs(job, &mut after, false, take)?
     }
 
-    /// Passes on each line once, until the job has ended. `take` also gets temporary errors, which are retried.
-    ///
-    /// # Errors
-    /// Those of `take`, and rejected calls.
+    /// Passes each line to `take` once, until the job has ended. `take` also gets temporary errors, which are retried.
     pub fn follow_logs<E: From<CallError>>(
         &self,
         job: &str,
@@ -41,7 +35,7 @@ impl Client {
                 Ok(Err(error)) => return Err(error),
                 Ok(Ok(())) if has_ended => return Ok(()),
                 Ok(Ok(())) => {}
-                // A proxy holds the stream back, so it is polled from here on.
+                // A proxy buffers the stream, so fall back to polling.
                 Err(CallError::Unreachable(error))
                     if follows && matches!(error.cause, ureq::Error::Timeout(_)) =>
                 {

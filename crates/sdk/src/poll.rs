@@ -5,22 +5,21 @@ use std::time::{Duration, Instant};
 
 use crate::error::CallError;
 
-/// The first looks come sooner, so that what is short is not kept waiting.
+/// The initial backoff. Short, so that quick jobs are noticed soon.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long to wait for something, and how often to look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PollOptions {
-    /// For how long.
+    /// The total timeout.
     pub limit: Duration,
-    /// Longest time between two looks.
+    /// The maximum pause between two polls.
     pub pause: Duration,
-    /// Whether to hear of changes as they happen, instead of looking again, where the server tells of them.
+    /// Whether to use the server's event stream, where available, instead of polling.
     pub listens: bool,
 }
 
 impl PollOptions {
-    /// The pauses between looks from here on. The last look is due when the limit is reached.
+    /// Starts the timeout, and returns the pauses between polls. The last pause ends at the deadline.
     pub fn pauses(self) -> Pauses {
         Pauses {
             deadline: Instant::now() + self.limit,
@@ -29,11 +28,8 @@ impl PollOptions {
         }
     }
 
-    /// The answer to `call`, which is asked for again while something passing keeps the server from giving it.
-    /// `told` hears of that each time, and ends this by failing.
-    ///
-    /// # Errors
-    /// Those of `told`, and calls that are refused or find nobody until the limit.
+    /// Retries `call` with backoff after temporary errors, until the timeout. `on_error` gets each of them, and stops
+    /// the retries by failing.
     pub fn insist<T, E: From<CallError>>(
         self,
         mut call: impl FnMut() -> Result<T, CallError>,
@@ -57,7 +53,7 @@ impl PollOptions {
     }
 }
 
-/// What passes between two looks, each time.
+/// An iterator over growing pauses, which ends at a deadline.
 #[derive(Debug, Clone)]
 pub struct Pauses {
     deadline: Instant,
@@ -66,7 +62,7 @@ pub struct Pauses {
 }
 
 impl Pauses {
-    /// How much time there is.
+    /// Returns the time until the deadline.
     pub(crate) fn left(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
@@ -75,7 +71,6 @@ impl Pauses {
 impl Iterator for Pauses {
     type Item = Duration;
 
-    /// `None` once the time is up.
     fn next(&mut self) -> Option<Duration> {
         let left = self.left();
         let pause = self.next.min(left);

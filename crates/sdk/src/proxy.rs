@@ -9,15 +9,15 @@ use ipnet::IpNet;
 
 use crate::host::Host;
 
-/// A proxy, and who named it.
+/// A forward proxy configured in the environment.
 #[derive(Clone)]
 pub struct Proxy {
-    /// The variable that names it.
+    /// The environment variable that names the proxy.
     pub variable: &'static str,
     pub(crate) inner: ureq::Proxy,
 }
 
-/// Without its login.
+/// Omits the login.
 impl fmt::Display for Proxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.inner.host(), self.inner.port())
@@ -30,12 +30,12 @@ impl fmt::Debug for Proxy {
     }
 }
 
-/// What it takes to ask a proxy for a tunnel.
+/// The parameters of a CONNECT request to a proxy.
 #[derive(Clone)]
 pub struct Tunnel<'p> {
-    /// Name and port of the proxy.
+    /// The proxy's host and port.
     pub to: (&'p str, u16),
-    /// A header of its request, with a line end, or nothing.
+    /// The `Proxy-Authorization` header line with its CRLF, or empty.
     pub login: String,
 }
 
@@ -46,7 +46,7 @@ impl fmt::Debug for Tunnel<'_> {
 }
 
 impl Proxy {
-    /// The one for `host`, if any. This machine is asked directly.
+    /// Returns the proxy for `host`, if any. Loopback hosts never use one.
     pub fn of_environment(host: &Host) -> Option<Self> {
         Self::find(host, |name| std::env::var(name).ok())
     }
@@ -71,7 +71,7 @@ impl Proxy {
         })
     }
 
-    /// How to ask it for a tunnel; `None` for a proxy that does not speak plain http.
+    /// Returns the parameters for CONNECT; `None` unless the proxy speaks plain HTTP.
     pub fn tunnel(&self) -> Option<Tunnel<'_>> {
         let is_http = self.inner.protocol() == ureq::ProxyProtocol::Http;
         is_http.then(|| Tunnel {
@@ -80,7 +80,7 @@ impl Proxy {
         })
     }
 
-    /// The header with its login and a line end, or nothing.
+    /// Returns the `Proxy-Authorization` header line with its CRLF, or "" without a login.
     pub(crate) fn login(&self) -> String {
         let Some(name) = self.inner.username() else {
             return String::new();
@@ -89,15 +89,15 @@ impl Proxy {
         format!("Proxy-Authorization: Basic {}\r\n", BASE64.encode(login))
     }
 
-    /// Whether it takes requests of plain http themselves, instead of a tunnel for them. Many let tunnels lead to
-    /// port 443 alone.
+    /// Returns whether requests to `host` are forwarded instead of tunnelled. Many proxies allow CONNECT only to port
+    /// 443.
     pub(crate) fn forwards(&self, host: &Host) -> bool {
         host.is_plain() && self.inner.protocol() == ureq::ProxyProtocol::Http
     }
 }
 
-/// Whether a list exempts a host. Entries stand between commas or blanks: names with all below them, addresses,
-/// networks, beginnings such as `10.*`, each perhaps with a port; or `*`.
+/// Returns whether a `NO_PROXY` list matches the host. An entry is `*`, a domain (including subdomains), an IP address,
+/// a network or a prefix such as `10.*`, with an optional port.
 fn is_exempt(list: &str, host: &Host) -> bool {
     let name = host.name().trim_end_matches('.').to_ascii_lowercase();
     let mut entries = list
@@ -109,7 +109,7 @@ fn is_exempt(list: &str, host: &Host) -> bool {
     })
 }
 
-/// An IPv6 address has colons of its own, and a port only behind brackets.
+/// Splits the port off an entry. An IPv6 address has a port only after its closing bracket.
 fn split_port(entry: &str) -> (&str, Option<u16>) {
     match entry.rsplit_once(':') {
         Some((name, port)) if !name.contains(':') || name.ends_with(']') => match port.parse() {

@@ -7,7 +7,7 @@ pub fn quoted(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
-/// Names are taken as they are, values may be any text.
+/// Builds a query string. Only the values are percent-encoded.
 pub(crate) fn query(members: &[(&str, &str)]) -> String {
     let members = members.iter().map(|(name, value)| {
         let value = utf8_percent_encode(value, NON_ALPHANUMERIC);

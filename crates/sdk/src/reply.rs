@@ -8,68 +8,65 @@ use serde::de::DeserializeOwned;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{HeaderMap, StatusCode};
 
-/// An answer as it came: of the server, of a proxy in front, or of another program.
+/// A complete HTTP response, from the server, a proxy or another program.
 #[derive(Debug, Clone)]
 pub struct Reply {
-    /// HTTP status.
     pub status: StatusCode,
-    /// All of them.
     pub headers: HeaderMap,
-    /// Whole, without its transfer encoding.
+    /// The whole body, without its transfer encoding.
     pub body: Vec<u8>,
-    /// The server that it sends us to, where that was not followed.
+    /// The server address in a redirect that was not followed.
     pub leads_to: Option<String>,
-    /// When it was written, as far as one can tell here: halfway between the question and the answer.
+    /// The local time halfway between request and response, an estimate of when the server responded.
     pub midway: SystemTime,
-    /// From the question to the head of the answer.
+    /// The time from sending the request to receiving the response head.
     pub took: Duration,
 }
 
-/// The part of a refusal ([`shared::api::Problem`]) that every version of the API has.
+/// The fields of an error body ([`shared::api::Problem`]) that every API version has.
 #[derive(Deserialize)]
 struct ProblemFields {
     error: String,
 }
 
-/// The text of a refusal whose body this is.
+/// Returns the `error` field of a JSON error body.
 pub(crate) fn error_text(body: &[u8]) -> Option<String> {
     let told: Option<ProblemFields> = serde_json::from_slice(body).ok();
     told.map(|ProblemFields { error }| error)
 }
 
-/// `Retry-After` in seconds, the only form that servers of ours and common proxies write.
+/// Parses `Retry-After` in seconds, the only form that the server and common proxies send.
 pub(crate) fn again(headers: &HeaderMap) -> Option<Duration> {
     let seconds = headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse();
     seconds.ok().map(Duration::from_secs)
 }
 
 impl Reply {
-    /// The body as JSON of a `T`; `None` where it is something else.
+    /// Parses the body as JSON; `None` if it is not a `T`.
     pub fn json<T: DeserializeOwned>(&self) -> Option<T> {
         serde_json::from_slice(&self.body).ok()
     }
 
-    /// The text of a server's own refusal.
+    /// Returns the message of the server's JSON error body.
     pub fn error(&self) -> Option<String> {
         error_text(&self.body)
     }
 
-    /// The body as text; what is no UTF-8 is replaced.
+    /// Returns the body as text, with invalid UTF-8 replaced.
     pub fn text(&self) -> Cow<'_, str> {
         String::from_utf8_lossy(&self.body)
     }
 
-    /// A header that is text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
     }
 
-    /// How long whoever answered wants to be left alone.
+    /// Returns the delay in `Retry-After`.
     pub fn again(&self) -> Option<Duration> {
         again(&self.headers)
     }
 
-    /// Where it sends whoever asked.
+    /// Returns the `Location` of a redirect.
     pub fn redirect(&self) -> Option<&str> {
         self.header("location")
             .filter(|_| self.status.is_redirection())

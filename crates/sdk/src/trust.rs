@@ -9,7 +9,7 @@ use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme
 use rustls_platform_verifier::Verifier;
 use ureq::tls::RootCerts;
 
-/// Those of this machine; `None` where it has none, as in a small container. Then the usual ones count.
+/// Returns the system's verifier; `None` if it has no CAs, as in a small container. Callers then use the bundled roots.
 fn of_machine() -> Option<Arc<Verifier>> {
     static KNOWN: OnceLock<Option<Arc<Verifier>>> = OnceLock::new();
     let read = || {
@@ -19,7 +19,7 @@ fn of_machine() -> Option<Arc<Verifier>> {
     KNOWN.get_or_init(read).clone()
 }
 
-/// The trusted certificate authorities, as `ureq` takes them.
+/// Returns the trusted CAs in the form that `ureq` takes.
 pub fn roots() -> RootCerts {
     match of_machine() {
         Some(_) => RootCerts::PlatformVerifier,
@@ -27,10 +27,7 @@ pub fn roots() -> RootCerts {
     }
 }
 
-/// TLS as all calls speak it, for who opens sockets.
-///
-/// # Errors
-/// Nothing that is known of: the versions are those of the library.
+/// Returns a TLS configuration that trusts the same CAs as API calls, for callers that open their own sockets.
 pub fn tls() -> Result<ClientConfig, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config =
@@ -49,10 +46,7 @@ pub fn tls() -> Result<ClientConfig, rustls::Error> {
     Ok(config.with_no_client_auth())
 }
 
-/// TLS that encrypts and does not ask who answers.
-///
-/// # Errors
-/// As [`tls`].
+/// Returns a TLS configuration that does not verify the server's certificate.
 pub fn tls_with_anybody() -> Result<ClientConfig, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -62,7 +56,7 @@ pub fn tls_with_anybody() -> Result<ClientConfig, rustls::Error> {
     Ok(config.with_no_client_auth())
 }
 
-/// Takes any certificate, but only from who has its key.
+/// A verifier that accepts any certificate, but still checks the handshake signature.
 #[derive(Debug)]
 struct AcceptAnyCertificate(Arc<CryptoProvider>);
 

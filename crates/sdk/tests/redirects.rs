@@ -31,7 +31,7 @@ fn a_redirect_on_the_same_machine_keeps_method_key_and_body() {
         assert_eq!(client.add::<Value>(1, 2).unwrap()["jobId"], "j");
         assert_eq!(client.workers::<Value>().unwrap(), json!([]));
         let asked = server.asked("");
-        assert_eq!(asked.len(), 3, "where it is is remembered: {asked:?}");
+        assert_eq!(asked.len(), 3, "the redirect is remembered: {asked:?}");
         for request in &asked {
             assert_eq!(request.authorization, "bearer key", "{request:?}");
         }
