@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_the_file_of_its_owner_and_what_helps() {
+    fn error_names_the_users_file_and_adds_advice() {
         assert_eq!(
             told("File \"job.py\", line 3", "score.py"),
             "File \"score.py\", line 3"

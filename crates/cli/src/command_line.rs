@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn old_names_are_kept() {
+    fn old_command_and_flag_aliases_parse() {
         assert_fields(
             &["submit-js", "--args", "{}"],
             &["RunJs(", r#"args_json: Some("{}")"#],

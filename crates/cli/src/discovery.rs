@@ -284,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_memory_estimate_joins_other_requirements() {
+    fn memory_estimate_keeps_the_users_requirements() {
         for (given, expected) in [
             (json!(null), json!({"memoryMb": 440})),
             (json!({"gpu": true}), json!({"memoryMb": 440, "gpu": true})),

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_shells_did_to_json_is_undone_where_that_is_certain() {
+    fn unambiguous_shell_quoting_damage_is_repaired() {
         for (typed, meant) in [
             (r#"{"n":12}"#, r#"{"n":12}"#),
             (r#"{\"n\":12}"#, r#"{"n":12}"#),
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_shown_with_its_place() {
+    fn invalid_json_error_shows_position_and_cause() {
         for (typed, words) in [
             ("{n:12}", "line 1 column 2 of {n:12}; the shell has taken"),
             (r#"{"n":12,}"#, r#"line 1 column 9 of {"n":12,}"#),

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_cannot_imitate_ours() {
+    fn job_output_cannot_forge_cli_lines() {
         assert_eq!(
             labelled("item", &line(3, "[log] a\u{1b}[2J\nWrote x")),
             "item 3: [log] a\u{fffd}[2J\nitem 3: Wrote x"
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn long_shards_are_shown_and_floods_are_not() {
+    fn live_output_stops_at_line_and_shard_limits() {
         let shown = |lines_per_second: u64, shard: fn(u64) -> u64| {
             let mut printed = Printed::default();
             let is_shown = |n: &u64| {
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_repeats_no_line() {
+    fn result_omits_lines_already_printed_live() {
         let mut printed = Printed::default();
         assert_eq!(printed.rest_of("a\n\nb"), "a\n\nb");
         printed.remember("dropped\ntick");

@@ -192,7 +192,7 @@ mod tests {
     use super::{one_line, result_text, sanitized};
 
     #[test]
-    fn nothing_that_steers_a_terminal_is_left() {
+    fn terminal_control_characters_are_replaced() {
         assert_eq!(
             sanitized("a\tb\r\n\u{1b}]0;x\u{7}\u{9b}2J\rc\u{7f}\u{202e}d"),
             "a\tb\n\u{fffd}]0;x\u{fffd}\u{fffd}2J\u{fffd}c\u{fffd}\u{fffd}d"
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn envelopes_become_lines() {
+    fn run_envelope_is_formatted_as_lines() {
         let envelope = json!({
             "ok": true, "exitCode": 0, "durationMs": 12, "returnType": "object",
             "returnValue": {"hits": 785}, "output": {"text": "[log] half way"}, "error": null,

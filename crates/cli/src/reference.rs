@@ -61,7 +61,7 @@ fn text(text: Option<&clap::builder::StyledStr>) -> String {
 
 /// With `WRITE_CLI` set, the page is written instead.
 #[test]
-fn the_page_is_what_the_commands_say() {
+fn cli_reference_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CLI.md");
     if std::env::var_os("WRITE_CLI").is_some() {
         std::fs::write(&path, page()).unwrap();

@@ -88,7 +88,7 @@ mod tests {
     use super::of_run;
 
     #[test]
-    fn what_a_run_kept_to_itself_is_told() {
+    fn notes_report_error_position_and_truncated_output() {
         let run = json!({
             "ok": false, "logs": ["[log] 2"], "notes": ["-0 became 0"], "stats": {"droppedLogs": 49_840},
             "output": {"text": "[log] 2", "truncated": true},

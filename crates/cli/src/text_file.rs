@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn editors_save_the_same_text_in_many_ways() {
+    fn utf8_utf16_and_windows_1252_are_decoded() {
         let text = "return 'ä€'";
         let wide = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
         let little: Vec<u8> = wide(u16::to_le_bytes);

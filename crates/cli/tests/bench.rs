@@ -47,7 +47,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 #[test]
-fn node_comes_to_the_recorded_numbers() {
+fn bench_in_node_matches_the_recorded_sums() {
     let folder = folder_with_node();
     let flags = [
         "--benchmarks",
@@ -72,7 +72,7 @@ fn node_comes_to_the_recorded_numbers() {
 }
 
 #[test]
-fn a_script_sees_what_it_would_in_the_cluster() {
+fn local_script_gets_the_same_context_as_on_workers() {
     let folder = folder_with_node();
     let script = "const {units, offset, shardId, totalShards, totalUnits} = __BRAIN__;
         if (args.units !== undefined || totalUnits !== 10) throw 'not as in the cluster';
@@ -108,7 +108,7 @@ fn verdict(flags: &[&str]) -> String {
 }
 
 #[test]
-fn numbers_are_only_called_the_same_if_they_were_compared() {
+fn verdict_is_same_only_if_sums_were_compared() {
     let small = ["--calibrate", "0", "--scale", "0.01"];
     let small_pi = [&small[..], &["--benchmarks", "pi"]].concat();
     assert_eq!(verdict(&small_pi), "not compared");
@@ -119,7 +119,7 @@ fn numbers_are_only_called_the_same_if_they_were_compared() {
 }
 
 #[test]
-fn a_wrong_number_is_told_and_fails() {
+fn wrong_sum_is_reported_and_fails() {
     let folder = folder_with_node();
     write(
         &folder,
@@ -164,7 +164,7 @@ fn a_wrong_number_is_told_and_fails() {
 }
 
 #[test]
-fn a_file_that_cannot_be_written_is_told_before_anything_runs() {
+fn unwritable_report_file_fails_before_measuring() {
     let folder = folder_with_node();
     write(&folder, "endless.js", "for (;;);");
     let output = bench(
@@ -176,14 +176,14 @@ fn a_file_that_cannot_be_written_is_told_before_anything_runs() {
 }
 
 #[test]
-fn two_documents_are_not_printed_into_one() {
+fn json_and_markdown_cannot_both_use_stdout() {
     let output = bench(&TempDir::new().unwrap(), &["--json", "--md"]);
     let complaint = "--json and --md cannot both be printed; name a file for one of them\n";
     assert_eq!(text(&output.stderr), complaint);
 }
 
 #[test]
-fn what_fails_keeps_nothing_else_from_being_measured() {
+fn failed_benchmark_does_not_stop_the_others() {
     let folder = folder_with_node();
     let script = "if (args.benchmark === 'endless') for (;;); return {n: 1}";
     write(&folder, "own.js", script);
@@ -217,7 +217,7 @@ fn child_of(process: u32) -> String {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn ctrl_c_ends_it_and_its_engine_without_a_complaint() {
+fn ctrl_c_stops_bench_and_its_engine_cleanly() {
     let folder = folder_with_node();
     write(&folder, "endless.js", "for (;;);");
     // The signal arrives while Node starts, or while it runs the script.
@@ -260,7 +260,7 @@ fn eventually(what: &str, holds: impl Fn() -> bool) {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn no_browser_is_left_however_it_ends() {
+fn browser_and_profile_are_removed_after_any_signal() {
     use std::os::unix::fs::PermissionsExt;
     for signal in ["-INT", "-HUP", "-KILL"] {
         let folder = TempDir::new().unwrap();
@@ -288,7 +288,7 @@ fn no_browser_is_left_however_it_ends() {
 }
 
 #[test]
-fn a_closed_terminal_cancels_the_job() {
+fn sighup_cancels_the_benchmark_job() {
     let polls = [(200, RUNNING); 50];
     let server = Server::answering(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
     let running = cluster_bench(&server, &["--poll-ms", "100"]);
@@ -326,7 +326,7 @@ fn send(signal: &str, target: &str) {
 }
 
 #[test]
-fn a_job_that_waits_for_devices_says_so_in_the_end() {
+fn bench_timeout_names_the_blocked_reason() {
     let alone = r#"{"status": "running", "waiting": "no worker"}"#;
     let polls = [(200, alone); 50];
     let server = Server::answering(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
@@ -337,7 +337,7 @@ fn a_job_that_waits_for_devices_says_so_in_the_end() {
 }
 
 #[test]
-fn ctrl_c_ends_the_wait_for_a_server_that_is_gone() {
+fn ctrl_c_ends_the_wait_for_an_unreachable_server() {
     let server = Server::answering(&[(200, WORKERS), (201, CREATED), (200, RUNNING)]);
     let mut running = cluster_bench(&server, &[]);
     let mut stderr = BufReader::new(running.stderr.take().unwrap());
@@ -357,7 +357,7 @@ fn ctrl_c_ends_the_wait_for_a_server_that_is_gone() {
 }
 
 #[test]
-fn without_an_engine_it_says_what_to_install() {
+fn missing_engine_error_says_what_to_install() {
     let is_elsewhere = Path::new("/Applications/Google Chrome.app").exists();
     let output = bench(&TempDir::new().unwrap(), &[]);
     assert!(

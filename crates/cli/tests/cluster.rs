@@ -71,7 +71,7 @@ fn submit_prints_each_change_and_the_result() {
 }
 
 #[test]
-fn run_js_sends_what_the_flags_say() {
+fn run_js_builds_its_request_from_flags() {
     let server = Server::answering(&[
         (201, r#"{"jobId":"id-2","status":"running","note":null}"#),
         (
@@ -123,7 +123,7 @@ fn run_js_sends_what_the_flags_say() {
 }
 
 #[test]
-fn everything_that_a_job_can_be_told_has_a_flag() {
+fn run_js_sends_seed_random_and_reducer_field() {
     let done = (
         200,
         r#"{"status":"done","executionModel":"sharded","result":1}"#,
@@ -150,7 +150,7 @@ fn everything_that_a_job_can_be_told_has_a_flag() {
 }
 
 #[test]
-fn a_reducer_is_named_or_given_whole() {
+fn reducer_is_given_by_name_or_as_json() {
     let whole = r#"{"type":"histogram","field":"x","from":0,"to":1,"bins":4}"#;
     for (typed, sent) in [
         ("Count", r#"{"type":"count"}"#),
@@ -184,7 +184,7 @@ fn a_reducer_is_named_or_given_whole() {
 }
 
 #[test]
-fn flags_of_shards_without_shards_change_nothing_but_are_told() {
+fn sharding_flags_on_a_single_run_are_ignored_with_a_note() {
     let server = Server::answering(&[
         (201, r#"{"jobId":"id-5"}"#),
         (
@@ -240,7 +240,7 @@ fn a_failed_job_ends_with_its_error() {
 }
 
 #[test]
-fn a_refusal_is_the_servers_text_alone() {
+fn rejection_prints_only_the_servers_message() {
     let server = Server::answering(&[(401, r#"{"error":"Unauthorized client token."}"#)]);
     let output = with_server(&server, &["submit", "--a", "1", "--b", "2"]);
     assert_eq!(output.status.code(), Some(1));
@@ -251,7 +251,7 @@ fn a_refusal_is_the_servers_text_alone() {
 }
 
 #[test]
-fn what_a_server_or_a_worker_says_neither_steers_the_terminal_nor_forges_lines() {
+fn server_and_worker_text_is_sanitized() {
     let refusal = r#"{"error":"no\u001b[2J\u009b1A\nResult: 1"}"#;
     let server = Server::answering(&[(401, refusal)]);
     let output = with_server(&server, &["submit", "--a", "1", "--b", "2"]);
@@ -288,7 +288,7 @@ fn what_a_server_or_a_worker_says_neither_steers_the_terminal_nor_forges_lines()
 }
 
 #[test]
-fn waiting_has_an_end() {
+fn waiting_for_a_job_times_out() {
     let queued = r#"{"status":"queued","executionModel":"single"}"#;
     let server = Server::answering(&[(201, r#"{"jobId":"id-4"}"#), (200, queued), (200, queued)]);
     let output = with_server(
@@ -325,7 +325,7 @@ fn an_invite_is_printed_line_by_line_and_written_as_png() {
 }
 
 #[test]
-fn an_invite_of_this_machine_has_a_link_and_a_picture_for_others() {
+fn localhost_invite_has_a_network_link_and_qr_code() {
     let server = Server::answering(&[(
         201,
         r#"{"inviteUrl":"http://localhost/worker?invite=t","inviteQrDataUrl":
@@ -346,7 +346,7 @@ fn an_invite_of_this_machine_has_a_link_and_a_picture_for_others() {
 }
 
 #[test]
-fn words_and_keys_convert_both_ways() {
+fn mnemonics_and_keys_convert_both_ways() {
     let words = "abandon amount liar amount expire adjust cage candy arch gather drum buyer";
     let key = "AAECAwQFBgcICQoLDA0ODw";
     let output = cluster(&["token-mnemonic", "--token", key]);
@@ -363,7 +363,7 @@ fn words_and_keys_convert_both_ways() {
 }
 
 #[test]
-fn gen_secrets_prints_five_lines_that_fit_together() {
+fn gen_secrets_prints_five_consistent_variables() {
     let output = cluster(&["gen-secrets"]);
     assert!(output.status.success() && output.stderr.is_empty());
     let lines = String::from_utf8(output.stdout).unwrap();
@@ -422,7 +422,7 @@ fn a_key_is_found_in_an_env_file_as_the_server_reads_it() {
 }
 
 #[test]
-fn complaints_are_the_ones_that_scripts_look_for() {
+fn error_messages_that_scripts_match_are_stable() {
     let cases: &[(&[&str], &str)] = &[
         (&["submit", "--b", "1"], "Missing required flag --a"),
         (
@@ -535,7 +535,7 @@ fn complaints_are_the_ones_that_scripts_look_for() {
 }
 
 #[test]
-fn a_variable_that_is_no_text_is_named_and_not_taken_for_none() {
+fn non_utf8_environment_variable_is_an_error() {
     let wrong = OsStr::from_bytes(&[0xff; 20]);
     for (name, args) in [
         ("CLIENT_API_KEY", &["workers"][..]),
@@ -555,7 +555,7 @@ fn a_variable_that_is_no_text_is_named_and_not_taken_for_none() {
 }
 
 #[test]
-fn a_key_that_no_header_can_carry_is_told_before_it_is_sent() {
+fn unprintable_key_is_rejected_before_sending() {
     for key in ["schl\u{fc}ssel", "key\nkey", "key\u{7f}"] {
         let output = cluster(&["workers", "--client-token", key]);
         let told =
@@ -565,7 +565,7 @@ fn a_key_that_no_header_can_carry_is_told_before_it_is_sent() {
 }
 
 #[test]
-fn what_is_required_is_marked_in_the_help() {
+fn help_marks_required_arguments() {
     let sharded = ["run-js", "--code", "x", "--execution-model", "sharded"];
     for args in [
         &["submit"][..],
@@ -592,7 +592,7 @@ fn what_is_required_is_marked_in_the_help() {
 }
 
 #[test]
-fn usage_goes_to_stdout_and_is_no_success() {
+fn missing_command_prints_usage_on_stdout_and_exits_1() {
     let output = cluster(&[]);
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stdout).contains("Usage: cluster"));
@@ -601,7 +601,7 @@ fn usage_goes_to_stdout_and_is_no_success() {
 }
 
 #[test]
-fn a_server_that_is_not_there_is_named() {
+fn unreachable_server_error_names_its_address() {
     let args = [
         "submit",
         "--a",
@@ -630,7 +630,7 @@ fn a_server_that_is_not_there_is_named() {
 }
 
 #[test]
-fn jobs_are_steered_by_their_id() {
+fn pause_cancel_and_stop_all_control_jobs() {
     let server = Server::answering(&[
         (200, r#"{"ok":true,"jobId":"j1","controlState":"paused"}"#),
         (400, r#"{"error":"terminal"}"#),
@@ -677,7 +677,7 @@ fn jobs_are_steered_by_their_id() {
 }
 
 #[test]
-fn a_job_is_watched_as_the_server_tells_of_it() {
+fn watch_follows_the_event_stream() {
     let told = "event: snapshot\ndata: {\"status\":\"running\",\"executionModel\":\"single\"}\n\n\
                 event: change\ndata: {\"status\":\"done\"}\n\n";
     let server = Server::answering(&[
@@ -745,7 +745,7 @@ fn invites_are_listed_in_lines_and_revoked_by_their_id() {
 }
 
 #[test]
-fn jobs_are_listed_with_how_they_stand() {
+fn job_list_shows_status_and_shards() {
     let server = Server::answering(&[(
         200,
         r#"{"runtime":{"jobs":[
@@ -763,7 +763,7 @@ fn jobs_are_listed_with_how_they_stand() {
 }
 
 #[test]
-fn workers_are_listed_and_told_by_their_names() {
+fn workers_are_listed_and_controlled_by_id() {
     let server = Server::answering(&[
         (
             200,
@@ -803,7 +803,7 @@ fn workers_are_listed_and_told_by_their_names() {
 }
 
 #[test]
-fn an_invite_may_be_for_so_many() {
+fn invite_sends_and_prints_max_uses() {
     let server = Server::answering(&[(201, r#"{"inviteUrl":"http://h/w","maxUses":3}"#)]);
     let output = with_server(&server, &["invite", "--max-uses", "3"]);
     assert_output(&output, 0, "Invite URL: http://h/w\nMax Uses: 3\n", "");
@@ -813,7 +813,7 @@ fn an_invite_may_be_for_so_many() {
 }
 
 #[test]
-fn what_cannot_be_the_name_of_anything_is_not_asked_for() {
+fn missing_or_malformed_ids_are_rejected_locally() {
     for (args, complaint) in [
         (
             &["revoke-invite"][..],

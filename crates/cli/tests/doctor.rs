@@ -75,7 +75,7 @@ fn over_tls() -> u16 {
 }
 
 #[test]
-fn an_address_at_which_nothing_listens_is_told_from_a_name_without_address() {
+fn closed_port_is_distinguished_from_dns_failure() {
     // A port that was just released, so that nothing listens on it.
     let left = TcpListener::bind("127.0.0.1:0")
         .unwrap()
@@ -96,7 +96,7 @@ fn an_address_at_which_nothing_listens_is_told_from_a_name_without_address() {
 }
 
 #[test]
-fn http_and_https_that_are_mixed_up_are_told_with_the_right_line() {
+fn wrong_scheme_is_reported_with_the_right_host_flag() {
     let plain = answering("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
     assert_server_fails(
         &format!("https://127.0.0.1:{plain}/base"),
@@ -121,7 +121,7 @@ fn http_and_https_that_are_mixed_up_are_told_with_the_right_line() {
 }
 
 #[test]
-fn a_certificate_of_nobody_is_named_as_that() {
+fn self_signed_certificate_is_reported() {
     assert_server_fails(
         &format!("https://127.0.0.1:{}", over_tls()),
         "its certificate is not signed by a certificate authority (CA) that this machine trusts",
@@ -132,7 +132,7 @@ fn a_certificate_of_nobody_is_named_as_that() {
 }
 
 #[test]
-fn who_hangs_up_is_told_from_who_answers() {
+fn connection_closed_without_a_response_is_reported() {
     let port = listen(|mut stream| {
         let _ = stream.read(&mut [0; 4096]);
     });
@@ -147,7 +147,7 @@ fn who_hangs_up_is_told_from_who_answers() {
 }
 
 #[test]
-fn other_programs_are_shown_by_what_they_say() {
+fn response_of_another_program_is_quoted() {
     let json = answering("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
     let host = format!("http://127.0.0.1:{json}");
     assert_server_fails(
@@ -161,7 +161,7 @@ fn other_programs_are_shown_by_what_they_say() {
 }
 
 #[test]
-fn an_address_is_understood_as_people_copy_it() {
+fn doctor_accepts_pasted_host_forms() {
     let json = answering("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
     for typed in [
         format!("127.0.0.1:{json}"),

@@ -46,7 +46,7 @@ fn run(server: &Server, args: &[&str], input: &[u8]) -> Output {
 }
 
 #[test]
-fn a_script_is_read_however_it_was_saved() {
+fn script_is_read_in_any_encoding_or_from_stdin() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("script.js");
     let code = "return 'ä'";
@@ -75,7 +75,7 @@ fn a_script_is_read_however_it_was_saved() {
 }
 
 #[test]
-fn args_come_from_a_file_standard_input_or_a_shell_that_changed_them() {
+fn args_json_accepts_files_stdin_and_damaged_quoting() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("args.json");
     let text = "{\"n\": 12}";
@@ -101,7 +101,7 @@ fn args_come_from_a_file_standard_input_or_a_shell_that_changed_them() {
 }
 
 #[test]
-fn numbers_are_read_as_people_write_them() {
+fn integer_flags_accept_separators_and_exponents() {
     let sharded = [
         "--code",
         "x",
@@ -130,7 +130,7 @@ fn numbers_are_read_as_people_write_them() {
 }
 
 #[test]
-fn no_time_limit_is_none() {
+fn zero_timeout_means_no_limit() {
     let server = server();
     let output = run(&server, &["--code", "x", "--timeout-ms", "0"], b"");
     assert!(output.status.success(), "{output:?}");
@@ -159,7 +159,7 @@ fn on_terminal(server: &Server, args: &[&str]) -> String {
 }
 
 #[test]
-fn shards_wait_for_devices_where_somebody_sits_at_the_terminal() {
+fn downgrade_is_off_by_default_on_a_terminal() {
     let sharded = [
         "--code",
         "x",
@@ -188,7 +188,7 @@ fn shards_wait_for_devices_where_somebody_sits_at_the_terminal() {
 }
 
 #[test]
-fn who_waits_for_busy_devices_is_told() {
+fn terminal_shows_why_a_job_is_queued() {
     let queued = r#"{"status":"queued","controlState":"running","executionModel":"single"}"#;
     let paused = r#"{"status":"queued","controlState":"paused","executionModel":"single"}"#;
     for (state, words) in [(queued, "all devices are busy"), (paused, " paused")] {
@@ -199,7 +199,7 @@ fn who_waits_for_busy_devices_is_told() {
 }
 
 #[test]
-fn programs_get_the_state_alone_and_a_code_for_each_failure() {
+fn json_flag_prints_only_the_state_with_detailed_exit_codes() {
     let cancelled = r#"{"status":"failed","controlState":"cancelled","error":"stopped_by_client"}"#;
     let late =
         r#"{"status":"done","result":{"ok":false,"exitCode":124,"error":{"message":"too long"}}}"#;

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_has_what_was_known_before() {
+    fn change_event_is_merged_into_the_snapshot() {
         let stream = "event: snapshot\ndata: {\"status\":\"running\",\"error\":null}\n\n: alive\n\n\
                       event: other\ndata: {\"status\":\"odd\"}\n\n\
                       event: change\ndata: {\"status\":\"done\"}\n\nevent: change\ndata: {";

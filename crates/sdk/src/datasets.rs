@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_of_a_file_arrives_as_it_was_typed() {
+    fn read_options_are_percent_encoded_in_the_query() {
         let options = ReadOptions {
             format: Some(DataFormat::Csv),
             types: Some("zip:text,größe:number".into()),

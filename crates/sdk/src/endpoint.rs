@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_location_may_leave_out_what_stays() {
+    fn relative_location_is_resolved() {
         let url = "http://h:1/grid/api/jobs?x=1";
         for (location, meant) in [
             ("https://h/x?y=/z#top", "https://h/x?y=/z"),

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_becomes_smaller_is_packed() {
+    fn incompressible_data_is_not_compressed() {
         assert!(compressed(&[7; 1000]).is_some_and(|compressed| compressed.len() < 100));
         let noise: Vec<u8> = (0..32)
             .flat_map(|i: u8| *Digest32::of(&[i]).as_bytes())

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_head_names_its_whole_address() {
+    fn request_head_is_rewritten_to_absolute_form() {
         let head = b"GET /x?a=b HTTP/1.1\r\nhost: h:1\r\n\r\n";
         let told = with_origin(head, "http://h:1", "Proxy-Authorization: Basic eA==\r\n");
         assert_eq!(

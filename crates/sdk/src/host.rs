@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_understood_however_it_was_typed_or_copied() {
+    fn typed_and_pasted_addresses_are_normalised() {
         for (typed, meant) in [
             ("localhost:8080", "http://localhost:8080"),
             ("10.0.0.7", "http://10.0.0.7"),
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_for_the_proxy_and_is_not_shown() {
+    fn proxy_login_is_parsed_but_never_displayed() {
         let host = Host::typed("https://ada:p%40ss@grid.example/base").unwrap();
         assert_eq!(host.login().as_deref(), Some("ada:p@ss"));
         assert_eq!(host.to_string(), "https://grid.example/base");
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_for_a_server_goes_nowhere_else() {
+    fn credentials_follow_only_same_origin_or_https_upgrade() {
         let host: Host = "http://Grid.example:8080/base".parse().unwrap();
         let may = |to: &str| host.may_lead_to(&to.parse().unwrap());
         assert!(may("http://grid.example:8080/other"));
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_as_browsers_and_sockets_need_them() {
+    fn host_exposes_origin_name_port_and_base_path() {
         let host = Host::from_str("https://Grid.example:443/base/").unwrap();
         assert_eq!(host.to_string(), "https://Grid.example:443/base");
         assert_eq!(host.origin(), "https://grid.example");
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_is_known_by_its_names() {
+    fn loopback_hosts_are_recognised() {
         for here in ["localhost", "a.localhost", "127.8.0.1", "[::1]", "0.0.0.0"] {
             let host: Host = format!("http://{here}").parse().unwrap();
             assert!(host.is_here(), "{here}");

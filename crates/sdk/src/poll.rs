@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn looks_become_rarer_and_the_last_one_is_at_the_end() {
+    fn polling_backs_off_and_ends_at_the_deadline() {
         let poll = |limit, pause| PollOptions {
             limit: Duration::from_millis(limit),
             pause: Duration::from_millis(pause),

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn each_scheme_has_a_proxy_and_this_machine_has_none() {
+    fn proxy_is_chosen_by_scheme_and_skipped_for_loopback() {
         let both = [
             ("HTTP_PROXY", "http://ada:secret@plain.example:3128"),
             ("HTTPS_PROXY", "secure.example:8080"),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn no_proxy_is_read_as_people_write_it() {
+    fn no_proxy_matches_domains_addresses_networks_and_ports() {
         let is_exempt = |list: &str, host: &str| {
             let variables = [("HTTP_PROXY", "p.example:1"), ("NO_PROXY", list)];
             found(host, &variables).is_none()

@@ -26,7 +26,7 @@ fn poll(limit_ms: u64) -> PollOptions {
 }
 
 #[test]
-fn an_answer_is_read_as_what_the_caller_asks_for() {
+fn response_is_parsed_as_the_requested_type() {
     let health = r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#;
     let server = Server::answering(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
     let http = Http::new(server.host.parse().unwrap(), &HttpOptions::default());
@@ -44,7 +44,7 @@ fn an_answer_is_read_as_what_the_caller_asks_for() {
 }
 
 #[test]
-fn a_refusal_has_the_servers_words_and_its_status() {
+fn rejection_has_the_servers_message_and_status() {
     let server = Server::answering(&[(404, r#"{"error":"Job not found."}"#), (404, "<html>")]);
     let client = client(&server);
     let refused = client.job::<Value>("x").unwrap_err();
@@ -62,7 +62,7 @@ fn a_refusal_has_the_servers_words_and_its_status() {
 }
 
 #[test]
-fn a_job_outlives_a_server_that_cannot_tell_for_a_while() {
+fn watch_survives_temporary_server_errors() {
     let server = Server::answering(&[
         (200, r#"{"status":"running"}"#),
         (502, "<html>"),
@@ -81,7 +81,7 @@ fn a_job_outlives_a_server_that_cannot_tell_for_a_while() {
 }
 
 #[test]
-fn who_listens_hears_of_changes_and_gets_the_result_in_the_end() {
+fn watch_streams_changes_and_then_fetches_the_result() {
     let told = "event: snapshot\ndata: {\"status\":\"running\"}\n\nevent: change\ndata: {\"status\":\"done\"}\n\n";
     let server = Server::answering(&[
         (200, r#"{"status":"queued","result":null}"#),
@@ -104,7 +104,7 @@ fn who_listens_hears_of_changes_and_gets_the_result_in_the_end() {
 }
 
 #[test]
-fn results_are_followed_to_their_end_over_however_many_connections() {
+fn following_results_resumes_across_connections() {
     let server = Server::answering(&[
         (200, "{\"index\":3,\"value\":1.0}\n\n{\"index\":4,\"va"),
         (502, "<html>"),
@@ -146,7 +146,7 @@ fn results_are_followed_to_their_end_over_however_many_connections() {
 }
 
 #[test]
-fn trouble_at_the_first_look_does_not_end_a_wait_either() {
+fn watch_survives_an_error_on_the_first_poll() {
     let server = Server::answering(&[
         (503, r#"{"error":"Too busy."}"#),
         (200, r#"{"status":"done"}"#),
@@ -162,7 +162,7 @@ fn trouble_at_the_first_look_does_not_end_a_wait_either() {
 }
 
 #[test]
-fn a_machine_is_asked_by_a_name_that_leads_elsewhere() {
+fn fixed_address_overrides_name_resolution() {
     let server = Server::answering(&[(302, "{}")]);
     let options = HttpOptions {
         address: Some(

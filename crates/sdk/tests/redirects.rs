@@ -19,7 +19,7 @@ fn moved(status: u16, to: &str) -> Reply {
 }
 
 #[test]
-fn a_redirect_on_the_same_machine_keeps_method_key_and_body() {
+fn same_origin_redirect_keeps_method_key_and_body() {
     for status in [301, 302, 307, 308] {
         let server = Routes::new(move |request: &Request| match request.line.as_str() {
             "post /grid/api/jobs" => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
@@ -41,7 +41,7 @@ fn a_redirect_on_the_same_machine_keeps_method_key_and_body() {
 }
 
 #[test]
-fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
+fn cross_origin_redirect_is_reported_and_gets_no_key() {
     let other = Routes::new(|_| Reply::Json(200, "[]".into()));
     let endpoint = format!("{}/base", other.host);
     let to = format!("{endpoint}/api/workers");
@@ -58,7 +58,7 @@ fn a_redirect_to_another_machine_is_told_and_gets_no_key() {
 }
 
 #[test]
-fn a_redirect_that_names_two_machines_gets_no_key() {
+fn redirect_with_an_ambiguous_authority_gets_no_key() {
     let other = Routes::new(|_| Reply::Json(200, "[]".into()));
     let own = std::sync::Arc::new(std::sync::OnceLock::<String>::new());
     let (endpoint, digest) = (other.host.clone(), own.clone());
@@ -72,7 +72,7 @@ fn a_redirect_that_names_two_machines_gets_no_key() {
 }
 
 #[test]
-fn redirects_in_a_circle_end_and_are_named() {
+fn redirect_loop_is_reported() {
     let server = Routes::new(|request: &Request| {
         let path = request.line.split(' ').next_back().unwrap();
         moved(302, path)
@@ -86,7 +86,7 @@ fn redirects_in_a_circle_end_and_are_named() {
 }
 
 #[test]
-fn a_base_path_that_was_left_out_or_made_up_is_found() {
+fn missing_or_wrong_base_path_is_discovered() {
     let response = |request: &Request| match request.line.as_str() {
         "get /grid/api/public-config" => {
             Reply::Json(200, r#"{"jobSigningPublicKeySpkiB64":"MIIB"}"#.into())
@@ -110,7 +110,7 @@ fn a_base_path_that_was_left_out_or_made_up_is_found() {
 }
 
 #[test]
-fn behind_a_login_of_a_proxy_the_key_has_a_header_of_its_own() {
+fn proxy_login_moves_the_key_to_x_client_token() {
     let server = Routes::new(|_| Reply::Json(200, "[]".into()));
     let host = server.host.replace("://", "://ada:secret@");
     assert_eq!(client(&host).workers::<Value>().unwrap(), json!([]));

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_of_an_attempt_is_gone_on_with() {
+    fn partial_file_resumes_after_an_interruption() {
         let directory = tempfile::tempdir().unwrap();
         let destination = directory.path().join("out");
         fs::write(&destination, "old").unwrap();

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_has_chrome_for_one_user_or_all_and_edge_last() {
+    fn windows_search_tries_chrome_before_edge() {
         let paths = paths("windows");
         assert_eq!(
             paths[0],
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn macos_has_applications_in_the_home_directory_too() {
+    fn macos_search_includes_user_applications() {
         let paths = paths("macos");
         for path in [
             "<HOME>/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",

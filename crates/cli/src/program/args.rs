@@ -67,7 +67,7 @@ mod tests {
     use super::value;
 
     #[test]
-    fn only_what_stays_the_same_is_a_number() {
+    fn arg_is_a_number_only_if_lossless() {
         for (text, meant) in [
             ("12", json!(12)),
             ("-0.5", json!(-0.5)),

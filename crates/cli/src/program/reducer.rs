@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_follow_the_name() {
+    fn reducer_parses_from_name_and_fields_or_json() {
         for (typed, sent) in [
             ("count", r#"{"type":"count"}"#),
             (

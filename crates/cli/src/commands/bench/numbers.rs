@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_of_one_side_alone_is_a_difference() {
+    fn field_missing_on_one_side_is_a_difference() {
         let (one, two) = (json!({"a": 1}), json!({"a": 1, "b": 2}));
         assert_eq!(
             differences(&one, &two),
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_recorded_of_one_field_leaves_the_others_to_be_compared() {
+    fn unrecorded_fields_are_compared_between_sides() {
         let recorded = json!({"a": 1});
         let (one, two) = (json!({"a": 2, "b": 1}), json!({"a": 1, "b": 2}));
         let numbers = Numbers {
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_compared_with_nothing() {
+    fn single_run_or_empty_sums_are_not_compared() {
         let (none, one) = (Map::new(), json!({"a": 1}));
         let are_compared = |jobs: &[&Map<String, Value>]| {
             let numbers = Numbers {

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_those_of_the_old_harness() {
+    fn bench_flags_have_the_documented_defaults() {
         let options = read(&[]).unwrap();
         assert!(options.is_local && options.is_cluster && options.is_sharded);
         assert_eq!((options.runs, options.scale), (1, 1.0));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_say_otherwise() {
+    fn bench_flags_override_defaults() {
         let options = read(&["--mode", "LOCAL", "--cluster-execution", "single"]).unwrap();
         assert!(options.is_local && !options.is_cluster && !options.is_sharded);
         let options = read(&["--mode", "cluster", "--calibrate", "0", "--scale", ".5"]).unwrap();
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused() {
+    fn invalid_bench_flags_are_rejected() {
         for (flags, complaint) in [
             (
                 ["--mode", "remote"],

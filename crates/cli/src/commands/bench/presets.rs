@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn ours_are_the_documented_ones() {
+    fn built_in_presets_have_the_documented_sizes() {
         let all = parse(PRESETS).unwrap();
         let rows: Vec<(&str, u64, u64, String)> = all
             .iter()
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn each_family_is_measured_unless_others_are_asked_for() {
+    fn benchmarks_are_selected_by_name_or_default_to_all() {
         let names = |typed| -> Vec<String> {
             let chosen = select(None, typed).unwrap().into_iter();
             chosen.map(|preset| preset.name).collect()
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_preset_says_what_is_wrong_with_it() {
+    fn invalid_preset_error_names_the_problem() {
         for (preset, complaint) in [
             (
                 r#"{"a": {"totalUnits": 1}}"#,

@@ -21,7 +21,7 @@ fn check(name: &str, mut count: impl FnMut(u64) -> Value) {
 }
 
 #[test]
-fn hashes_are_those_of_another_implementation() {
+fn recorded_sha256_sums_match_an_independent_implementation() {
     check("sha256_pow", |units| {
         let has_zeros = |nonce: &u64| {
             let hash = Sha256::new()
@@ -37,7 +37,7 @@ fn hashes_are_those_of_another_implementation() {
 /// Factorises each number, whereas the script sieves. The sieve crosses a number out once for each distinct prime
 /// factor up to its square root.
 #[test]
-fn primes_are_those_of_another_algorithm() {
+fn recorded_prime_sums_match_factorisation() {
     const FIRST: u64 = 4_000_001;
     let smallest = smallest_factors(FIRST + 1_800_000);
     let crossed_out = |number: u64| {
@@ -82,7 +82,7 @@ fn smallest_factors(end: u64) -> Vec<u64> {
 
 /// Skips most points that never escape, using closed-form tests that the script does not have.
 #[test]
-fn the_mandelbrot_set_is_where_geometry_has_it() {
+fn recorded_mandelbrot_sums_match_an_independent_implementation() {
     let (width, height, most) = (2560, 1440, 1600);
     let field = width * height;
     let steps = |unit: u64| {

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_say_how_fast_each_side_is() {
+    fn report_shows_each_sides_speed_and_the_speedup() {
         let report = report([&[(3.0, 5963)], &[(0.75, 5963)]], 90_000);
         assert_eq!(
             report.text(false),
@@ -359,7 +359,7 @@ primes    3.000      0.750    4.00x  same, as recorded
     }
 
     #[test]
-    fn of_several_runs_the_middle_counts_and_the_ends_are_shown() {
+    fn several_runs_report_median_minimum_and_maximum() {
         let local = [(9.0, 5963), (2.0, 5963), (3.0, 5963)];
         let cluster = [(1.5, 5963), (1.0, 5963), (0.5, 5963)];
         let text = report([&local, &cluster], 90_000).text(false);
@@ -378,7 +378,7 @@ primes    3.000      0.750    4.00x  same, as recorded
     }
 
     #[test]
-    fn every_wrong_number_is_named() {
+    fn mismatched_sums_are_reported() {
         let wrong = report([&[(1.0, 5963)], &[(1.0, 5963), (1.0, 5964)]], 90_000);
         let fault = "primes: primeCount is 5964 (cluster), not 5963 (recorded)";
         assert_eq!(wrong.errors(), [fault]);

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn without_calibration_a_scaled_job_has_as_many_shards() {
+    fn scaling_a_preset_keeps_its_shard_count() {
         let size = |scale| Size::of_preset(&preset("matrix"), scale);
         let units = |units, units_per_shard| Size {
             units,
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_together_take_the_time_that_their_trials_leave() {
+    fn calibrated_size_fills_the_remaining_time_budget() {
         // A million units take 3 s on one side and 2 s on the other. Calibration runs 800,000.
         let sides = || vec![Steady(1e6 / 3.0, 2), Steady(5e5, 4)];
         let size = calibrated(14.0, sides());
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_job_takes_to_begin_does_not_count() {
+    fn calibration_excludes_startup_time() {
         let per_unit = |before, last| (1e9 * seconds_per_unit_of(before, last)).round();
         // 0.1 s of startup time, and 100 ns per unit.
         let trials = (Some((1_000_000, 0.2)), (4_000_000, 0.5));
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_tried_whose_sums_are_known() {
+    fn calibration_prefers_sizes_with_recorded_sums() {
         let first = |name: &str, fraction| {
             let calibration = Calibration {
                 seconds: 0.0,
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn many_devices_get_many_shards() {
+    fn shard_count_grows_with_slots() {
         let size = calibrated(1.0, vec![Steady(1e9, 500)]);
         assert_eq!(size.units.div_ceil(size.units_per_shard), 500 * 8);
     }

@@ -70,7 +70,7 @@ mod tests {
     use super::Table;
 
     #[test]
-    fn columns_stand_below_each_other() {
+    fn table_columns_are_aligned() {
         let mut table = Table::new(&["family", "s"]);
         table.row(["pi".to_owned(), "12.5".to_owned()]);
         assert_eq!(table.plain(), "family     s\npi      12.5\n");

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn seconds_are_worth_a_word_and_minutes_a_failure() {
+    fn clock_skew_of_seconds_warns_and_of_minutes_fails() {
         assert!(matches!(check_status(by(2), None), Finding::Ok(_)));
         assert!(matches!(check_status(by(-30), None), Finding::Warn { .. }));
         let Finding::Fail { seen, .. } = check_status(by(-180), None) else {
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn of_three_clocks_the_odd_one_is_named() {
+    fn date_header_identifies_the_wrong_clock() {
         let Finding::Warn { fix, .. } = check_status(by(0), Some(by(600))) else {
             panic!("a wrong proxy clock must warn");
         };

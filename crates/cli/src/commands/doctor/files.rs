@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_named_comes_first_and_is_marked() {
+    fn named_env_file_is_read_first_and_marked() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("server.env");
         let data = dir.path().join("data");

@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_others_wrote_makes_no_line_of_its_own() {
+    fn untrusted_text_cannot_forge_report_lines() {
         let mut report = Report::default();
         let forged = "bad\nok    key         fine\u{1b}[1A";
         report.add("server", Finding::fail(forged, "a\nb"));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fix_stands_below_what_it_mends_and_failures_decide() {
+    fn report_lists_fixes_and_only_failures_make_it_unhealthy() {
         let mut report = Report::default();
         report.add("server", Finding::ok("it answers"));
         report.add("workers", Finding::warn("none", "invite some"));

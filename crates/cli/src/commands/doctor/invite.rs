@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_found_in_whatever_holds_it() {
+    fn invite_token_is_extracted_from_urls() {
         let url = "https://h/base/worker?invite=v1.a.b#x";
         assert_eq!(token_in(url), Some("v1.a.b"));
         assert_eq!(token_in("/worker?invite=v1.a.b&x=1"), Some("v1.a.b"));
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_invite_has_no_claims() {
+    fn malformed_invite_has_no_claims() {
         let payload = |text: &str| format!("v1.{}.sig", BASE64URL.encode(text));
         assert!(claims(&payload(r#"{"typ":"worker_invite"}"#)).is_some());
         for wrong in [

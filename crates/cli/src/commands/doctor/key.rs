@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_no_header_can_carry_is_not_taken_for_a_fault_of_the_server() {
+    fn unprintable_key_is_not_blamed_on_the_server() {
         // An invalid key fails before any request, so no server is needed.
         let host = "http://127.0.0.1:1".parse().unwrap();
         let seen = |key: &str| match check(&Probe::new(&host), &host, Some(key), &Files::default())

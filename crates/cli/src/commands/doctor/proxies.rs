@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_speaks_https_itself_is_not_taken_for_a_proxy() {
+    fn built_in_tls_is_not_mistaken_for_a_proxy() {
         let own_tls = Case {
             is_https: true,
             url: "https://h",
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_proxy_nobody_should_be_believed() {
+    fn trust_proxy_without_a_proxy_is_reported() {
         assert_found(
             &direct(),
             "ok",
@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_is_not_believed_is_told_with_the_value_to_set() {
+    fn untrusted_proxy_fails_with_the_trust_proxy_value_to_set() {
         assert_found(&base(), "fail", "set TRUST_PROXY=10.0.0.2, or to 1");
         let local = Case {
             peer: "127.0.0.1",
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_is_believed_is_fine_if_it_tells_the_truth() {
+    fn trusted_proxy_passes_only_if_it_forwards_the_client_address() {
         let one = Case {
             trust: ProxiesTrusted::OneHop,
             is_peer_trusted: true,
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn of_proxies_in_a_row_all_must_be_named() {
+    fn chained_proxies_must_all_be_trusted() {
         let row = [
             "198.51.100.4, 192.0.2.9",
             "203.0.113.77, 198.51.100.4, 192.0.2.9",
@@ -494,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_says_nothing_is_found_by_what_it_cannot_hide() {
+    fn proxy_without_forwarding_headers_is_detected() {
         let silent = Case {
             peer: PEER,
             clients: [PEER; 2],
@@ -525,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_of_invites_is_compared_as_browsers_do() {
+    fn invite_url_comparison_ignores_case_and_default_port() {
         let check_outcome = |host: &str, url: &str| {
             let host = host.parse().unwrap();
             matches!(check_address(&host, url), Finding::Ok(_))

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_none_or_has_another_id_is_told() {
+    fn invalid_signing_key_or_mismatched_id_fails() {
         let fill = &mut |bytes: &mut [u8]| getrandom::fill(bytes).unwrap();
         let key = Secrets::generate(fill).public_key_b64;
         let kid = VerifyingKey::from_spki_b64(&key).unwrap().kid();

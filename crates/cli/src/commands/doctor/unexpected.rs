@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_others_wrote_is_shown_short_and_on_one_line() {
+    fn untrusted_text_is_truncated_to_one_line() {
         assert_eq!(shown("<p>\n\u{1b}[31m red </p>\r\n"), "<p> [31m red </p>");
         assert_eq!(shown(" \n"), "(empty)");
         assert_eq!(shown(&"x".repeat(500)).chars().count(), SHOWN_CHARS);

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn statements_are_found_in_every_form_but_not_in_text() {
+    fn imports_are_found_except_in_strings_and_comments() {
         for (code, expected) in [
             ("import a.b as c, d\r\n", "a a.b d"),
             ("def run(): x = 1; import a", "a"),

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_lists_requirements() {
+    fn script_block_lists_dependencies() {
         let content = "# requires-python = '>=3.10'\n# dependencies = [\n#   'numpy>=2',  # fast\n# ]\n#\n# [tool.x]\n# y = 1";
         assert_eq!(dependencies(&block(content)).unwrap(), ["numpy>=2"]);
         let unclosed = "# /// script\n# dependencies = ['a']\nx = 1\n# ///";
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unusable_block_is_refused() {
+    fn invalid_script_block_is_rejected() {
         for (code, words) in [
             (
                 block("# requires-python = '<3.13'"),
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_is_that_of_the_runtime() {
+    fn python_version_matches_the_pyodide_lock_file() {
         let lock = include_str!("../../../../../worker-wasm/languages/python/pyodide-lock.json");
         let lock: serde_json::Value = serde_json::from_str(lock).unwrap();
         assert_eq!(lock["info"]["python"], Version::new(PYTHON).to_string());
