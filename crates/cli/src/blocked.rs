@@ -3,7 +3,7 @@
 use crate::output;
 use crate::progress::Progress;
 
-/// What the server says where nobody is connected.
+/// The job's `waiting` value when no worker is connected.
 const NO_WORKER: &str = "no worker";
 /// Stands in for the `waiting` of a paused job, which has none.
 pub(crate) const PAUSED: &str = "`cluster resume`, because it is paused";
@@ -12,17 +12,17 @@ pub(crate) const PAUSED: &str = "`cluster resume`, because it is paused";
 #[derive(Debug, Default)]
 pub(crate) struct BlockedNotice {
     reported: Option<String>,
-    /// Each device that joins the job loads it again.
+    /// Whether loading has been reported. It recurs for each device that joins the job, but is reported once.
     has_reported_loading: bool,
 }
 
 impl BlockedNotice {
-    /// Whether there is one.
+    /// Returns whether the job was blocked at the last call of `report`.
     pub(crate) fn is_there(&self) -> bool {
         self.reported.is_some()
     }
 
-    /// `waiting` and `is_loading` are from the job's state.
+    /// Prints a note if the reason has changed. `waiting` and `is_loading` come from the job's state.
     pub(crate) fn report(&mut self, waiting: Option<&str>, is_loading: bool, progress: &Progress) {
         if self.reported.as_deref() == waiting {
             return;

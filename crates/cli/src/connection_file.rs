@@ -19,7 +19,7 @@ pub(crate) struct ConnectionFile {
 }
 
 impl ConnectionFile {
-    /// `None` if another local cluster has published its own.
+    /// Writes and locks the file; `None` if another local cluster has published its own.
     pub(crate) fn publish(account: &Account) -> io::Result<Option<Self>> {
         let path = path()?;
         let Some(lock) = user_dirs::try_lock(&path.with_extension("lock"))? else {

@@ -35,7 +35,7 @@ use lines::Lines;
 use partial_file::PartialFile;
 use summary::Summary;
 
-/// Brings the results of a job there, those of a running one as they come.
+/// Writes a job's results to `destination`, streaming them while it runs if the format allows.
 pub(crate) fn deliver(
     client: &Client,
     job: &str,
@@ -98,7 +98,7 @@ pub(crate) fn deliver(
     summary.check_status(job, name.as_deref(), &server, &end)
 }
 
-/// Shows the tally what a table does not tell: the first failure, if there is one, and else some results.
+/// Reads some results into `summary` if the download bypassed it: up to the first failure, or a sample if none failed.
 fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &ResultsEnd) {
     const SOME: u64 = 100;
     if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
@@ -172,7 +172,7 @@ fn write_single(
     }
 }
 
-/// Takes each result as it comes, until the job has ended.
+/// Passes each result to `take` as it arrives, and counts it in `summary`, until the job has ended.
 fn follow(
     client: &Client,
     job: &str,
@@ -359,7 +359,7 @@ pub(crate) fn stdout_error(error: io::Error) -> Failure {
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Failure {
-    // It may name a file, as the data calls it.
+    // The error may contain a file name from untrusted data.
     let text = format!("Cannot write {}: {error}", path.display());
     Failure::message(output::one_line(&text))
 }

@@ -12,17 +12,17 @@ use signal_hook::flag;
 use crate::failure::Failure;
 use crate::output;
 
-/// What shells tell of a program that Ctrl-C ended.
+/// The conventional exit code after SIGINT: 128 + 2.
 const ENDED_BY_CTRL_C: i32 = 130;
 
 static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 type ExitAction = Box<dyn Fn() + Send>;
 static EXIT_ACTION: Mutex<Option<ExitAction>> = Mutex::new(None);
-/// Time between looks whether somebody wants the program to end.
+/// Interval at which the interrupt flag is polled.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// From here on the first Ctrl-C only makes [`is_requested`] true; a second one ends the program at once.
-/// A terminal that is closed makes it true as well.
+/// Installs signal handlers. The first Ctrl-C only sets [`is_requested`], and a second one exits at once. Closing the
+/// terminal also sets the flag.
 pub(crate) fn notice() -> Result<(), Failure> {
     register().map_err(|error| Failure::message(format!("Cannot handle Ctrl-C: {error}")))
 }
@@ -36,8 +36,7 @@ fn register() -> io::Result<()> {
     notice_closed_terminal(wanted)
 }
 
-/// A terminal that is closed often says so twice, by itself and through the shell, so the second time
-/// ends nothing.
+/// Sets the flag on SIGHUP. A second SIGHUP does not exit, because both the terminal and the shell often send one.
 #[cfg(unix)]
 fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
     use signal_hook::consts::SIGHUP;
@@ -53,8 +52,7 @@ fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
     flag::register(signal_hook::consts::SIGBREAK, Arc::clone(wanted)).map(drop)
 }
 
-/// Whether this program was told to ignore a signal, as `nohup` does. Without `/proc`, the sign of `nohup` is that it
-/// has taken the terminal away.
+/// Returns whether a signal is ignored, as under `nohup`. Without `/proc`, assumes so if stderr is not a terminal.
 #[cfg(unix)]
 fn is_ignored(signal: i32) -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -66,7 +64,7 @@ fn is_ignored(signal: i32) -> bool {
     )
 }
 
-/// Whether somebody wants the program to end.
+/// Returns whether a signal or [`request`] has asked the program to stop.
 pub(crate) fn is_requested() -> bool {
     REQUESTED
         .get()

@@ -13,7 +13,7 @@ use crate::outage::{Outage, POLL_FOREVER};
 use crate::output;
 use crate::progress::Progress;
 
-/// The state of a job that has ended, well or not, and the output that was shown meanwhile. `unit` names its shards.
+/// Waits for a job to end, showing progress in `unit`s. Returns its final state and the output shown meanwhile.
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
@@ -56,19 +56,19 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     ))
 }
 
-/// An item's error in a line.
+/// Formats an item's error on one line.
 pub(crate) fn reason(error: &ItemError) -> String {
     let line = error.line;
     let place = line.map_or_else(String::new, |line| format!(" (line {line})"));
     output::one_line(&format!("{}: {}{place}", error.kind, error.message))
 }
 
-/// Shows how a job goes on while its results are read.
+/// Shows a job's progress from a background thread, while the caller reads its results.
 pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>) -> LiveOutput {
     let live = LiveOutput::new(client, job, progress);
     let shown = live.clone();
     let (client, job, progress) = (client.clone(), job.to_owned(), Arc::clone(progress));
-    // Whoever reads the results is told of trouble by them.
+    // Errors are ignored here, because reading the results reports server problems.
     thread::spawn(move || watch(&client, &job, &progress, &shown, |_| ()));
     live
 }

@@ -8,10 +8,10 @@ use crate::failure::Failure;
 use crate::output;
 use crate::progress::Progress;
 
-/// A year: no job takes as long.
+/// A timeout that is never reached in practice: one year.
 pub(crate) const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// How a server is waited for that was there.
+/// Polling without a timeout, for a server that has responded before.
 pub(crate) const POLL_FOREVER: PollOptions = PollOptions {
     limit: FOREVER,
     pause: Duration::from_secs(3),
@@ -55,7 +55,7 @@ impl Outage {
         response.ok()
     }
 
-    /// The answer to a call that may be made again, however long the server is away meanwhile.
+    /// Retries an idempotent call for as long as the server is temporarily unavailable.
     pub(crate) fn retry<T>(
         &mut self,
         client: &Client,

@@ -10,12 +10,11 @@ use crate::failure::{Failure, Reason};
 use crate::resume::Bookmark;
 use crate::{advice, interrupt, job_status, output, settings, verification};
 
-/// How what came out is wanted.
 #[derive(Debug)]
 pub(crate) struct OutputOptions {
     pub(crate) destination: Destination,
     pub(crate) csv: CsvOptions,
-    /// The job's last state as JSON, for programs: on standard output, if no results are there.
+    /// Whether to also print the job's final state as JSON (`--json`).
     pub(crate) with_state: bool,
 }
 
@@ -114,7 +113,7 @@ fn keeps_results(state: &JobState) -> bool {
     }
 }
 
-/// The printed result of a finished job that is not a single run.
+/// Formats the result of a finished job that is not a single run.
 fn aggregate_of(state: &JobState) -> String {
     if let Some(reduced) = state.reduced() {
         if let (Some(count), Some(first)) = (reduced.skipped_count, reduced.skipped_shards.first())
@@ -137,7 +136,7 @@ fn aggregate_of(state: &JobState) -> String {
     printed(state.result.as_deref().unwrap_or(RawValue::NULL))
 }
 
-/// What a single run came to. What the program logged goes to stderr.
+/// Returns a single run's return value, or its error as a failure. Prints its console output and notes on stderr.
 pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     if !run.output.text.is_empty() {
         output::err(&run.output.text);
@@ -159,9 +158,9 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     };
     let line = output::one_line(&error.to_string());
     let text = match &error.stack {
-        // That of a compile error is its place, which the message has.
+        // A compile error's stack is only its position, which the message already has.
         Some(stack) if stack.starts_with("job.") => line,
-        // Some engines begin with the message.
+        // Some engines start the stack with the message.
         Some(stack) if stack.starts_with(&line) => stack.clone(),
         Some(stack) => format!("{line}\n{stack}"),
         None => line,
@@ -169,7 +168,7 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
     Err(Failure::WithReason(reason, text))
 }
 
-/// Indented, unless that would round a number or the value is large.
+/// Formats JSON for printing: indented, unless parsing would round a number or the value is large.
 fn printed(json: &RawValue) -> String {
     // Parsing and indenting can take 200 times the size of a deeply nested value.
     const MAX_INDENTED_BYTES: usize = 1 << 20;

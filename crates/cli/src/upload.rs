@@ -12,7 +12,7 @@ use crate::outage::Outage;
 use crate::output;
 use crate::progress::Progress;
 
-/// Sends one file after the other.
+/// Sequential uploads that wait out server outages.
 pub(crate) struct Uploader<'s> {
     client: &'s Client,
     progress: &'s Progress,
@@ -28,7 +28,7 @@ impl<'s> Uploader<'s> {
         }
     }
 
-    /// The answer to a call that may be made again.
+    /// Retries an idempotent call for as long as the server is temporarily unavailable.
     pub(crate) fn retry<T>(
         &mut self,
         call: impl FnMut() -> Result<T, CallError>,
@@ -105,7 +105,7 @@ pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
     }
 }
 
-/// Input on its way, of which never more than a piece is held here. What the server has of it is not sent again.
+/// A streaming upload in pieces, which buffers at most one piece. Pieces that the server has are not sent again.
 pub(crate) struct Pieces<'s> {
     uploader: Uploader<'s>,
     waiting: Vec<u8>,

@@ -13,18 +13,18 @@ use crate::{flags, interrupt, output, run_notes, settings};
 
 const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
-/// Longest time between looks at a job, unless its owner says otherwise.
+/// The maximum pause between two polls of a job.
 const PAUSE: Duration = Duration::from_millis(700);
 
-/// How a job is waited for, and what is printed of it.
+/// Options for waiting for a job and printing its state.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wait {
     poll: PollOptions,
-    /// Nobody chose the limit: while a job cannot begin it does not count for people.
+    /// Whether the timeout is the default, which on a terminal does not expire while the job is blocked.
     is_usual: bool,
-    /// Nothing but the job's last state, for programs.
+    /// Whether to print only the job's final state, as JSON.
     is_json: bool,
-    /// The server has answered before: it is waited for if it goes away.
+    /// Whether the server has responded before, in which case an outage is retried.
     is_there: bool,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct WaitArgs {
 }
 
 impl Wait {
-    /// Until a limit that may have been typed.
+    /// Waits for at most `--timeout-ms`.
     pub(crate) fn until_limit(args: &WaitArgs) -> Result<Self, Failure> {
         let typed = args.timeout_ms.as_deref();
         let limit = match typed.map(|text| flags::integer("timeout-ms", Some(text))) {
@@ -63,7 +63,7 @@ impl Wait {
         })
     }
 
-    /// However long it takes.
+    /// Waits without a timeout.
     pub(crate) fn to_the_end(is_json: bool) -> Self {
         Self {
             poll: PollOptions {
@@ -77,7 +77,7 @@ impl Wait {
         }
     }
 
-    /// A line of the first release, for who does not want JSON.
+    /// Prints a status line, unless the output is JSON.
     pub(crate) fn say(&self, line: &str) {
         if !self.is_json {
             output::out(line);
@@ -146,7 +146,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     Ok(())
 }
 
-/// As [`until_ended`], but fails for a server that has never answered.
+/// Works like [`until_ended`], but fails if a server that has never responded is unreachable.
 fn watch(
     client: &Client,
     job: &str,
@@ -172,8 +172,8 @@ fn watch(
     })
 }
 
-/// The state of a job that has ended, well or not; `None` if it had not in time. `look` is shown every state.
-/// Ctrl-C ends the wait where it is noticed.
+/// Waits for a job to end, passing each state to `on_state`. Returns the final state; `None` on timeout. Fails after
+/// Ctrl-C if [`interrupt::notice`] was called.
 pub(crate) fn until_ended(
     client: &Client,
     job: &str,
@@ -199,7 +199,7 @@ fn failed(state: &Value) -> String {
     format!("Job failed: {why}")
 }
 
-/// Fails as the commands do that tell failures apart by their exit code.
+/// Converts a failed job or script into a failure with a detailed exit code.
 fn check_outcome(state: &Value) -> Result<(), Failure> {
     if state["status"] == "failed" {
         let reason = match state["controlState"].as_str() {
@@ -232,7 +232,7 @@ fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
     ))
 }
 
-/// What can be done about a job that nobody waits for.
+/// Returns the commands that watch or cancel a job that keeps running.
 fn next_steps(client: &Client, job: &str) -> String {
     let (job, server) = (output::one_line(job), settings::same_server(client.host()));
     format!(

@@ -14,22 +14,22 @@ use crate::listing::text;
 use crate::{interrupt, output};
 pub(crate) use restart::keep_working;
 
-/// Time between two looks at the page.
+/// Interval at which the page's status is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The same while the page starts, when the user is waiting.
+/// The shorter interval while the page starts and the user is waiting.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Longest time for the page to get ready, or to connect.
+/// Timeout for the page to get ready, or to connect.
 const READY_LIMIT: Duration = Duration::from_secs(120);
-/// Between two lines that tell how much was done.
+/// Minimum interval between reports of the number of completed shards.
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
-/// A cluster that has shut down or is full is asked again after this time.
+/// Delay before rejoining a cluster that has shut down or is full.
 const REJOIN_DELAY: Duration = Duration::from_secs(60);
 /// Consecutive timeouts, of 30 s each, after which a browser counts as hung and no longer as suspended.
 const MAX_TIMEOUTS: u32 = 4;
-/// For the page to hand back what it has.
+/// Time for the page to return its shards before the browser is closed.
 const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
-/// What the page says.
+/// A JavaScript expression that reads the page's status.
 const SEEN: &str = "(() => {
     const text = (id) => document.getElementById(id)?.textContent ?? '';
     const can = (id) => document.getElementById(id)?.hidden === false;
@@ -113,7 +113,7 @@ impl<'o> WorkerPage<'o> {
                  threads.dispatchEvent(new Event('change', {{ bubbles: true }}));"
             )
         });
-        // Nobody is there to raise the default data limit.
+        // An unattended worker has no user who could raise the default data limit.
         let start = format!(
             "(() => {{ {set_threads} document.body.toggleAttribute('data-unattended', true);
                document.getElementById('start').click(); }})()"
@@ -206,7 +206,7 @@ fn status(seen: &Value) -> String {
     format!("{headline}. {explanation}")
 }
 
-/// The error of a page that is blocked or dismissed.
+/// Returns the error of a page that is blocked or dismissed.
 fn rejection(seen: &Value) -> PageError {
     let failure = Failure::message(status(seen));
     match can_retry(seen) {
@@ -215,7 +215,8 @@ fn rejection(seen: &Value) -> PageError {
     }
 }
 
-/// The page offers a banned volunteer another try, but that only helps after the operator has acted.
+/// Returns whether rejoining may help. The page also offers a retry after a ban, but that needs the operator to act
+/// first.
 fn can_retry(seen: &Value) -> bool {
     seen["canTryAgain"] == true && seen["cause"] != "banned"
 }

@@ -56,7 +56,7 @@ fn job(status: &str, shards: Value, reducer: &Value, result: Value) -> Reply {
     Reply::Json(200, state.to_string())
 }
 
-/// What every server of these tests does alike: it stores files, and takes in data sets and programs.
+/// Handles the routes that all these mock servers share: the key check, uploads, datasets and submissions.
 fn usual(request: &Request) -> Reply {
     let (method, path) = request.line.split_once(' ').unwrap();
     match (method, path.split('?').next().unwrap()) {
@@ -85,7 +85,7 @@ fn usual(request: &Request) -> Reply {
     }
 }
 
-/// Three items, the second of which fails. The first answer with results breaks off within a line.
+/// Mocks a job of three items, the second of which fails. The first results response is cut off mid-line.
 fn mapping(request: &Request) -> Reply {
     let one = "{\"index\":0,\"value\":{\"n\": 1.0}}\n";
     let two =
@@ -266,7 +266,7 @@ fn files_become_items_and_bytes_become_files() {
     }
 }
 
-/// One device with all that is counted of it.
+/// Returns cluster metrics with one worker.
 fn metrics() -> Value {
     let now = "2026-01-01T00:00:00.000Z";
     let mut worker = json!({
@@ -330,7 +330,7 @@ fn who_looks_sees_devices_and_jobs() {
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), line);
 }
 
-/// A job of one run whose envelope is that of `ok`, `exitCode` and `error`.
+/// Mocks a single run whose envelope has these `ok`, `exitCode` and `error` fields.
 fn running(ok: bool, code: u8, error: Value) -> impl Fn(&Request) -> Reply {
     let is_stored = AtomicBool::new(false);
     move |request| match request.line.as_str() {
@@ -478,7 +478,7 @@ fn each_kind_of_failure_has_its_exit_code() {
         }
     });
     fails(&cancelled, &["run", "f.js"], 7, "was cancelled");
-    // One that was ours until now.
+    // A port that was just released, so that nothing listens on it.
     let left = std::net::TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr();
@@ -565,7 +565,7 @@ fn ctrl_c_tells_how_to_come_back() {
     assert!(stderr(&output).contains(&back), "{output:?}");
 }
 
-/// A job without failed items, which has ended.
+/// Mocks a finished job without failed items.
 fn succeeding(request: &Request) -> Reply {
     match request.line.contains("/results?follow=1") {
         true => Reply::Json(
@@ -775,7 +775,7 @@ fn hash(content: &str) -> String {
 
 const STORED: &str = "0123456789";
 
-/// Four large results: one whose download breaks off, rows in a JSON file, a missing file and a damaged one.
+/// Mocks four large results: an interrupted download, rows in a JSON file, a missing file and a damaged one.
 fn storing(request: &Request) -> Reply {
     let file = |content| json!({"$file": hash(content)});
     let rows = json!({"$rows": [{"image": file(STORED)}, 2]}).to_string();

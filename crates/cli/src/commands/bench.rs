@@ -44,7 +44,7 @@ pub(super) fn run(args: &BenchArgs) -> Result<(), Failure> {
     tell(&outputs, &report, ended)
 }
 
-/// Gives out the report, and fails if anything went wrong.
+/// Writes the report, and fails if any benchmark failed or had a wrong sum.
 fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
     let mut errors = report.errors();
     if !report.is_empty() {
@@ -57,7 +57,7 @@ fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Resul
     }
 }
 
-/// Where to run, this machine first.
+/// Opens the sides to measure, with the local one first.
 fn sides(args: &BenchArgs, options: &Options) -> Result<Vec<Box<dyn Side>>, Failure> {
     let mut sides: Vec<Box<dyn Side>> = Vec::new();
     let mut is_sharded = options.is_sharded;
@@ -80,8 +80,7 @@ struct Bench {
 }
 
 impl Bench {
-    /// Measures one after the other. What fails does not keep the others from it, but Ctrl-C does, and a side
-    /// that is gone.
+    /// Measures the presets in order. Continues after a failed one, unless Ctrl-C was pressed or a side cannot recover.
     fn measure_all(
         &mut self,
         presets: Vec<Preset>,
@@ -108,7 +107,7 @@ impl Bench {
         Ok(())
     }
 
-    /// Runs a benchmark on every side. It has this `share` of the time for all.
+    /// Runs a benchmark on every side. `share` is its fraction of the total time budget.
     fn measure(&mut self, preset: Preset, share: f64) -> Result<Row, Failure> {
         let (size, trial) = match &self.options.calibration {
             None => (Size::of_preset(&preset, self.options.scale), None),
@@ -124,7 +123,7 @@ impl Bench {
             preset: &preset,
             size,
         };
-        // Run by run, so that whatever else this machine or the cluster does in a while slows both sides.
+        // The sides alternate, so that temporary background load affects both.
         let mut runs = vec![Vec::new(); self.sides.len()];
         for run in 1..=self.options.runs {
             for (side, outcomes) in self.sides.iter_mut().zip(&mut runs) {

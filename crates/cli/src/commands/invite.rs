@@ -56,7 +56,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     if let Some(note) = ttl_note(&body["ttlSec"], &invite["ttlSec"]) {
         output::note(&note);
     }
-    // Where the server was asked as localhost, no other device can open the links above.
+    // The response has `network` if the request went to localhost, whose links no other device can open.
     let network = Some(&invite["network"]).filter(|links| links.is_object());
     if let Some(links) = network {
         let url = output::one_line(shortest_url(links));
@@ -80,7 +80,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The server has bounds for how long an invite holds.
+/// Returns a note if the server changed the requested lifetime to fit its bounds.
 fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
     let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
     is_other.then(|| {
@@ -88,7 +88,6 @@ fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
     })
 }
 
-/// Whether a link means every device itself.
 pub(super) fn is_loopback_url(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
@@ -113,7 +112,7 @@ fn request(args: &InviteArgs) -> Result<Value, Failure> {
     Ok(Value::Object(body))
 }
 
-/// The address that is easiest to scan: the fewer characters, the larger the modules.
+/// Returns the invite's shortest link, whose QR code has the largest modules and is easiest to scan.
 fn shortest_url(invite: &Value) -> &str {
     ["shortInviteUrl", "phraseInviteUrl", "inviteUrl"]
         .iter()

@@ -45,7 +45,7 @@ pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
     if !args.follow {
         return args.target.server.client()?.logs(job, 0, print);
     }
-    // Only a server that has responded is waited for.
+    // Check the server first, because later failures are retried without limit.
     let client = args.target.server.checked_client()?;
     let (mut outage, progress) = (Outage::default(), Progress::new());
     client.follow_logs(job, POLL_FOREVER, |line| {

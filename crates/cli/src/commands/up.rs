@@ -81,7 +81,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
     }
     let client = Client::new(server.host.clone(), &server.key);
     if args.managed && args.data_dir.is_none() {
-        // The program that waited for them is gone.
+        // Cancel leftover jobs: the program that submitted them has exited.
         client.stop_all::<IgnoredAny>()?;
     }
     let links = Links::new(&server, &client)?;
@@ -152,7 +152,8 @@ fn run_worker(
 }
 
 struct Links {
-    /// The fragment is never sent, and the dashboard removes it from the address bar.
+    /// The dashboard URL, with the key in its fragment. Browsers never send that, and the dashboard removes it from the
+    /// address bar.
     dashboard: String,
     local_invite: String,
     /// `None` if other devices cannot reach this machine.

@@ -20,7 +20,7 @@ pub(super) struct Directory {
     /// Each file is written here first, and then renamed.
     temporary: PathBuf,
     layout: Layout,
-    /// The first notes about changed names, and the number of all.
+    /// The first notes about changed names. `renamed` counts all of them.
     notes: Vec<String>,
     renamed: usize,
     /// The number of files written, and the last one.
@@ -111,7 +111,7 @@ impl Directory {
         for OutputFile { path, pieces } in &placed.files {
             let path = self.root.join(path);
             if placed.is_directory && stamp::is_foreign(&path) {
-                // It has this content already, and stays the user's.
+                // `check` has found that the user's file has the same content, so it is left unmarked.
                 continue;
             }
             fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
@@ -152,7 +152,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Downloads a stored file, unless an earlier command has. What an interrupted one left is resumed.
+    /// Downloads a stored file unless `path` already has its content. Resumes an interrupted download.
     fn download(
         &self,
         hash: Digest32,
@@ -193,8 +193,8 @@ fn has_content(path: &Path, pieces: &[Piece]) -> bool {
     path.is_file() && digest().is_ok_and(|found| found.hash == hash)
 }
 
-/// False for names that Windows accepts but takes for something else: a device, an alternate data stream, a path, or
-/// the same name without its last characters.
+/// Returns false for names that Windows treats specially: devices, alternate data streams, paths, and names with a
+/// trailing dot or space.
 fn is_plain_on_windows(name: &str) -> bool {
     let stem = name.split('.').next().unwrap_or_default();
     let stem = stem.trim_end().to_ascii_uppercase();

@@ -6,17 +6,17 @@ use shared::outputs::names_files;
 use crate::failure::{Failure, Reason};
 use crate::{job_status, output};
 
-/// The first error of an item, if one was seen, and what the others are like.
+/// Statistics of the results seen so far, with the first example of each problem.
 #[derive(Debug, Default)]
 pub(super) struct Summary {
     first: Option<(u64, ItemError)>,
     seen: u64,
     nulls: u64,
-    /// Includes unreadable lines, which the server counts as results.
+    /// The number of errors, including unreadable lines, which the server counts as results.
     errors: u64,
-    /// What was changed in the first value that could not stay as it was.
+    /// The first note about a value that was changed in conversion.
     change: Option<String>,
-    /// The first of which there is only a preview.
+    /// The index of the first result of which only a preview exists.
     cut: Option<u64>,
     /// The number of results that could not be downloaded, and the first of them with the reason.
     unavailable: Option<(u64, u64, String)>,
@@ -55,7 +55,7 @@ impl Summary {
         self.unavailable.get_or_insert((0, index, reason)).0 += 1;
     }
 
-    /// Whether a result refers to stored bytes.
+    /// Returns whether any result refers to a stored file.
     pub(super) fn names_files(&self) -> bool {
         self.names_files
     }
@@ -64,12 +64,11 @@ impl Summary {
         self.first.as_ref().map(|(index, _)| *index)
     }
 
-    /// How many results it was shown.
     pub(super) fn seen(&self) -> u64 {
         self.seen
     }
 
-    /// What its owner may not have meant.
+    /// Returns a warning if a value was changed in conversion, or if every result is null.
     pub(super) fn warning(&self) -> Option<String> {
         if let Some(change) = &self.change {
             return Some(output::one_line(change));
@@ -82,8 +81,8 @@ impl Summary {
         })
     }
 
-    /// Fails if items did. `name` is what the first of them is called, and `server` what has to be typed behind other
-    /// commands.
+    /// Fails if any item failed, could not be saved or is only a preview. `name` is the first failed item's name, and
+    /// `server` the `--host` flag for suggested commands.
     pub(super) fn check_status(
         self,
         job: &str,

@@ -12,21 +12,20 @@ use crate::interrupt;
 #[derive(Debug)]
 pub(super) struct Inspector {
     line: Transport,
-    /// The tab that is talked to; of a browser, until there is one, and of Node it is the program itself.
+    /// The session id of the attached tab; `None` addresses the browser or the Node process itself.
     tab: Option<String>,
     asked: u64,
 }
 
-/// Why there is no answer.
+/// A failed DevTools request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InspectorError {
-    /// The script threw, or the call was refused.
+    /// The script threw an exception, or the engine rejected the request.
     #[error("{0}")]
     Refused(String),
-    /// It took too long.
     #[error("no answer in time")]
     Late,
-    /// There is nobody any more, or Ctrl-C was pressed.
+    /// The connection closed, the tab crashed, or Ctrl-C was pressed.
     #[error("the connection to it broke: {0}")]
     Gone(String),
 }
@@ -46,7 +45,7 @@ impl Inspector {
         }
     }
 
-    /// Opens an empty tab of a browser, which is talked to from then on.
+    /// Opens an empty tab, to which all later requests go.
     pub(super) fn open_tab(&mut self, poll: Duration) -> Result<(), InspectorError> {
         let target = self.call("Target.createTarget", json!({"url": "about:blank"}), poll)?;
         let attach = json!({"targetId": target["targetId"], "flatten": true});
@@ -55,7 +54,7 @@ impl Inspector {
         Ok(())
     }
 
-    /// What a JavaScript expression comes to, after awaiting it.
+    /// Evaluates a JavaScript expression, and returns its awaited value.
     pub(super) fn evaluate(
         &mut self,
         expression: &str,
@@ -67,7 +66,7 @@ impl Inspector {
         if thrown.is_null() {
             return Ok(answer["result"]["value"].take());
         }
-        // An error has a description, a text that was thrown is its own value.
+        // A thrown `Error` has a `description`, and a thrown string has a `value`.
         let exception = &thrown["exception"];
         let text = exception["description"]
             .as_str()
@@ -77,7 +76,6 @@ impl Inspector {
         Err(InspectorError::Refused(first.to_owned()))
     }
 
-    /// Leads the tab to another page.
     pub(super) fn navigate(&mut self, url: &str, poll: Duration) -> Result<(), InspectorError> {
         let answer = self.call("Page.navigate", json!({"url": url}), poll)?;
         match answer["errorText"].as_str() {
@@ -86,16 +84,16 @@ impl Inspector {
         }
     }
 
-    /// Has an expression evaluated, whatever comes of it.
+    /// Evaluates an expression without waiting for its result.
     pub(super) fn tell(&mut self, expression: &str) {
-        // Who is gone need not be told.
+        // Sending fails only if the engine has exited, which does not matter here.
         let _ = self.send("Runtime.evaluate", json!({"expression": expression}));
     }
 
-    /// Asks a browser to end.
+    /// Asks the browser to exit.
     pub(super) fn close_browser(&mut self) {
         self.tab = None;
-        // One that is gone need not be told.
+        // Sending fails only if the browser has already exited.
         let _ = self.send("Browser.close", json!({}));
     }
 
@@ -135,7 +133,7 @@ impl Inspector {
         Ok(self.asked)
     }
 
-    /// The next message; `None` if there was none for a moment.
+    /// Returns the next message; `None` if none arrives within the transport's read timeout.
     fn next(&mut self) -> Result<Option<Value>, InspectorError> {
         match self.line.next()? {
             Some(message) => Ok(serde_json::from_slice(&message).ok()),

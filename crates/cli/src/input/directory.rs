@@ -17,7 +17,7 @@ use crate::progress::Progress;
 use crate::upload::{FileError, Pieces, Uploader};
 
 const PARALLEL_UPLOADS: usize = 8;
-/// Paths named in a note about skipped entries.
+/// The number of paths named in a note about skipped entries.
 const EXAMPLES: usize = 3;
 
 /// Uploads all files. Returns the pieces of the list of items, and the number of files that failed.
@@ -56,7 +56,7 @@ pub(super) fn upload(
     Ok((list.finish()?, failed))
 }
 
-/// The hash or error of each file, in order.
+/// Uploads files in parallel. Returns the hash or error of each, in order.
 fn upload_files(
     client: &Client,
     progress: &Progress,
@@ -134,7 +134,7 @@ pub(crate) fn files_in(
                     files.push(path);
                     continue;
                 }
-                // Following them could loop.
+                // Links to directories are skipped, because following them could loop.
                 Ok(target) if target.is_dir() && path.is_symlink() => [
                     "symbolic link to a directory",
                     "symbolic links to directories",
@@ -186,7 +186,7 @@ fn is_output(path: &Path, output: &Path) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || (rest.starts_with(b".") && rest.ends_with(b".part")))
 }
 
-/// Dot files, and the metadata files of Windows.
+/// Returns whether the name is a dot file or a Windows metadata file.
 fn is_hidden(name: &OsStr) -> bool {
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     name.as_encoded_bytes().starts_with(b".") || is("Thumbs.db") || is("desktop.ini")

@@ -33,7 +33,7 @@ pub(crate) fn keep_working(mut page: WorkerPage<'_>) -> Result<(), Failure> {
     }
 }
 
-/// A new browser that has joined; `None` after an interrupt.
+/// Starts browsers with backoff until one joins. Returns `None` after an interrupt.
 fn restart<'o>(
     options: WorkerOptions<'o>,
     mut error: PageError,

@@ -24,34 +24,34 @@ use crate::commands::doctor::unreachable::{POLL_FOREVER, past, tls_failed};
 
 const PATH: &str = "/ws/worker";
 const PING: &[u8] = b"doctor";
-/// Frames that may come before the answer to a ping.
+/// The number of frames that are read while waiting for the pong.
 const MAX_FRAMES: usize = 8;
-/// Of what a proxy says of a tunnel.
+/// Limit on the head of a proxy's response to CONNECT.
 const MAX_HEAD_BYTES: usize = 16 << 10;
-/// What lets sockets through nginx.
+/// The advice for a proxy that does not forward WebSocket upgrades.
 const PASS_UPGRADE: &str = "let the proxy pass the upgrade on; nginx: proxy_http_version 1.1; \
      proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection \"upgrade\";";
 
-/// What a socket runs over.
+/// A TCP or TLS stream.
 trait Stream: Read + Write {}
 impl<T: Read + Write> Stream for T {}
 
-/// Why there is no socket.
+/// The reason why a WebSocket handshake failed.
 #[derive(Debug)]
 enum Closed {
-    /// Another status than 101.
+    /// The status was not 101.
     Status {
         status: u16,
         is_json: bool,
         location: Option<String>,
     },
-    /// 101, but without the subprotocol.
+    /// The status was 101, but the response lacks the subprotocol.
     NoSubprotocol,
-    /// Anything else.
+    /// A connection or protocol error, already diagnosed.
     Broken(Finding),
 }
 
-/// Findings on the socket itself, and on one that a page of the server opens.
+/// Returns two findings: on a handshake without an `Origin` header, and on one with the server's origin.
 pub(super) fn check(host: &Host, via: Option<&Proxy>) -> [Finding; 2] {
     if let Some(proxy) = via.filter(|proxy| proxy.tunnel().is_none()) {
         let why = format!(
@@ -74,7 +74,7 @@ pub(super) fn check(host: &Host, via: Option<&Proxy>) -> [Finding; 2] {
     }
 }
 
-/// As a browser opens it from a page of this server.
+/// Opens a WebSocket with the `Origin` that a browser sends from the server's pages.
 fn check_origin(host: &Host, via: Option<&Proxy>) -> Finding {
     let origin = host.origin();
     match open(host, Some(&origin), via) {
@@ -179,7 +179,7 @@ fn connect(host: &Host, via: Option<&Proxy>) -> Result<Box<dyn Stream>, Finding>
     Ok(Box::new(connect_tls(host, tcp, trusted)?))
 }
 
-/// Has a proxy connect us with the host, as browsers do for sockets, also over plain http.
+/// Opens a CONNECT tunnel through the proxy, as browsers do for every WebSocket, even without TLS.
 fn dig(tcp: &mut TcpStream, host: &Host, proxy: &Proxy, login: &str) -> Result<(), Finding> {
     let lost = |cause: &dyn std::fmt::Display| {
         let (variable, place) = (proxy.variable, format!("{}:{}", host.name(), host.port()));
@@ -249,7 +249,7 @@ fn connect_tls(
     Ok(StreamOwned::new(session, tcp))
 }
 
-/// A ping there and back.
+/// Sends a ping and waits for its pong.
 fn echo(socket: &mut WebSocket<Box<dyn Stream>>) -> Result<(), Finding> {
     let lost = |cause: &dyn std::fmt::Display| {
         Finding::fail(
@@ -262,7 +262,7 @@ fn echo(socket: &mut WebSocket<Box<dyn Stream>>) -> Result<(), Finding> {
     for _ in 0..MAX_FRAMES {
         match socket.read().map_err(|error| lost(&error))? {
             Message::Pong(bytes) if bytes == PING => {
-                // Both sides know what is meant, however it ends.
+                // The check has passed, so errors while closing do not matter.
                 let _ = socket.close(None);
                 let _ = socket.flush();
                 return Ok(());
@@ -351,7 +351,7 @@ mod tests {
 
     use super::*;
 
-    /// Answers one socket over TLS until its peer closes it. Its host, its certificate, its thread.
+    /// Serves one WebSocket over TLS until the client closes it. The thread returns the request's URI and subprotocol.
     fn serve() -> (Host, CertificateDer<'static>, JoinHandle<String>) {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         let certificate = made.cert.der().clone();

@@ -8,10 +8,10 @@ use sdk::{Host, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
 
-/// Longest wait for one answer.
+/// Timeout for each of the doctor's requests.
 pub(super) const POLL_FOREVER: Duration = Duration::from_secs(10);
 
-/// Why nothing answered.
+/// Diagnoses a request that got no response.
 pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
     if let Some(cause) = sdk::tls_error(&error.cause) {
         return tls_failed(host, cause);
@@ -22,7 +22,7 @@ pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
     }
 }
 
-/// Why a proxy that this machine's environment names does not lead to the server.
+/// Diagnoses a connection failure through the environment's forward proxy.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "an enum of another crate, which grows"
@@ -42,7 +42,7 @@ fn lost_on_the_way(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
     Finding::fail(seen, past(host, proxy))
 }
 
-/// An answer that the proxy gave itself.
+/// Diagnoses an error response from the forward proxy itself; `None` for any other response.
 pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Reply) -> Option<Finding> {
     let status = answer.status.as_u16();
     let is_its_own = matches!(status, 403 | 407 | 502..=504) && answer.error().is_none();
@@ -62,7 +62,7 @@ pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Reply) -> 
     })
 }
 
-/// How to leave a proxy out.
+/// Returns advice on bypassing the proxy.
 pub(super) fn past(host: &Host, proxy: &Proxy) -> String {
     format!(
         "export NO_PROXY={} where it is reached without a proxy, else correct {}",
@@ -102,7 +102,7 @@ fn check_direct(host: &Host, error: &ureq::Error) -> Finding {
     }
 }
 
-/// Somebody speaks TLS where it was not expected.
+/// Returns the finding for plain HTTP sent to a TLS port.
 pub(super) fn not_plain(host: &Host) -> Finding {
     Finding::fail(
         "that port expects https, not plain http",
@@ -140,7 +140,7 @@ fn hung_up(host: &Host) -> Finding {
     Finding::fail(seen, fix)
 }
 
-/// Why there is no TLS with the host.
+/// Diagnoses a failed TLS handshake.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "an enum of another crate, which grows"
