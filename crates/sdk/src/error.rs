@@ -8,17 +8,16 @@ use ureq::http::StatusCode;
 
 use crate::proxy::Proxy;
 
-/// What a server says of a path that it does not have.
+/// The server's error message for an unknown route.
 const NO_ROUTE: &str = "Not found.";
 
-/// There is no server, or no way to it. Another try may help.
+/// A request that got no complete response.
 #[derive(Debug)]
 pub struct Unreachable {
-    /// Where it was looked for.
+    /// The server address.
     pub host: String,
-    /// What went wrong on the way.
     pub cause: ureq::Error,
-    /// The proxy through which it was asked.
+    /// The forward proxy that was used, if any.
     pub via: Option<Proxy>,
 }
 
@@ -43,12 +42,12 @@ impl Unreachable {
     }
 }
 
-/// Marks an I/O error as local, where it would be taken for one of the connection.
+/// A wrapper that marks an I/O error as coming from the local request body, not from the connection.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub(crate) struct UnreadableBody(pub(crate) std::io::Error);
 
-/// The TLS error inside `error`, wherever it was wrapped.
+/// Returns the TLS error inside `error`, however it was wrapped.
 pub fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
     if let Some(ureq::Error::Rustls(error)) = error.downcast_ref() {
         return Some(error);
@@ -84,32 +83,29 @@ impl Error for Unreachable {
     }
 }
 
-/// Why a call gave nothing.
+/// A failed API call.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// The server refused.
+    /// The server responded with a JSON error.
     #[error("{text}")]
     Refused {
-        /// HTTP status.
         status: StatusCode,
-        /// Its own words.
+        /// The server's error message.
         text: String,
-        /// When the same may be asked again, if it says so.
+        /// The delay in `Retry-After`.
         again: Option<Duration>,
     },
-    /// Something answered that is no cluster server, or none that this program understands.
+    /// The response is not from a Cluster server, or does not have the expected shape.
     #[error("{}", foreign(host, *status, leads_to.as_deref()))]
     NotUnderstood {
-        /// Who was asked.
+        /// The server address.
         host: String,
-        /// HTTP status.
         status: StatusCode,
-        /// Where it sends who asks.
+        /// The server address in a redirect that was not followed.
         leads_to: Option<String>,
-        /// When the same may be asked again, if it says so.
+        /// The delay in `Retry-After`.
         again: Option<Duration>,
     },
-    /// Nothing answered.
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
 }
@@ -129,7 +125,7 @@ fn foreign(host: &str, status: StatusCode, leads_to: Option<&str>) -> String {
     }
 }
 
-/// What helps where a program in front of the server has answered for it.
+/// Returns advice for a status that a reverse proxy or another program sent.
 fn remedy(host: &str, status: StatusCode) -> String {
     match status.as_u16() {
         401 => format!(
@@ -144,10 +140,10 @@ fn remedy(host: &str, status: StatusCode) -> String {
 }
 
 impl CallError {
-    /// Whether the same question may be answered in a while: the server starts again, or has too much to do.
+    /// Returns whether a retry may succeed, as after a server restart or overload.
     pub fn is_passing(&self) -> bool {
         match self {
-            // From 520 on are those of a proxy that many have in front (Cloudflare).
+            // 520 to 524 are Cloudflare's statuses for an unavailable origin.
             Self::Refused { status, .. } | Self::NotUnderstood { status, .. } => {
                 matches!(status.as_u16(), 429 | 502..=504 | 520..=524)
             }
@@ -155,7 +151,7 @@ impl CallError {
         }
     }
 
-    /// How long to wait before asking again, for who has asked too often.
+    /// Returns the `Retry-After` delay of a 429 response.
     pub fn pause(&self) -> Option<Duration> {
         match self {
             Self::Refused { status, again, .. } | Self::NotUnderstood { status, again, .. } => {
@@ -165,7 +161,7 @@ impl CallError {
         }
     }
 
-    /// Whether the server may be at another path of the same machine.
+    /// Returns whether the error suggests a wrong base path.
     pub(crate) fn is_misplaced(&self) -> bool {
         match self {
             Self::Refused { status, text, .. } => {

@@ -17,15 +17,14 @@ use crate::host::Host;
 use crate::proxy::Proxy;
 use crate::reply::Reply;
 
-/// Redirects in a row that are followed.
 const MAX_REDIRECTS: usize = 5;
 /// A JSON body of this size is sent only once the server wants it. A server that rejects a large body closes the
 /// connection, which would look like an outage.
 const MIN_EXPECT_BYTES: usize = 1 << 20;
-/// Where the installer puts a server unless it is told otherwise.
+/// The installer's default base path.
 const INSTALLED_AT: &str = "/cluster";
 
-/// A server and how it is asked. Clones share its connections.
+/// An HTTP transport to one server. Clones share its connection pool.
 #[derive(Debug, Clone)]
 pub struct Http {
     given: Endpoint,
@@ -33,16 +32,16 @@ pub struct Http {
     options: HttpOptions,
 }
 
-/// Where a server turned out to be.
+/// The server's actual address, if it differs from the given one.
 #[derive(Debug, Default)]
 struct Found {
-    /// A redirect led there.
+    /// The target of a followed redirect.
     redirected: OnceLock<Endpoint>,
-    /// It was looked for from there, and was below another path.
+    /// The base path that [`Http::search`] found. Takes precedence over `redirected`.
     searched: OnceLock<Endpoint>,
 }
 
-/// A body that can be sent anew.
+/// A request body that can be rewound and sent again.
 pub(crate) trait Content: Read + Seek {}
 impl<T: Read + Seek> Content for T {}
 
@@ -56,20 +55,20 @@ impl<R: Read> Read for LocalBody<R> {
     }
 }
 
-/// Sends a request to an address of a place.
+/// A function that sends a request for a URL through an endpoint.
 type Send<'s> = dyn FnMut(&Endpoint, &str) -> Result<Response<ureq::Body>, ureq::Error> + 's;
 
-/// What came.
+/// A response after redirects, whose body has not been read.
 pub(crate) struct Arrived {
     pub(crate) response: Response<ureq::Body>,
-    /// From where.
+    /// The endpoint that sent the response.
     endpoint: Endpoint,
-    /// The server that it sends us to and that was not followed.
+    /// The server address in a redirect that was not followed.
     pub(crate) leads_to: Option<String>,
 }
 
 impl Http {
-    /// Nothing is asked yet.
+    /// Creates the transport without connecting.
     pub fn new(host: Host, options: &HttpOptions) -> Self {
         Self {
             given: Endpoint::new(host, options),
@@ -78,12 +77,12 @@ impl Http {
         }
     }
 
-    /// Who is asked: as it was given, until it turns out to be elsewhere on the same machine.
+    /// Returns the server address, updated by any followed redirect or base path search.
     pub fn host(&self) -> &Host {
         &self.endpoint().host
     }
 
-    /// The proxy that this machine's environment names for it.
+    /// Returns the forward proxy that the environment selects for the server.
     pub fn via(&self) -> Option<&Proxy> {
         self.endpoint().via.as_ref()
     }
@@ -93,18 +92,12 @@ impl Http {
         found.unwrap_or(&self.given)
     }
 
-    /// The answer to a GET of `path`, which is below the server's base path.
-    ///
-    /// # Errors
-    /// Nothing answers.
+    /// Sends a GET request for `path`, relative to the server's base path.
     pub fn get(&self, path: &str, headers: &[(&str, &str)]) -> Result<Reply, Unreachable> {
         self.send(Method::GET, path, headers, None)
     }
 
-    /// As [`Self::get`], of any address.
-    ///
-    /// # Errors
-    /// Nothing answers.
+    /// Sends a GET request for an absolute URL.
     pub fn get_url(&self, url: &str, headers: &[(&str, &str)]) -> Result<Reply, Unreachable> {
         let origin = origin_of(url);
         let elsewhere = origin.parse().ok().filter(|host: &Host| {
@@ -127,10 +120,7 @@ impl Http {
         })
     }
 
-    /// The answer to any request to `path`, with a body in JSON.
-    ///
-    /// # Errors
-    /// Nothing answers.
+    /// Sends a request for `path`, with an optional JSON body, and reads the whole response.
     pub fn send(
         &self,
         method: Method,
@@ -155,10 +145,8 @@ impl Http {
         })
     }
 
-    /// The answer to a GET of `path` as it arrives, until `limit`. It breaks where nothing comes for `silence`.
-    ///
-    /// # Errors
-    /// Nothing answers.
+    /// Sends a GET request for `path`, and returns the response with a streamed body. `limit` is the total timeout, and
+    /// `silence` the inactivity timeout.
     pub fn open(
         &self,
         path: &str,
@@ -170,7 +158,7 @@ impl Http {
         opened.map(|arrived| arrived.response)
     }
 
-    /// As [`Self::open`], with where it leads.
+    /// Works like [`Self::open`], but also returns the target of a redirect that was not followed.
     pub(crate) fn open_redirected(
         &self,
         path: &str,
@@ -189,11 +177,8 @@ impl Http {
         })
     }
 
-    /// The answer to a request whose body of `length` bytes is read while it is sent. That may take as long as it
-    /// moves; after it the answer has to begin within `limit`. What `content` lacks is filled up with zeros.
-    ///
-    /// # Errors
-    /// Nothing answers, or `content` cannot be read.
+    /// Streams `length` bytes of `content` as the request body, padded with zeros if it is shorter. The upload may take
+    /// any time while it makes progress; the response must then start within `limit`.
     pub(crate) fn upload(
         &self,
         method: Method,
@@ -219,13 +204,13 @@ impl Http {
         })
     }
 
-    /// What `send` gets from the server, wherever on its machine that leads.
+    /// Calls `send` for `path`, following redirects on the same host.
     fn led_to(&self, path: &str, send: &mut Send<'_>) -> Result<Arrived, Unreachable> {
         self.redirected(format!("{}{path}", self.host()), path, send)
     }
 
-    /// As [`Self::led_to`], beginning at `url`. Method, key and body stay what they are: this is no browser that goes
-    /// from page to page, but a program that was sent to the server's other address.
+    /// Calls `send` for `url`, following redirects on the same host. Unlike a browser, keeps the method, key and body,
+    /// since a redirect here means that the API has another address.
     fn redirected(
         &self,
         mut url: String,
@@ -257,15 +242,15 @@ impl Http {
                 endpoint = Endpoint::new(to, &self.options);
             }
             if !path.is_empty() && next == format!("{}{path}", endpoint.host) {
-                // Another thread may have found it just now.
+                // Setting fails only if another thread has just followed the same redirect.
                 let _ = self.found.redirected.set(endpoint.clone());
             }
             url = next;
         }
     }
 
-    /// Looks for the server elsewhere on its machine: where the root leads, and where installers put it. Whether it was
-    /// found only now.
+    /// Searches the host for the server's base path: the root's redirect target, the installer's default, and the root.
+    /// Returns whether this call found a new one.
     pub(crate) fn search(&self) -> bool {
         if self.found.searched.get().is_some() || !self.options.follows_redirects {
             return false;
@@ -296,7 +281,7 @@ impl Http {
         endpoint.host.may_lead_to(&to).then_some(to)
     }
 
-    /// What `send` gets, with its body.
+    /// Calls `send`, and reads the whole response body.
     fn whole(
         &self,
         send: impl FnOnce() -> Result<Arrived, Unreachable>,
@@ -329,7 +314,7 @@ impl Http {
     }
 }
 
-/// Where an answer to a request for `url` sends whoever asked. A login page (303) is not where the same is to be asked.
+/// Returns the resolved `Location` of a redirect. Ignores 303, which leads to another resource such as a login page.
 fn location(url: &str, response: &Response<ureq::Body>) -> Option<String> {
     const OTHER_PATHS: [StatusCode; 4] = [
         StatusCode::MOVED_PERMANENTLY,
@@ -343,9 +328,10 @@ fn location(url: &str, response: &Response<ureq::Body>) -> Option<String> {
 }
 
 impl Endpoint {
-    /// The server on this machine to which an address leads that was asked for `path`; `None` for any other.
+    /// Returns the server address in `next`, the redirect target of a request for `path`; `None` if credentials must
+    /// not go there.
     fn sent_to(&self, next: &str, path: &str) -> Option<Host> {
-        // What people type is read with more goodwill than an address that is asked: in `a?@b` they would see other hosts.
+        // `Host` parses more leniently than the HTTP client, so the two would see different hosts in `a?@b`.
         if next.split('/').take(3).any(|it| it.contains('@')) {
             return None;
         }

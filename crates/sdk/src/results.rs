@@ -12,32 +12,29 @@ use crate::error::CallError;
 use crate::poll::PollOptions;
 use crate::reply;
 
-/// Longest time for one connection. Who follows for longer connects anew.
+/// Total timeout for one connection. Following results reconnects after it.
 const READ_LIMIT: Duration = Duration::from_secs(24 * 3600);
-/// The server looks through all results before it writes the first row of a table.
+/// Inactivity timeout for a download. Long, because the server scans all results before it sends a table's first row.
 const POLL_TIMEOUT: Duration = Duration::from_secs(600);
-/// The server writes something every 15 s. Where nothing arrives by then, a proxy holds it back.
+/// The server writes at least every 15 s. If nothing arrives within this time, a proxy is buffering the stream.
 const FIRST_EVENT_TIMEOUT: Duration = Duration::from_secs(20);
 const CHUNK_BYTES: usize = 64 << 10;
 /// Consecutive streams that end without a single line before that is reported.
 const MAX_EMPTY_STREAMS: u32 = 3;
 
-/// A line of results that are followed.
+/// One line of an NDJSON results stream.
 #[derive(Debug)]
 pub struct Line<'l> {
-    /// As it came, with its line break.
+    /// The raw line, with its line break.
     pub text: &'l [u8],
-    /// What it says.
     pub result: ResultLine,
-    /// Whether the next one is there already, at least a part of it.
+    /// Whether at least part of the next line is already buffered.
     pub has_next: bool,
 }
 
 impl Client {
-    /// Hands on the results of a job in one of [`shared::api::RESULT_FORMATS`], as they arrive.
-    ///
-    /// # Errors
-    /// [`CallError`], also where the answer breaks off; within it what `take` fails with.
+    /// Passes a job's results, in one of [`shared::api::RESULT_FORMATS`], to `take` in chunks. The outer error includes
+    /// a response that was cut off, and the inner one comes from `take`.
     pub fn results(
         &self,
         job: &str,
@@ -62,12 +59,8 @@ impl Client {
         }
     }
 
-    /// Hands on the results of a job from an index on, each once and in order, as soon as they are there, until
-    /// the job has ended. `hear` also learns what keeps the server from telling for a while, and ends this by
-    /// failing.
-    ///
-    /// # Errors
-    /// Those of `hear`, and calls that are refused.
+    /// Passes each result from index `from` on to `take`, once and in order, until the job has ended. `take` also gets
+    /// temporary errors, which are retried, and stops the download by failing.
     pub fn follow_results<E: From<CallError>>(
         &self,
         job: &str,
@@ -93,7 +86,7 @@ impl Client {
                 if let Some(end) = line.result.end {
                     return Ok(end);
                 }
-                // Who does not follow gets what is there, with gaps.
+                // A polled response may have gaps, so stop at the first one.
                 if !follows && line.result.index != Some(next) {
                     break;
                 }
@@ -114,8 +107,8 @@ impl Client {
         }
     }
 
-    /// The results of a job from an index on, and whether they are followed: not where that would be held back on the
-    /// way, unless all are there. `None` where that was found out now.
+    /// Opens the results from index `next`, and returns whether the response follows the job. A running job is polled
+    /// instead if a proxy buffers streams. Returns `None` if this call detected the buffering.
     fn open_from(
         &self,
         job: &str,
@@ -146,15 +139,12 @@ impl Client {
         Ok(matches!(state["status"].as_str(), Some("done" | "failed")))
     }
 
-    /// What was told is none of a server's lines.
+    /// Returns the error for a 200 response whose content is not a Cluster server's.
     pub(crate) fn foreign(&self) -> CallError {
         self.refusal(StatusCode::OK, b"", None, None)
     }
 
-    /// The first failure among the results that are there, in the order in which they came.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Returns the first failed result so far, in order of completion.
     pub fn first_failure(&self, job: &str) -> Result<Option<ResultLine>, CallError> {
         let path = format!("/api/jobs/{job}/results?order=done");
         let mut lines = Lines::new(self.open_results(&path, POLL_TIMEOUT)?);
@@ -171,7 +161,7 @@ impl Client {
         Ok(self.open_body(path, &[], silence)?.1)
     }
 
-    /// The status and streamed body of a successful GET request.
+    /// Sends a GET request, and returns the status and streamed body of a successful response.
     pub(crate) fn open_body(
         &self,
         path: &str,
@@ -192,11 +182,11 @@ impl Client {
     }
 }
 
-/// The lines of an answer. They end where it does, also if it breaks off.
+/// A reader of a response's result lines, which treats a broken connection as the end.
 struct Lines<R> {
     stream: BufReader<R>,
     text: Vec<u8>,
-    /// Whether there was any, also an empty one.
+    /// Whether any complete line has arrived, including an empty one.
     has_come: bool,
 }
 
@@ -209,7 +199,7 @@ impl<R: Read> Lines<R> {
         }
     }
 
-    /// Passes over empty lines, which only say that the connection is alive. Half a line is none.
+    /// Returns the next result. Skips empty keep-alive lines, and discards a trailing partial line.
     fn next(&mut self) -> Option<serde_json::Result<Line<'_>>> {
         loop {
             self.text.clear();

@@ -27,7 +27,7 @@ fn poll(listens: bool) -> PollOptions {
     }
 }
 
-/// Answers by how often it was asked.
+/// Starts a mock server whose response depends on the number of earlier requests.
 fn by_turn(response: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
     let turn = AtomicUsize::new(0);
     Routes::new(move |_| response(turn.fetch_add(1, Ordering::Relaxed)))
@@ -73,7 +73,7 @@ fn an_answer_may_take_as_long_as_it_comes() {
             std::thread::sleep(Duration::from_millis(200));
             stream.write_all(b"1").unwrap();
         }
-        // The next one is silent.
+        // The second connection gets no response.
         let (stream, _) = listener.accept().unwrap();
         std::thread::sleep(Duration::from_secs(3));
         drop(stream);
@@ -90,7 +90,7 @@ fn an_answer_may_take_as_long_as_it_comes() {
     served.join().unwrap();
 }
 
-/// A server behind something that passes answers on only when they are whole.
+/// Mocks a server behind a proxy that buffers whole responses, so that streams never arrive.
 fn behind_a_buffer(states: &'static [&'static str]) -> Routes {
     let looks = AtomicUsize::new(0);
     Routes::new(move |request: &Request| {
@@ -139,7 +139,7 @@ fn where_followed_results_are_held_back_they_are_fetched_piece_by_piece() {
         }
         let from: u64 = line.rsplit('=').next().unwrap().parse().unwrap();
         let all = match has_ended {
-            // The second is not there yet.
+            // Result 1 has not finished yet.
             false => vec![0, 2],
             true => vec![0, 1, 2],
         };
