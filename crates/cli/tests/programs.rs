@@ -119,7 +119,7 @@ fn mapping(request: &Request) -> Reply {
 }
 
 #[test]
-fn a_file_goes_there_and_its_results_come_back_over_a_line_that_breaks() {
+fn map_uploads_input_and_survives_a_broken_results_stream() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("score.js"), "return item.zip").unwrap();
     fs::write(folder.path().join("in.csv"), "zip\n01\n02\n03\n").unwrap();
@@ -175,7 +175,7 @@ fn a_file_goes_there_and_its_results_come_back_over_a_line_that_breaks() {
 }
 
 #[test]
-fn results_go_on_where_they_stopped_before_the_first_that_may_be_tried_again() {
+fn partial_ndjson_resumes_at_the_first_failed_item() {
     let folder = tempfile::tempdir().unwrap();
     let left = "{\"index\":0,\"value\":\"kept\"}\n{\"index\":1,\"error\":{\"type\":\"E\",\"message\":\"old\"}}\n";
     fs::write(folder.path().join(format!("out.jsonl.{JOB}.part")), left).unwrap();
@@ -199,7 +199,7 @@ fn results_go_on_where_they_stopped_before_the_first_that_may_be_tried_again() {
 }
 
 #[test]
-fn a_table_comes_as_the_server_makes_it_and_the_first_failure_is_told() {
+fn csv_is_saved_unchanged_and_the_first_failure_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let server = Routes::new(mapping);
     let output = cluster(
@@ -219,7 +219,7 @@ fn a_table_comes_as_the_server_makes_it_and_the_first_failure_is_told() {
 }
 
 #[test]
-fn files_become_items_and_bytes_become_files() {
+fn map_reads_and_writes_directories() {
     let folder = tempfile::tempdir().unwrap();
     let pictures = folder.path().join("pictures");
     fs::create_dir_all(pictures.join("b")).unwrap();
@@ -302,7 +302,7 @@ fn metrics() -> Value {
 }
 
 #[test]
-fn who_looks_sees_devices_and_jobs() {
+fn top_and_jobs_list_workers_and_jobs() {
     let folder = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.as_str() {
         "get /api/metrics/cluster" => Reply::Json(200, metrics().to_string()),
@@ -361,7 +361,7 @@ fn running(ok: bool, code: u8, error: Value) -> impl Fn(&Request) -> Reply {
 }
 
 #[test]
-fn a_run_prints_what_it_returned_and_sends_what_the_server_lacks() {
+fn run_uploads_missing_files_and_prints_the_return_value() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("model.json"), "{}").unwrap();
     fs::write(folder.path().join("f.js"), "return 1").unwrap();
@@ -489,7 +489,7 @@ fn each_kind_of_failure_has_its_exit_code() {
 }
 
 #[test]
-fn who_has_logged_in_need_not_say_where_and_the_key_goes_nowhere_else() {
+fn login_saves_the_host_and_uses_the_key_only_there() {
     use std::os::unix::fs::PermissionsExt;
 
     let home = tempfile::tempdir().unwrap();
@@ -523,7 +523,7 @@ fn who_has_logged_in_need_not_say_where_and_the_key_goes_nowhere_else() {
 }
 
 #[test]
-fn ctrl_c_tells_how_to_come_back() {
+fn ctrl_c_prints_the_command_that_fetches_the_results() {
     let folder = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.as_str() {
         line if line.contains("/results?follow=1") => {
@@ -578,7 +578,7 @@ fn succeeding(request: &Request) -> Reply {
 }
 
 #[test]
-fn whatever_is_left_out_of_a_directory_is_named_and_the_rest_is_processed() {
+fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
     use std::os::unix::fs::symlink;
 
     let folder = tempfile::tempdir().unwrap();
@@ -851,7 +851,7 @@ fn large_results_are_resumed_and_verified_and_a_bad_one_fails_alone() {
 }
 
 #[test]
-fn a_bad_output_name_is_refused_before_the_job_is_submitted() {
+fn invalid_output_name_is_rejected_before_submission() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("f.js"), "return 1").unwrap();
     let server = Routes::new(storing);

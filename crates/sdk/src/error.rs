@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_proxy_answers_comes_with_what_helps() {
+    fn proxy_error_status_comes_with_advice() {
         for (status, words) in [
             (200, "Does --host include the base path?"),
             (

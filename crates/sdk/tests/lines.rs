@@ -47,7 +47,7 @@ fn a_cut_connection_and_a_proxy_that_restarts_do_not_end_a_wait() {
 }
 
 #[test]
-fn who_asks_too_often_comes_back_when_it_is_told_to() {
+fn rate_limited_call_waits_for_retry_after() {
     let server = by_turn(|turn| match turn {
         0 => Reply::Later(429, 1),
         _ => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
@@ -60,7 +60,7 @@ fn who_asks_too_often_comes_back_when_it_is_told_to() {
 }
 
 #[test]
-fn an_answer_may_take_as_long_as_it_comes() {
+fn timeout_applies_to_inactivity_not_total_time() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let host = format!("http://{}", listener.local_addr().unwrap());
     let served = std::thread::spawn(move || {
@@ -104,7 +104,7 @@ fn behind_a_buffer(states: &'static [&'static str]) -> Routes {
 }
 
 #[test]
-fn where_events_are_held_back_the_server_is_asked_instead() {
+fn buffered_event_stream_falls_back_to_polling() {
     const STATES: &[&str] = &[
         r#"{"status":"queued"}"#,
         r#"{"status":"running"}"#,
@@ -123,7 +123,7 @@ fn where_events_are_held_back_the_server_is_asked_instead() {
 }
 
 #[test]
-fn where_followed_results_are_held_back_they_are_fetched_piece_by_piece() {
+fn buffered_results_stream_falls_back_to_polling() {
     let looks = AtomicUsize::new(0);
     let server = Routes::new(move |request: &Request| {
         let line = request.line.as_str();

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_other_than_one_expects_is_told() {
+    fn changed_ttl_and_loopback_links_are_detected() {
         let told = ttl_note(&5.into(), &60.into()).unwrap();
         assert_eq!(
             told,
