@@ -105,7 +105,7 @@ mod tests {
     use super::*;
     use crate::failure::Reason;
 
-    fn told(text: &str, name: &str) -> String {
+    fn adapted(text: &str, name: &str) -> String {
         let Failure::WithReason(_, text) = with(
             Failure::WithReason(Reason::JobFailed, text.into()),
             Some(name),
@@ -142,18 +142,18 @@ mod tests {
     #[test]
     fn error_names_the_users_file_and_adds_advice() {
         assert_eq!(
-            told("File \"job.py\", line 3", "score.py"),
+            adapted("File \"job.py\", line 3", "score.py"),
             "File \"score.py\", line 3"
         );
-        assert_eq!(told("at job.js:2:1", "Run of Monday"), "at job.js:2:1");
+        assert_eq!(adapted("at job.js:2:1", "Run of Monday"), "at job.js:2:1");
         assert_eq!(
-            told("SyntaxError in line 2", "a.js"),
+            adapted("SyntaxError in line 2", "a.js"),
             "a.js: SyntaxError in line 2"
         );
         assert_eq!(
-            told("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
+            adapted("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
             "boom\nat b.rs:2:9"
         );
-        assert!(told("Execution timeout exceeded", "a.js").contains("\nNote: it ran longer"));
+        assert!(adapted("Execution timeout exceeded", "a.js").contains("\nNote: it ran longer"));
     }
 }

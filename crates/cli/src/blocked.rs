@@ -18,7 +18,7 @@ pub(crate) struct BlockedNotice {
 
 impl BlockedNotice {
     /// Returns whether the job was blocked at the last call of `report`.
-    pub(crate) fn is_there(&self) -> bool {
+    pub(crate) fn is_blocked(&self) -> bool {
         self.reported.is_some()
     }
 

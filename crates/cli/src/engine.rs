@@ -145,8 +145,8 @@ impl Engine {
         };
         let mut inspector = Inspector::new(line);
         let unstarted = |error: InspectorError| {
-            let said = std::iter::from_fn(|| stderr_lines.recv_timeout(READ_TIMEOUT).ok());
-            let last = said
+            let lines = std::iter::from_fn(|| stderr_lines.recv_timeout(READ_TIMEOUT).ok());
+            let last = lines
                 .take(MAX_STDERR_LINES)
                 .last()
                 .unwrap_or_else(|| text(&error));
@@ -183,8 +183,8 @@ impl Engine {
     }
 
     /// Evaluates a JavaScript expression in the page without waiting for its result.
-    pub(crate) fn tell(&mut self, expression: &str) {
-        self.inspector.tell(expression);
+    pub(crate) fn evaluate_detached(&mut self, expression: &str) {
+        self.inspector.evaluate_detached(expression);
     }
 
     /// Returns the name and major version, such as `Node 22`.
@@ -197,10 +197,10 @@ impl Engine {
         &mut self,
         function: &str,
         argument: &Value,
-        poll: Duration,
+        timeout: Duration,
     ) -> Result<Value, InspectorError> {
         let expression = format!("({function})({argument})");
-        self.inspector.evaluate(&expression, poll)
+        self.inspector.evaluate(&expression, timeout)
     }
 }
 

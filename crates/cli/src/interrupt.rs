@@ -13,7 +13,7 @@ use crate::failure::Failure;
 use crate::output;
 
 /// The conventional exit code after SIGINT: 128 + 2.
-const ENDED_BY_CTRL_C: i32 = 130;
+const SIGINT_EXIT_CODE: i32 = 130;
 
 static REQUESTED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 type ExitAction = Box<dyn Fn() + Send>;
@@ -28,28 +28,28 @@ pub(crate) fn notice() -> Result<(), Failure> {
 }
 
 fn register() -> io::Result<()> {
-    let wanted = REQUESTED.get_or_init(Arc::default);
+    let requested = REQUESTED.get_or_init(Arc::default);
     for signal in [SIGINT, SIGTERM] {
-        flag::register_conditional_shutdown(signal, ENDED_BY_CTRL_C, Arc::clone(wanted))?;
-        flag::register(signal, Arc::clone(wanted))?;
+        flag::register_conditional_shutdown(signal, SIGINT_EXIT_CODE, Arc::clone(requested))?;
+        flag::register(signal, Arc::clone(requested))?;
     }
-    notice_closed_terminal(wanted)
+    notice_closed_terminal(requested)
 }
 
 /// Sets the flag on SIGHUP. A second SIGHUP does not exit, because both the terminal and the shell often send one.
 #[cfg(unix)]
-fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
+fn notice_closed_terminal(requested: &Arc<AtomicBool>) -> io::Result<()> {
     use signal_hook::consts::SIGHUP;
     if !is_ignored(SIGHUP) {
-        flag::register(SIGHUP, Arc::clone(wanted))?;
+        flag::register(SIGHUP, Arc::clone(requested))?;
     }
     Ok(())
 }
 
 /// Windows reports a closed console like Ctrl-Break.
 #[cfg(windows)]
-fn notice_closed_terminal(wanted: &Arc<AtomicBool>) -> io::Result<()> {
-    flag::register(signal_hook::consts::SIGBREAK, Arc::clone(wanted)).map(drop)
+fn notice_closed_terminal(requested: &Arc<AtomicBool>) -> io::Result<()> {
+    flag::register(signal_hook::consts::SIGBREAK, Arc::clone(requested)).map(drop)
 }
 
 /// Returns whether a signal is ignored, as under `nohup`. Without `/proc`, assumes so if stderr is not a terminal.
@@ -68,13 +68,13 @@ fn is_ignored(signal: i32) -> bool {
 pub(crate) fn is_requested() -> bool {
     REQUESTED
         .get()
-        .is_some_and(|wanted| wanted.load(Ordering::Relaxed))
+        .is_some_and(|requested| requested.load(Ordering::Relaxed))
 }
 
 /// Acts like a first Ctrl-C.
 pub(crate) fn request() {
-    let wanted = REQUESTED.get_or_init(Arc::default);
-    wanted.store(true, Ordering::Relaxed);
+    let requested = REQUESTED.get_or_init(Arc::default);
+    requested.store(true, Ordering::Relaxed);
 }
 
 /// Sleeps for `time`, or until an interrupt is requested.
@@ -107,7 +107,7 @@ pub(crate) fn on_exit(action: impl Fn() + Send + 'static) -> Result<(), Failure>
             }
             let action = exit_action();
             action.iter().for_each(|action| action());
-            std::process::exit(ENDED_BY_CTRL_C);
+            std::process::exit(SIGINT_EXIT_CODE);
         });
     }
     Ok(())

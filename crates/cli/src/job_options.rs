@@ -69,12 +69,12 @@ pub(crate) fn priority(text: Option<&str>) -> Result<Option<Priority>, Failure> 
     }
     let weight = u8::try_from(flags::positive("priority", text)?);
     let priority = weight.ok().and_then(Priority::new);
-    let priority = priority.ok_or_else(|| refused(&JobRequestError::Priority))?;
+    let priority = priority.ok_or_else(|| invalid_request(&JobRequestError::Priority))?;
     Ok(Some(priority))
 }
 
 /// Reports a locally detected request error with the message that the server would send.
-pub(crate) fn refused(error: &JobRequestError) -> Failure {
+pub(crate) fn invalid_request(error: &JobRequestError) -> Failure {
     Failure::message(error.to_string())
 }
 

@@ -59,8 +59,8 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
 /// Formats an item's error on one line.
 pub(crate) fn reason(error: &ItemError) -> String {
     let line = error.line;
-    let place = line.map_or_else(String::new, |line| format!(" (line {line})"));
-    output::one_line(&format!("{}: {}{place}", error.kind, error.message))
+    let position = line.map_or_else(String::new, |line| format!(" (line {line})"));
+    output::one_line(&format!("{}: {}{position}", error.kind, error.message))
 }
 
 /// Shows a job's progress from a background thread, while the caller reads its results.

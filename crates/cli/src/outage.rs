@@ -62,7 +62,7 @@ impl Outage {
         progress: &Progress,
         call: impl FnMut() -> Result<T, CallError>,
     ) -> Result<T, Failure> {
-        let response = POLL_FOREVER.insist(call, |error| {
+        let response = POLL_FOREVER.retry(call, |error| {
             self.report(client, error, progress);
             Ok(())
         });

@@ -8,7 +8,7 @@ use ureq::http::Method;
 use crate::output;
 
 /// The prefix of an error's position in a stack trace.
-const PLACE: &str = "job.js:";
+const POSITION_PREFIX: &str = "job.js:";
 
 /// Prints the notes for a finished job.
 pub(crate) fn report(client: &Client, job: &str, state: &Value) {
@@ -27,11 +27,11 @@ pub(crate) fn of_run(run: &Value) -> Vec<String> {
     let mut notes = Vec::new();
     let stack = run["error"]["stack"].as_str().unwrap_or_default();
     // A compile error's stack starts with the position, which its message already has.
-    if let Some((_, place)) = stack
-        .split_once(PLACE)
+    if let Some((_, position)) = stack
+        .split_once(POSITION_PREFIX)
         .filter(|(before, _)| !before.is_empty())
     {
-        let mut numbers = place.split(|it: char| !it.is_ascii_digit());
+        let mut numbers = position.split(|it: char| !it.is_ascii_digit());
         if let (Some(line), Some(column)) = (numbers.next(), numbers.next()) {
             notes.push(format!("it was thrown in line {line}, column {column}"));
         }

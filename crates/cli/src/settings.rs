@@ -64,7 +64,7 @@ impl ServerArgs {
         })?;
         check_key(&key)?;
         let host = host(self.host.as_deref(), Some(&key))?;
-        Ok(Client::new(host, &key).telling(report_rate_limit))
+        Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
     }
 }
 
@@ -106,7 +106,7 @@ fn configured_host() -> Result<Option<String>, Failure> {
 /// Returns the ` --host` flag that a suggested command needs to reach `server`, or "" if that is the default.
 pub(crate) fn same_server(server: &Host) -> String {
     match given_key(None).and_then(|key| host(None, key.as_deref())) {
-        Ok(usual) if usual.as_str() == server.as_str() => String::new(),
+        Ok(default) if default.as_str() == server.as_str() => String::new(),
         Ok(_) | Err(_) => format!(" --host {server}"),
     }
 }

@@ -144,7 +144,7 @@ impl TrialPage {
         item: Option<&str>,
         longest: Duration,
     ) -> Result<(RunEnvelope, String), Failure> {
-        let asked = json!({
+        let argument = json!({
             "request": serde_json::to_string(request).expect("a request is JSON"),
             "more": {
                 "item": item,
@@ -153,7 +153,7 @@ impl TrialPage {
                 "longestMs": u64::try_from(longest.as_millis()).unwrap_or(u64::MAX),
             },
         });
-        let tried = self.browser.call(TRY, &asked, MAX_START_TIME + longest);
+        let tried = self.browser.call(TRY, &argument, MAX_START_TIME + longest);
         interrupt::check()?;
         let tried = tried.map_err(|error| trial_failure(client, &error))?;
         let unread = |error| unread(client, &error);

@@ -21,11 +21,11 @@ const PAUSE: Duration = Duration::from_millis(700);
 pub(crate) struct Wait {
     poll: PollOptions,
     /// Whether the timeout is the default, which on a terminal does not expire while the job is blocked.
-    is_usual: bool,
+    has_default_limit: bool,
     /// Whether to print only the job's final state, as JSON.
     is_json: bool,
     /// Whether the server has responded before, in which case an outage is retried.
-    is_there: bool,
+    has_responded: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -57,9 +57,9 @@ impl Wait {
                 pause: PAUSE,
                 listens: false,
             },
-            is_usual: typed.is_none(),
+            has_default_limit: typed.is_none(),
             is_json: args.json,
-            is_there: true,
+            has_responded: true,
         })
     }
 
@@ -71,9 +71,9 @@ impl Wait {
                 pause: PAUSE,
                 listens: true,
             },
-            is_usual: false,
+            has_default_limit: false,
             is_json,
-            is_there: false,
+            has_responded: false,
         }
     }
 
@@ -124,7 +124,7 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
                 progress.show(state);
             }
         });
-        let is_held_up = is_watched && wait.is_usual && blocked.is_there();
+        let is_held_up = is_watched && wait.has_default_limit && blocked.is_blocked();
         if !matches!(ended, Ok(None)) || !is_held_up {
             break ended;
         }
@@ -152,13 +152,13 @@ fn watch(
     job: &str,
     wait: &mut Wait,
     progress: &Progress,
-    mut look: impl FnMut(&Value, Wait),
+    mut on_state: impl FnMut(&Value, Wait),
 ) -> Result<Option<Value>, Failure> {
     let mut outage = Outage::default();
     client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
         interrupt::check()?;
         if let Err(error @ CallError::Unreachable(_)) = state
-            && !wait.is_there
+            && !wait.has_responded
         {
             let text = output::one_line(&error.to_string());
             return Err(Failure::WithReason(Reason::Unreachable, text));
@@ -166,8 +166,8 @@ fn watch(
         let Some(state) = outage.observe(client, progress, state) else {
             return Ok(false);
         };
-        wait.is_there = true;
-        look(state, *wait);
+        wait.has_responded = true;
+        on_state(state, *wait);
         Ok(has_ended(state))
     })
 }
@@ -179,15 +179,15 @@ pub(crate) fn until_ended(
     job: &str,
     poll: PollOptions,
     progress: &Progress,
-    mut look: impl FnMut(&Value),
+    mut on_state: impl FnMut(&Value),
 ) -> Result<Option<Value>, Failure> {
     let mut wait = Wait {
         poll,
-        is_usual: false,
+        has_default_limit: false,
         is_json: false,
-        is_there: true,
+        has_responded: true,
     };
-    watch(client, job, &mut wait, progress, |state, _| look(state))
+    watch(client, job, &mut wait, progress, |state, _| on_state(state))
 }
 
 fn has_ended(state: &Value) -> bool {

@@ -30,7 +30,7 @@ const MAX_TIMEOUTS: u32 = 4;
 const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
 /// A JavaScript expression that reads the page's status.
-const SEEN: &str = "(() => {
+const READ_STATUS: &str = "(() => {
     const text = (id) => document.getElementById(id)?.textContent ?? '';
     const can = (id) => document.getElementById(id)?.hidden === false;
     return { state: document.body?.dataset.state ?? '', cause: document.body?.dataset.cause ?? '',
@@ -66,8 +66,8 @@ impl From<PageError> for Failure {
 impl From<InspectorError> for PageError {
     fn from(error: InspectorError) -> Self {
         Self::Transient(Failure::message(match error {
-            InspectorError::Gone(cause) => format!("The browser has stopped: {cause}"),
-            InspectorError::Late => "The browser is not responding".to_owned(),
+            InspectorError::Disconnected(cause) => format!("The browser has stopped: {cause}"),
+            InspectorError::Timeout => "The browser is not responding".to_owned(),
             InspectorError::Refused(cause) => format!("The worker page failed: {cause}"),
         }))
     }
@@ -125,7 +125,7 @@ impl<'o> WorkerPage<'o> {
     fn work(&mut self) -> Result<(), PageError> {
         let (mut reported, mut reported_at) = (String::new(), Instant::now());
         loop {
-            let seen = self.look()?;
+            let seen = self.read_status()?;
             match text(&seen["state"]) {
                 "left" => return Ok(()),
                 "dismissed" | "blocked" if can_retry(&seen) => {
@@ -148,14 +148,14 @@ impl<'o> WorkerPage<'o> {
     /// Presses Leave, so that the server reassigns this worker's shards at once.
     fn leave(mut self) {
         self.engine
-            .tell("document.getElementById('leave')?.click()");
+            .evaluate_detached("document.getElementById('leave')?.click()");
         thread::sleep(LEAVE_GRACE);
     }
 
     fn wait_for(&mut self, wanted: &[&str], fatal: &[&str], goal: &str) -> Result<(), PageError> {
         let deadline = Instant::now() + READY_LIMIT;
         loop {
-            let seen = self.look()?;
+            let seen = self.read_status()?;
             let state = text(&seen["state"]);
             if wanted.contains(&state) {
                 return Ok(());
@@ -173,12 +173,12 @@ impl<'o> WorkerPage<'o> {
         }
     }
 
-    fn look(&mut self) -> Result<Value, PageError> {
+    fn read_status(&mut self) -> Result<Value, PageError> {
         interrupt::check().map_err(PageError::Permanent)?;
         let mut timeouts = 0;
         loop {
-            match self.engine.evaluate(SEEN) {
-                Err(InspectorError::Late) if timeouts + 1 < MAX_TIMEOUTS => timeouts += 1,
+            match self.engine.evaluate(READ_STATUS) {
+                Err(InspectorError::Timeout) if timeouts + 1 < MAX_TIMEOUTS => timeouts += 1,
                 seen => {
                     if timeouts > 0 && seen.is_ok() {
                         output::err("Note: the browser is responding again");

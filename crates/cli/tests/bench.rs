@@ -14,32 +14,32 @@ use support::Server;
 use tempfile::TempDir;
 
 /// Builds a local benchmark command with an empty environment, and `directory` as its `PATH` and working directory.
-fn command(folder: &TempDir, flags: &[&str]) -> Command {
+fn command(directory: &TempDir, flags: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cluster"));
     command
         .args(["bench", "--mode", "local"])
         .args(flags)
         .env_clear()
-        .env("PATH", folder.path())
-        .current_dir(folder.path());
+        .env("PATH", directory.path())
+        .current_dir(directory.path());
     command
 }
 
-fn bench(folder: &TempDir, flags: &[&str]) -> Output {
-    command(folder, flags).output().unwrap()
+fn bench(directory: &TempDir, flags: &[&str]) -> Output {
+    command(directory, flags).output().unwrap()
 }
 
-fn folder_with_node() -> TempDir {
+fn directory_with_node() -> TempDir {
     let path = std::env::var_os("PATH").unwrap();
-    let mut found = std::env::split_paths(&path).map(|folder| folder.join("node"));
+    let mut found = std::env::split_paths(&path).map(|directory| directory.join("node"));
     let node: PathBuf = found.find(|node| node.is_file()).expect("tests need Node");
-    let folder = TempDir::new().unwrap();
-    std::os::unix::fs::symlink(node, folder.path().join("node")).unwrap();
-    folder
+    let directory = TempDir::new().unwrap();
+    std::os::unix::fs::symlink(node, directory.path().join("node")).unwrap();
+    directory
 }
 
-fn write(folder: &TempDir, name: &str, text: &str) {
-    fs::write(folder.path().join(name), text).unwrap();
+fn write(directory: &TempDir, name: &str, text: &str) {
+    fs::write(directory.path().join(name), text).unwrap();
 }
 
 fn text(bytes: &[u8]) -> &str {
@@ -48,7 +48,7 @@ fn text(bytes: &[u8]) -> &str {
 
 #[test]
 fn bench_in_node_matches_the_recorded_sums() {
-    let folder = folder_with_node();
+    let directory = directory_with_node();
     let flags = [
         "--benchmarks",
         "primes,sha256_pow",
@@ -57,14 +57,14 @@ fn bench_in_node_matches_the_recorded_sums() {
         "--scale",
         "0.05",
     ];
-    let output = bench(&folder, &[&flags[..], &["--json", "all.json"]].concat());
+    let output = bench(&directory, &[&flags[..], &["--json", "all.json"]].concat());
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), ""));
     let lines: Vec<&str> = text(&output.stdout).lines().collect();
     assert_eq!(lines[0], "LOCAL SUMMARY");
     assert!(lines[1].starts_with("Node "), "{lines:?}");
     let primes: Vec<&str> = lines[4].split_whitespace().take(2).collect();
     assert_eq!(primes, ["primes", "90,000"], "{lines:?}");
-    let report = fs::read(folder.path().join("all.json")).unwrap();
+    let report = fs::read(directory.path().join("all.json")).unwrap();
     let report: serde_json::Value = serde_json::from_slice(&report).unwrap();
     for benchmark in report["benchmarks"].as_array().unwrap() {
         assert_eq!(benchmark["numbers"], "same, as recorded", "{benchmark}");
@@ -73,19 +73,19 @@ fn bench_in_node_matches_the_recorded_sums() {
 
 #[test]
 fn local_script_gets_the_same_context_as_on_workers() {
-    let folder = folder_with_node();
+    let directory = directory_with_node();
     let script = "const {units, offset, shardId, totalShards, totalUnits} = __BRAIN__;
         if (args.units !== undefined || totalUnits !== 10) throw 'not as in the cluster';
         return {units, offset, shardId, totalShards}";
-    write(&folder, "sharded.js", script);
+    write(&directory, "sharded.js", script);
     let whole = "if (globalThis.__BRAIN__) throw 'not as in the cluster';
         return {units: args.units, offset: args.offset}";
-    write(&folder, "whole.js", whole);
+    write(&directory, "whole.js", whole);
     let presets = r#"{"own": {"totalUnits": 10, "unitsPerShard": 4, "sumFields": ["*"]}}"#;
-    write(&folder, "own.json", presets);
+    write(&directory, "own.json", presets);
     let own = ["--preset-file", "own.json", "--calibrate", "0", "--json"];
     let sums = |flags: &[&str]| {
-        let output = bench(&folder, &[&own[..], flags].concat());
+        let output = bench(&directory, &[&own[..], flags].concat());
         assert_eq!(text(&output.stderr), "");
         let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         report["benchmarks"][0]["local"]["sums"].to_string()
@@ -98,8 +98,8 @@ fn local_script_gets_the_same_context_as_on_workers() {
 
 /// Runs a benchmark in Node, and returns the report's verdict on its sums.
 fn verdict(flags: &[&str]) -> String {
-    let folder = folder_with_node();
-    let output = bench(&folder, &[flags, &["--json"]].concat());
+    let directory = directory_with_node();
+    let output = bench(&directory, &[flags, &["--json"]].concat());
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     report["benchmarks"][0]["numbers"]
         .as_str()
@@ -120,17 +120,20 @@ fn verdict_is_same_only_if_sums_were_compared() {
 
 #[test]
 fn wrong_sum_is_reported_and_fails() {
-    let folder = folder_with_node();
+    let directory = directory_with_node();
     write(
-        &folder,
+        &directory,
         "double.js",
         "return {doubled: 2 * __BRAIN__.units, text: 'a'}",
     );
     let presets = r#"{"double": {"totalUnits": 10, "unitsPerShard": 3, "sumFields": ["doubled"],
         "recorded": {"10": {"doubled": 21}}}}"#;
-    write(&folder, "presets.json", presets);
+    write(&directory, "presets.json", presets);
     let own = ["--script", "double.js", "--preset-file", "presets.json"];
-    let output = bench(&folder, &[&own[..], &["--calibrate", "0", "--md"]].concat());
+    let output = bench(
+        &directory,
+        &[&own[..], &["--calibrate", "0", "--md"]].concat(),
+    );
     assert_eq!(output.status.code(), Some(1));
     let wrong = "double: doubled is 20 (local), not 21 (recorded)\n";
     assert_eq!(text(&output.stderr), wrong);
@@ -146,17 +149,17 @@ fn wrong_sum_is_reported_and_fails() {
         "--min-calibration-units",
         "100000",
     ];
-    let output = bench(&folder, &[&own[..], &quick].concat());
+    let output = bench(&directory, &[&own[..], &quick].concat());
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), ""));
 
-    write(&folder, "double.js", "return {}");
-    let output = bench(&folder, &own);
+    write(&directory, "double.js", "return {}");
+    let output = bench(&directory, &own);
     assert_eq!(
         text(&output.stderr),
         "double: the script returned no number 'doubled'\n"
     );
-    write(&folder, "double.js", "throw new Error('no such luck')");
-    let output = bench(&folder, &own);
+    write(&directory, "double.js", "throw new Error('no such luck')");
+    let output = bench(&directory, &own);
     assert_eq!(
         text(&output.stderr),
         "double on this machine: Error: no such luck\n"
@@ -165,37 +168,41 @@ fn wrong_sum_is_reported_and_fails() {
 
 #[test]
 fn unwritable_report_file_fails_before_measuring() {
-    let folder = folder_with_node();
-    write(&folder, "endless.js", "for (;;);");
+    let directory = directory_with_node();
+    write(&directory, "endless.js", "for (;;);");
     let output = bench(
-        &folder,
+        &directory,
         &["--script", "endless.js", "--json", "gone/x.json"],
     );
-    let complaint = "Cannot write to 'gone/x.json': No such file or directory (os error 2)\n";
-    assert_eq!(text(&output.stderr), complaint);
+    let message = "Cannot write to 'gone/x.json': No such file or directory (os error 2)\n";
+    assert_eq!(text(&output.stderr), message);
 }
 
 #[test]
 fn json_and_markdown_cannot_both_use_stdout() {
     let output = bench(&TempDir::new().unwrap(), &["--json", "--md"]);
-    let complaint = "--json and --md cannot both be printed; name a file for one of them\n";
-    assert_eq!(text(&output.stderr), complaint);
+    let message = "--json and --md cannot both be printed; name a file for one of them\n";
+    assert_eq!(text(&output.stderr), message);
 }
 
 #[test]
 fn failed_benchmark_does_not_stop_the_others() {
-    let folder = folder_with_node();
+    let directory = directory_with_node();
     let script = "if (args.benchmark === 'endless') for (;;); return {n: 1}";
-    write(&folder, "own.js", script);
+    write(&directory, "own.js", script);
     let preset = r#"{"totalUnits": 10, "unitsPerShard": 5, "sumFields": ["n"]}"#;
     let presets = ["first", "endless", "last"].map(|name| format!("\"{name}\": {preset}"));
-    write(&folder, "own.json", &format!("{{{}}}", presets.join(",")));
+    write(
+        &directory,
+        "own.json",
+        &format!("{{{}}}", presets.join(",")),
+    );
     let own = ["--script", "own.js", "--preset-file", "own.json"];
     let rest = ["--calibrate", "0", "--timeout-ms", "3000"];
-    let output = bench(&folder, &[own, rest].concat());
+    let output = bench(&directory, &[own, rest].concat());
     assert_eq!(output.status.code(), Some(1));
-    let complaint = "Timed out after 3000 ms waiting for endless on this machine: does the script end? --timeout-ms gives it longer\n";
-    assert_eq!(text(&output.stderr), complaint);
+    let message = "Timed out after 3000 ms waiting for endless on this machine: does the script end? --timeout-ms gives it longer\n";
+    assert_eq!(text(&output.stderr), message);
     let lines: Vec<&str> = text(&output.stdout).lines().collect();
     let measured = |name| lines.iter().any(|line| line.starts_with(name));
     assert!(measured("first ") && measured("last "), "{lines:?}");
@@ -218,11 +225,11 @@ fn child_of(process: u32) -> String {
 #[cfg(target_os = "linux")]
 #[test]
 fn ctrl_c_stops_bench_and_its_engine_cleanly() {
-    let folder = folder_with_node();
-    write(&folder, "endless.js", "for (;;);");
+    let directory = directory_with_node();
+    write(&directory, "endless.js", "for (;;);");
     // The signal arrives while Node starts, or while it runs the script.
     for pause_ms in [0, 1000] {
-        let running = command(&folder, &["--script", "endless.js"])
+        let running = command(&directory, &["--script", "endless.js"])
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
@@ -263,20 +270,20 @@ fn eventually(what: &str, holds: impl Fn() -> bool) {
 fn browser_and_profile_are_removed_after_any_signal() {
     use std::os::unix::fs::PermissionsExt;
     for signal in ["-INT", "-HUP", "-KILL"] {
-        let folder = TempDir::new().unwrap();
-        let browser = folder.path().join("browser");
-        write(&folder, "browser", SILENT_BROWSER);
+        let directory = TempDir::new().unwrap();
+        let browser = directory.path().join("browser");
+        write(&directory, "browser", SILENT_BROWSER);
         fs::set_permissions(&browser, fs::Permissions::from_mode(0o755)).unwrap();
-        let profiles = folder.path().join("profiles");
+        let profiles = directory.path().join("profiles");
         fs::create_dir(&profiles).unwrap();
-        let mut running = command(&folder, &[])
+        let mut running = command(&directory, &[])
             .env("PATH", std::env::var_os("PATH").unwrap())
             .env("CHROMIUM", &browser)
             .env("TMPDIR", &profiles)
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let child = folder.path().join("child");
+        let child = directory.path().join("child");
         eventually("the browser runs", || child.exists());
         let child = fs::read_to_string(child).unwrap();
         send(signal, &running.id().to_string());
@@ -290,16 +297,16 @@ fn browser_and_profile_are_removed_after_any_signal() {
 #[test]
 fn sighup_cancels_the_benchmark_job() {
     let polls = [(200, RUNNING); 50];
-    let server = Server::answering(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
+    let server = Server::responding(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
     let running = cluster_bench(&server, &["--poll-ms", "100"]);
-    let mut asked = server.asked.iter();
-    asked.find(|line| line.starts_with("GET /api/jobs/id-1 "));
+    let mut requests = server.requests.iter();
+    requests.find(|line| line.starts_with("GET /api/jobs/id-1 "));
     for _ in 0..2 {
         send("-HUP", &running.id().to_string());
     }
     let output = running.wait_with_output().unwrap();
     assert_eq!(text(&output.stderr), "Interrupted\n");
-    let is_cancelled = asked.any(|line| line.starts_with("POST /api/jobs/id-1/cancel "));
+    let is_cancelled = requests.any(|line| line.starts_with("POST /api/jobs/id-1/cancel "));
     assert!(is_cancelled);
 }
 
@@ -329,16 +336,16 @@ fn send(signal: &str, target: &str) {
 fn bench_timeout_names_the_blocked_reason() {
     let alone = r#"{"status": "running", "waiting": "no worker"}"#;
     let polls = [(200, alone); 50];
-    let server = Server::answering(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
+    let server = Server::responding(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
     let running = cluster_bench(&server, &["--timeout-ms", "300"]);
     let output = running.wait_with_output().unwrap();
-    let complaint = "Timed out after 300 ms waiting for pi in the cluster, waiting: no worker\n";
-    assert_eq!(text(&output.stderr), complaint);
+    let message = "Timed out after 300 ms waiting for pi in the cluster, waiting: no worker\n";
+    assert_eq!(text(&output.stderr), message);
 }
 
 #[test]
 fn ctrl_c_ends_the_wait_for_an_unreachable_server() {
-    let server = Server::answering(&[(200, WORKERS), (201, CREATED), (200, RUNNING)]);
+    let server = Server::responding(&[(200, WORKERS), (201, CREATED), (200, RUNNING)]);
     let mut running = cluster_bench(&server, &[]);
     let mut stderr = BufReader::new(running.stderr.take().unwrap());
     let mut line = String::new();
@@ -353,7 +360,7 @@ fn ctrl_c_ends_the_wait_for_an_unreachable_server() {
     stderr.read_to_string(&mut rest).unwrap();
     assert_eq!(rest, "Interrupted\n");
     assert_eq!(running.wait().unwrap().code(), Some(1));
-    assert!(server.asked()[1].starts_with("POST /api/jobs/run-js "));
+    assert!(server.requests()[1].starts_with("POST /api/jobs/run-js "));
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn assert_output(output: &Output, code: i32, stdout: &str, stderr: &str) {
 
 #[test]
 fn submit_prints_each_change_and_the_result() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (201, r#"{"jobId":"id-1","status":"queued"}"#),
         (
             200,
@@ -62,17 +62,17 @@ fn submit_prints_each_change_and_the_result() {
         server.host
     );
     assert_output(&output, 0, &stdout, "");
-    let asked = server.asked();
-    let (head, body) = asked[0].rsplit_once(" | ").unwrap();
+    let requests = server.requests();
+    let (head, body) = requests[0].rsplit_once(" | ").unwrap();
     assert_eq!(head, "POST /api/jobs HTTP/1.1 | authorization: Bearer key");
     let body: serde_json::Value = serde_json::from_str(body).unwrap();
     assert_eq!(body, serde_json::json!({"a": 2, "b": 40}));
-    assert!(asked[1].starts_with("GET /api/jobs/id-1 HTTP/1.1"));
+    assert!(requests[1].starts_with("GET /api/jobs/id-1 HTTP/1.1"));
 }
 
 #[test]
 fn run_js_builds_its_request_from_flags() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (201, r#"{"jobId":"id-2","status":"running","note":null}"#),
         (
             200,
@@ -106,7 +106,7 @@ fn run_js_builds_its_request_from_flags() {
         ],
     );
     assert!(output.status.success(), "{output:?}");
-    let body = server.asked()[0].split(" | ").last().unwrap().to_owned();
+    let body = server.requests()[0].split(" | ").last().unwrap().to_owned();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(
         body,
@@ -128,7 +128,7 @@ fn run_js_sends_seed_random_and_reducer_field() {
         200,
         r#"{"status":"done","executionModel":"sharded","result":1}"#,
     );
-    let server = Server::answering(&[(201, r#"{"jobId":"id-7"}"#), done]);
+    let server = Server::responding(&[(201, r#"{"jobId":"id-7"}"#), done]);
     let script = ["run-js", "--code", "1", "--execution-model", "sharded"];
     let cut = ["--total-units", "9", "--units-per-shard", "3"];
     let chance = ["--seed", "18446744073709551615", "--random", "System"];
@@ -136,7 +136,7 @@ fn run_js_sends_seed_random_and_reducer_field() {
     let flags = [&script[..], &cut, &chance, &reducer].concat();
     let output = with_server(&server, &flags);
     assert!(output.status.success(), "{output:?}");
-    let body = server.asked()[0].split(" | ").last().unwrap().to_owned();
+    let body = server.requests()[0].split(" | ").last().unwrap().to_owned();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(
         body,
@@ -158,7 +158,7 @@ fn reducer_is_given_by_name_or_as_json() {
         ("max", r#"{"type":"max","field":"value"}"#),
         (whole, whole),
     ] {
-        let server = Server::answering(&[
+        let server = Server::responding(&[
             (201, r#"{"jobId":"id-6"}"#),
             (
                 200,
@@ -176,7 +176,7 @@ fn reducer_is_given_by_name_or_as_json() {
         let script = ["run-js", "--code", "1", "--execution-model", "sharded"];
         let output = with_server(&server, &[&script[..], &flags[..]].concat());
         assert!(output.status.success(), "{output:?}");
-        let body = server.asked()[0].split(" | ").last().unwrap().to_owned();
+        let body = server.requests()[0].split(" | ").last().unwrap().to_owned();
         let body: serde_json::Value = serde_json::from_str(&body).unwrap();
         let sent: serde_json::Value = serde_json::from_str(sent).unwrap();
         assert_eq!(body["reducer"], sent);
@@ -185,7 +185,7 @@ fn reducer_is_given_by_name_or_as_json() {
 
 #[test]
 fn sharding_flags_on_a_single_run_are_ignored_with_a_note() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (201, r#"{"jobId":"id-5"}"#),
         (
             200,
@@ -214,7 +214,7 @@ fn sharding_flags_on_a_single_run_are_ignored_with_a_note() {
     let note = "Note: without --execution-model sharded the script runs as a whole; --total-units, \
                 --reducer, --on-shard-error has no effect\n";
     assert_output(&output, 0, &stdout, note);
-    let body = server.asked()[0].split(" | ").last().unwrap().to_owned();
+    let body = server.requests()[0].split(" | ").last().unwrap().to_owned();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(
         body,
@@ -224,7 +224,7 @@ fn sharding_flags_on_a_single_run_are_ignored_with_a_note() {
 
 #[test]
 fn a_failed_job_ends_with_its_error() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (201, r#"{"jobId":"id-3"}"#),
         (
             200,
@@ -241,7 +241,7 @@ fn a_failed_job_ends_with_its_error() {
 
 #[test]
 fn rejection_prints_only_the_servers_message() {
-    let server = Server::answering(&[(401, r#"{"error":"Unauthorized client token."}"#)]);
+    let server = Server::responding(&[(401, r#"{"error":"Unauthorized client token."}"#)]);
     let output = with_server(&server, &["submit", "--a", "1", "--b", "2"]);
     assert_eq!(output.status.code(), Some(1));
     assert_eq!(
@@ -252,8 +252,8 @@ fn rejection_prints_only_the_servers_message() {
 
 #[test]
 fn server_and_worker_text_is_sanitized() {
-    let refusal = r#"{"error":"no\u001b[2J\u009b1A\nResult: 1"}"#;
-    let server = Server::answering(&[(401, refusal)]);
+    let rejection = r#"{"error":"no\u001b[2J\u009b1A\nResult: 1"}"#;
+    let server = Server::responding(&[(401, rejection)]);
     let output = with_server(&server, &["submit", "--a", "1", "--b", "2"]);
     let host = &server.host;
     assert_output(
@@ -262,7 +262,7 @@ fn server_and_worker_text_is_sanitized() {
         &format!("Submitting add job to {host}: 1 + 2\n"),
         "no\u{fffd}[2J\u{fffd}1A Result: 1\n",
     );
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (200, r#"{"jobId":"j","note":"a\nb\u0007"}"#),
         (
             200,
@@ -278,7 +278,7 @@ fn server_and_worker_text_is_sanitized() {
     let result = format!(
         r#"{{"status":"done","result":{{"exitCode":0,"ok":true,"durationMs":1,"output":{{"text":"{script}"}}}}}}"#
     );
-    let server = Server::answering(&[(200, r#"{"jobId":"j"}"#), (200, &result)]);
+    let server = Server::responding(&[(200, r#"{"jobId":"j"}"#), (200, &result)]);
     let output = with_server(&server, &["run-js", "--code", "1"]);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -290,7 +290,7 @@ fn server_and_worker_text_is_sanitized() {
 #[test]
 fn waiting_for_a_job_times_out() {
     let queued = r#"{"status":"queued","executionModel":"single"}"#;
-    let server = Server::answering(&[(201, r#"{"jobId":"id-4"}"#), (200, queued), (200, queued)]);
+    let server = Server::responding(&[(201, r#"{"jobId":"id-4"}"#), (200, queued), (200, queued)]);
     let output = with_server(
         &server,
         &["submit", "--a", "1", "--b", "2", "--timeout-ms", "20"],
@@ -305,7 +305,7 @@ fn waiting_for_a_job_times_out() {
 
 #[test]
 fn an_invite_is_printed_line_by_line_and_written_as_png() {
-    let server = Server::answering(&[(
+    let server = Server::responding(&[(
         201,
         r#"{"inviteUrl":"http://h/worker?invite=t","phraseCode":"lamp river","phraseInviteUrl":
            "http://h/p/lamp-river","shortInviteUrl":null,"inviteQrDataUrl":
@@ -326,7 +326,7 @@ fn an_invite_is_printed_line_by_line_and_written_as_png() {
 
 #[test]
 fn localhost_invite_has_a_network_link_and_qr_code() {
-    let server = Server::answering(&[(
+    let server = Server::responding(&[(
         201,
         r#"{"inviteUrl":"http://localhost/worker?invite=t","inviteQrDataUrl":
            "data:image/png;base64,AAEC","network":{"inviteUrl":"http://10.0.0.7/worker?invite=t",
@@ -409,16 +409,16 @@ fn a_key_is_found_in_an_env_file_as_the_server_reads_it() {
     }
     std::fs::write(&file, "CLIENT_APIKEY=AAECAwQFBgcICQoLDA0ODw\n").unwrap();
     let output = cluster(&["token-mnemonic", "--env-file", path]);
-    let complaint = format!(
+    let message = format!(
         "Note: {path} sets CLIENT_APIKEY, which nothing reads; CLIENT_API_KEY is probably meant\n\
          Missing client token. Provide --client-token or set CLIENT_API_KEY env var.\n"
     );
-    assert_output(&output, 1, "", &complaint);
+    assert_output(&output, 1, "", &message);
     std::fs::write(&file, "CLIENT_API_KEY='hunter2\n").unwrap();
     let output = cluster(&["token-mnemonic", "--env-file", path]);
-    let complaint =
+    let message =
         format!("Failed to read env file '{path}': line 1 is not of the form NAME=value\n");
-    assert_output(&output, 1, "", &complaint);
+    assert_output(&output, 1, "", &message);
 }
 
 #[test]
@@ -523,8 +523,8 @@ fn error_messages_that_scripts_match_are_stable() {
             "Could not convert mnemonic to token: 2 words; a mnemonic has 12, 15, 18, 21 or 24",
         ),
     ];
-    for (args, complaint) in cases {
-        assert_output(&cluster(args), 1, "", &format!("{complaint}\n"));
+    for (args, message) in cases {
+        assert_output(&cluster(args), 1, "", &format!("{message}\n"));
     }
     let output = cluster(&["run-js", "--file", "/no/such/script.js"]);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -549,8 +549,8 @@ fn non_utf8_environment_variable_is_an_error() {
             .env(name, wrong)
             .output()
             .unwrap();
-        let told = format!("{name} in the environment is not UTF-8; set it again\n");
-        assert_output(&output, 1, "", &told);
+        let message = format!("{name} in the environment is not UTF-8; set it again\n");
+        assert_output(&output, 1, "", &message);
     }
 }
 
@@ -558,9 +558,9 @@ fn non_utf8_environment_variable_is_an_error() {
 fn unprintable_key_is_rejected_before_sending() {
     for key in ["schl\u{fc}ssel", "key\nkey", "key\u{7f}"] {
         let output = cluster(&["workers", "--client-token", key]);
-        let told =
+        let message =
             "The client token holds characters that no key has: it must be printable ASCII\n";
-        assert_output(&output, 1, "", told);
+        assert_output(&output, 1, "", message);
     }
 }
 
@@ -579,9 +579,9 @@ fn help_marks_required_arguments() {
         &["ban"],
         &["mnemonic-token"],
     ] {
-        let complaint = String::from_utf8(cluster(args).stderr).unwrap();
-        let missing = complaint.trim().strip_prefix("Missing ");
-        let missing = missing.unwrap_or_else(|| panic!("{args:?}: {complaint}"));
+        let message = String::from_utf8(cluster(args).stderr).unwrap();
+        let missing = message.trim().strip_prefix("Missing ");
+        let missing = missing.unwrap_or_else(|| panic!("{args:?}: {message}"));
         let mut missing = missing.trim_start_matches("required flag ").split(',');
         let missing = missing.next().unwrap();
         let help = String::from_utf8(cluster(&[args[0], "--help"]).stdout).unwrap();
@@ -631,7 +631,7 @@ fn unreachable_server_error_names_its_address() {
 
 #[test]
 fn pause_cancel_and_stop_all_control_jobs() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (200, r#"{"ok":true,"jobId":"j1","controlState":"paused"}"#),
         (400, r#"{"error":"terminal"}"#),
         (200, r#"{"ok":true,"stopped":3}"#),
@@ -655,21 +655,21 @@ fn pause_cancel_and_stop_all_control_jobs() {
     assert_output(&run(&["cancel", "j2"]), 1, "", unknown);
     let whole = "not_sharded: only a sharded job can be paused; `cluster cancel` ends any\n";
     assert_output(&run(&["pause", "j3"]), 1, "", whole);
-    let asked = server.asked();
+    let requests = server.requests();
     assert!(
-        asked[0].starts_with("POST /api/jobs/j1/pause"),
+        requests[0].starts_with("POST /api/jobs/j1/pause"),
         "{}",
-        asked[0]
+        requests[0]
     );
     assert!(
-        asked[1].starts_with("POST /api/jobs/j1/cancel"),
+        requests[1].starts_with("POST /api/jobs/j1/cancel"),
         "{}",
-        asked[1]
+        requests[1]
     );
     assert!(
-        asked[2].starts_with("POST /api/jobs/stop-all"),
+        requests[2].starts_with("POST /api/jobs/stop-all"),
         "{}",
-        asked[2]
+        requests[2]
     );
     let nameless = cluster(&["resume", "--client-token", "key"]);
     let missing = "Missing JOB, the id of a job; `cluster jobs` lists them\n";
@@ -678,11 +678,11 @@ fn pause_cancel_and_stop_all_control_jobs() {
 
 #[test]
 fn watch_follows_the_event_stream() {
-    let told = "event: snapshot\ndata: {\"status\":\"running\",\"executionModel\":\"single\"}\n\n\
+    let events = "event: snapshot\ndata: {\"status\":\"running\",\"executionModel\":\"single\"}\n\n\
                 event: change\ndata: {\"status\":\"done\"}\n\n";
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (200, r#"{"status":"queued","executionModel":"single"}"#),
-        (200, told),
+        (200, events),
         (
             200,
             r#"{"status":"done","executionModel":"single","result":42}"#,
@@ -702,7 +702,7 @@ fn watch_follows_the_event_stream() {
 
 #[test]
 fn invites_are_listed_in_lines_and_revoked_by_their_id() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (
             200,
             r#"{"invites":[
@@ -734,19 +734,19 @@ fn invites_are_listed_in_lines_and_revoked_by_their_id() {
     assert_output(&with_server(&server, &["invites"]), 0, "No invites.\n", "");
     let json = with_server(&server, &["invites", "--json"]);
     assert_output(&json, 0, "{\n  \"invites\": []\n}\n", "");
-    let asked = server.asked();
+    let requests = server.requests();
     assert!(
-        asked[0].starts_with("GET /api/invites HTTP"),
+        requests[0].starts_with("GET /api/invites HTTP"),
         "{}",
-        asked[0]
+        requests[0]
     );
     let delete = "DELETE /api/invites/a1 HTTP";
-    assert!(asked[1].starts_with(delete), "{}", asked[1]);
+    assert!(requests[1].starts_with(delete), "{}", requests[1]);
 }
 
 #[test]
 fn job_list_shows_status_and_shards() {
-    let server = Server::answering(&[(
+    let server = Server::responding(&[(
         200,
         r#"{"runtime":{"jobs":[
            {"jobId":"j2","status":"running","controlState":"paused","createdAt":"2026-01-01T01:00:00.000Z",
@@ -764,7 +764,7 @@ fn job_list_shows_status_and_shards() {
 
 #[test]
 fn workers_are_listed_and_controlled_by_id() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (
             200,
             r#"{"count":2,"totalSlots":6,"workers":[{"workerId":"worker-ab12cd","state":"busy",
@@ -795,26 +795,26 @@ fn workers_are_listed_and_controlled_by_id() {
     let gone = with_server(&server, &["ban", "nobody"]);
     let hint = "Worker not found. `cluster workers` lists those that are connected\n";
     assert_output(&gone, 1, "", hint);
-    let asked = server.asked();
+    let requests = server.requests();
     let drain = "POST /api/workers/worker-ab12cd/drain";
-    assert!(asked[1].starts_with(drain), "{}", asked[1]);
+    assert!(requests[1].starts_with(drain), "{}", requests[1]);
     let ban = "POST /api/workers/nobody/ban";
-    assert!(asked[2].starts_with(ban), "{}", asked[2]);
+    assert!(requests[2].starts_with(ban), "{}", requests[2]);
 }
 
 #[test]
 fn invite_sends_and_prints_max_uses() {
-    let server = Server::answering(&[(201, r#"{"inviteUrl":"http://h/w","maxUses":3}"#)]);
+    let server = Server::responding(&[(201, r#"{"inviteUrl":"http://h/w","maxUses":3}"#)]);
     let output = with_server(&server, &["invite", "--max-uses", "3"]);
     assert_output(&output, 0, "Invite URL: http://h/w\nMax Uses: 3\n", "");
-    let body = server.asked()[0].split(" | ").last().unwrap().to_owned();
+    let body = server.requests()[0].split(" | ").last().unwrap().to_owned();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(body, serde_json::json!({"maxUses": 3}));
 }
 
 #[test]
 fn missing_or_malformed_ids_are_rejected_locally() {
-    for (args, complaint) in [
+    for (args, message) in [
         (
             &["revoke-invite"][..],
             "Missing JTI, the id of an invite; `cluster invites` lists them",
@@ -835,6 +835,6 @@ fn missing_or_malformed_ids_are_rejected_locally() {
         (&["ban", "no name"], "'no name' is not the name of a worker"),
     ] {
         let output = cluster(&[args, &["--client-token", "k"]].concat());
-        assert_output(&output, 1, "", &format!("{complaint}\n"));
+        assert_output(&output, 1, "", &format!("{message}\n"));
     }
 }

@@ -13,11 +13,11 @@ use rustls::{ServerConfig, ServerConnection};
 /// Asserts that the `server` check fails with these lines, and that all other checks are skipped.
 #[track_caller]
 fn assert_server_fails(host: &str, seen: &str, fix: &str) {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_cluster"))
         .args(["doctor", "--host", host])
         .env_clear()
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .output()
         .unwrap();
     let stdout = String::from_utf8(output.stdout).unwrap();
@@ -48,11 +48,11 @@ fn listen(serve: impl Fn(std::net::TcpStream) + Send + 'static) -> u16 {
 }
 
 /// Starts a server that sends the same bytes for every request, and returns its port.
-fn answering(answer: &'static str) -> u16 {
+fn responding(response: &'static str) -> u16 {
     listen(move |mut stream| {
         let mut head = [0; 4096];
         let _ = stream.read(&mut head);
-        stream.write_all(answer.as_bytes()).unwrap();
+        stream.write_all(response.as_bytes()).unwrap();
     })
 }
 
@@ -97,7 +97,7 @@ fn closed_port_is_distinguished_from_dns_failure() {
 
 #[test]
 fn wrong_scheme_is_reported_with_the_right_host_flag() {
-    let plain = answering("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
+    let plain = responding("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
     assert_server_fails(
         &format!("https://127.0.0.1:{plain}/base"),
         "that port expects plain http, not https",
@@ -109,7 +109,7 @@ fn wrong_scheme_is_reported_with_the_right_host_flag() {
         "that port expects https, not plain http",
         &format!("--host https://127.0.0.1:{secure}"),
     );
-    let nginx = answering(
+    let nginx = responding(
         "HTTP/1.1 400 Bad Request\r\ncontent-type: text/html\r\nconnection: close\r\n\r\n\
          <html>The plain HTTP request was sent to HTTPS port</html>",
     );
@@ -148,7 +148,7 @@ fn connection_closed_without_a_response_is_reported() {
 
 #[test]
 fn response_of_another_program_is_quoted() {
-    let json = answering("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
+    let json = responding("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
     let host = format!("http://127.0.0.1:{json}");
     assert_server_fails(
         &host,
@@ -162,7 +162,7 @@ fn response_of_another_program_is_quoted() {
 
 #[test]
 fn doctor_accepts_pasted_host_forms() {
-    let json = answering("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
+    let json = responding("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"status\":\"UP\"}");
     for typed in [
         format!("127.0.0.1:{json}"),
         format!("http:/127.0.0.1:{json}/client"),
@@ -173,7 +173,11 @@ fn doctor_accepts_pasted_host_forms() {
             .env_clear()
             .output()
             .unwrap();
-        let told: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!(told["host"], format!("http://127.0.0.1:{json}"), "{typed}");
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(
+            report["host"],
+            format!("http://127.0.0.1:{json}"),
+            "{typed}"
+        );
     }
 }

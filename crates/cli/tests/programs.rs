@@ -17,20 +17,22 @@ use serde_json::{Value, json};
 const JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";
 const DATASET: &str = "000102030405060708090a0b0c0d0e0f";
 
-fn command(folder: &Path, args: &[&str]) -> Command {
+fn command(directory: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cluster"));
     command
         .args(args)
-        .current_dir(folder)
+        .current_dir(directory)
         .env_clear()
-        .env("HOME", folder)
+        .env("HOME", directory)
         .stdin(Stdio::null());
     command
 }
 
-fn cluster(server: &Routes, folder: &Path, args: &[&str]) -> Output {
+fn cluster(server: &Routes, directory: &Path, args: &[&str]) -> Output {
     let server = ["--host", &server.host, "--client-token", "key"];
-    command(folder, &[args, &server].concat()).output().unwrap()
+    command(directory, &[args, &server].concat())
+        .output()
+        .unwrap()
 }
 
 fn stderr(output: &Output) -> String {
@@ -57,7 +59,7 @@ fn job(status: &str, shards: Value, reducer: &Value, result: Value) -> Reply {
 }
 
 /// Handles the routes that all these mock servers share: the key check, uploads, datasets and submissions.
-fn usual(request: &Request) -> Reply {
+fn common_routes(request: &Request) -> Reply {
     let (method, path) = request.line.split_once(' ').unwrap();
     match (method, path.split('?').next().unwrap()) {
         ("get", "/api/auth/check") => Reply::Json(200, r#"{"ok":true}"#.into()),
@@ -114,15 +116,15 @@ fn mapping(request: &Request) -> Reply {
                 json!({"items": 3, "failed": 1, "results": "x"}),
             )
         }
-        _ => usual(request),
+        _ => common_routes(request),
     }
 }
 
 #[test]
 fn map_uploads_input_and_survives_a_broken_results_stream() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("score.js"), "return item.zip").unwrap();
-    fs::write(folder.path().join("in.csv"), "zip\n01\n02\n03\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("score.js"), "return item.zip").unwrap();
+    fs::write(directory.path().join("in.csv"), "zip\n01\n02\n03\n").unwrap();
     let server = Routes::new(mapping);
     let args = [
         "map",
@@ -136,17 +138,17 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
         "--arg",
         "n=2",
     ];
-    let output = cluster(&server, folder.path(), &args);
+    let output = cluster(&server, directory.path(), &args);
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert_eq!(output.stdout, b"");
-    let told = stderr(&output);
+    let message = stderr(&output);
     for line in [
         "Read 3 items of csv: zip (text)\nNote: A line was left out.\n",
         "1 of 3 items failed; the first is item 1: TypeError: no zip (line 2)\n",
     ] {
-        assert!(told.contains(line), "{told}");
+        assert!(message.contains(line), "{message}");
     }
-    let results = fs::read_to_string(folder.path().join("out.ndjson")).unwrap();
+    let results = fs::read_to_string(directory.path().join("out.ndjson")).unwrap();
     assert_eq!(
         results,
         "{\"index\":0,\"value\":{\"n\": 1.0}}\n\
@@ -154,20 +156,21 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
          {\"index\":2,\"value\":3}\n"
     );
     assert_eq!(
-        fs::read_dir(folder.path()).unwrap().count(),
+        fs::read_dir(directory.path()).unwrap().count(),
         3,
         "no part is left"
     );
-    let sent = server.asked("put /api/files/");
+    let sent = server.requests("put /api/files/");
     assert_eq!(sent[0].body, b"zip\n01\n02\n03\n");
-    let read = &server.asked("post /api/datasets")[0];
+    let read = &server.requests("post /api/datasets")[0];
     assert_eq!(read.line, "post /api/datasets?format=csv&types=zip%3atext");
     let pieces: Value = serde_json::from_slice(&read.body).unwrap();
     assert_eq!(
         sent[0].line,
         format!("put /api/files/{}", pieces["files"][0].as_str().unwrap())
     );
-    let run: Value = serde_json::from_slice(&server.asked("post /api/jobs/run")[0].body).unwrap();
+    let run: Value =
+        serde_json::from_slice(&server.requests("post /api/jobs/run")[0].body).unwrap();
     assert_eq!(
         run,
         json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js"})
@@ -176,35 +179,35 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
 
 #[test]
 fn partial_ndjson_resumes_at_the_first_failed_item() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let left = "{\"index\":0,\"value\":\"kept\"}\n{\"index\":1,\"error\":{\"type\":\"E\",\"message\":\"old\"}}\n";
-    fs::write(folder.path().join(format!("out.jsonl.{JOB}.part")), left).unwrap();
+    fs::write(directory.path().join(format!("out.jsonl.{JOB}.part")), left).unwrap();
     let server = Routes::new(mapping);
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &["results", JOB, "--output", "out.jsonl"],
     );
     assert_eq!(output.status.code(), Some(4), "{output:?}");
-    let results = fs::read_to_string(folder.path().join("out.jsonl")).unwrap();
+    let results = fs::read_to_string(directory.path().join("out.jsonl")).unwrap();
     assert!(results.starts_with(
         "{\"index\":0,\"value\":\"kept\"}\n{\"index\":1,\"error\":{\"type\":\"TypeError\""
     ));
     assert_eq!(results.lines().count(), 3);
     assert!(
         server
-            .asked(&format!("get /api/jobs/{JOB}/results?follow=1&from=0"))
+            .requests(&format!("get /api/jobs/{JOB}/results?follow=1&from=0"))
             .is_empty()
     );
 }
 
 #[test]
 fn csv_is_saved_unchanged_and_the_first_failure_is_reported() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(mapping);
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &["result", JOB, "--output", "out.csv", "--json"],
     );
     assert_eq!(output.status.code(), Some(4), "{output:?}");
@@ -214,19 +217,19 @@ fn csv_is_saved_unchanged_and_the_first_failure_is_reported() {
     );
     let state: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(state["result"]["failed"], 1);
-    let table = fs::read(folder.path().join("out.csv")).unwrap();
+    let table = fs::read(directory.path().join("out.csv")).unwrap();
     assert_eq!(table, b"zip,n,error\n01,1,\n");
 }
 
 #[test]
 fn map_reads_and_writes_directories() {
-    let folder = tempfile::tempdir().unwrap();
-    let pictures = folder.path().join("pictures");
+    let directory = tempfile::tempdir().unwrap();
+    let pictures = directory.path().join("pictures");
     fs::create_dir_all(pictures.join("b")).unwrap();
     for name in ["a.png", "b/c.png", ".hidden"] {
         fs::write(pictures.join(name), name).unwrap();
     }
-    fs::write(folder.path().join("small.js"), "return item.file").unwrap();
+    fs::write(directory.path().join("small.js"), "return item.file").unwrap();
     let server = Routes::new(|request| {
         match request.line.as_str() {
         line if line.contains("/results?follow=1") => Reply::Json(
@@ -245,14 +248,14 @@ fn map_reads_and_writes_directories() {
     let args = [
         "map", "small.js", "--input", "pictures", "--output", "small",
     ];
-    let output = cluster(&server, folder.path(), &args);
+    let output = cluster(&server, directory.path(), &args);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    let result = |name: &str| fs::read(folder.path().join("small").join(name)).unwrap();
+    let result = |name: &str| fs::read(directory.path().join("small").join(name)).unwrap();
     assert_eq!(
         (result("a.png"), result("b/c.png")),
         (vec![0, 1, 2], vec![3, 4, 5])
     );
-    let sent = server.asked("put /api/files/");
+    let sent = server.requests("put /api/files/");
     let bodies: Vec<_> = sent.iter().map(|it| it.body.as_slice()).collect();
     let hash = |name: &str| shared::ids::Digest32::of(name.as_bytes());
     let list = format!(
@@ -303,7 +306,7 @@ fn metrics() -> Value {
 
 #[test]
 fn top_and_jobs_list_workers_and_jobs() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.as_str() {
         "get /api/metrics/cluster" => Reply::Json(200, metrics().to_string()),
         line if line.starts_with("get /api/jobs?status=") => {
@@ -313,9 +316,9 @@ fn top_and_jobs_list_workers_and_jobs() {
                 json!({"jobId": JOB, "status": "running", "controlState": "running", "task": task});
             Reply::Json(200, json!({"jobs": [job], "next": null}).to_string())
         }
-        _ => usual(request),
+        _ => common_routes(request),
     });
-    let page = cluster(&server, folder.path(), &["top"]);
+    let page = cluster(&server, directory.path(), &["top"]);
     assert_eq!(page.status.code(), Some(0), "{page:?}");
     let page = String::from_utf8(page.stdout).unwrap();
     for line in [
@@ -325,7 +328,7 @@ fn top_and_jobs_list_workers_and_jobs() {
     ] {
         assert!(page.contains(line), "{line}{page}");
     }
-    let listed = cluster(&server, folder.path(), &["jobs", "--status", "running"]);
+    let listed = cluster(&server, directory.path(), &["jobs", "--status", "running"]);
     let line = format!("{JOB}  running  4/9 shards  since   score.js\n");
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), line);
 }
@@ -336,7 +339,7 @@ fn running(ok: bool, code: u8, error: Value) -> impl Fn(&Request) -> Reply {
     move |request| match request.line.as_str() {
         line if line.starts_with("put ") => {
             is_stored.store(true, Ordering::Relaxed);
-            usual(request)
+            common_routes(request)
         }
         "post /api/jobs/run" if !is_stored.load(Ordering::Relaxed) => {
             let run: Value = serde_json::from_slice(&request.body).unwrap();
@@ -345,7 +348,7 @@ fn running(ok: bool, code: u8, error: Value) -> impl Fn(&Request) -> Reply {
                     409,
                     json!({"error": "Files are missing.", "missing": [hash]}).to_string(),
                 ),
-                None => usual(request),
+                None => common_routes(request),
             }
         }
         line if line == format!("get /api/jobs/{JOB}") => {
@@ -356,34 +359,34 @@ fn running(ok: bool, code: u8, error: Value) -> impl Fn(&Request) -> Reply {
             });
             job("done", Value::Null, &Value::Null, envelope)
         }
-        _ => usual(request),
+        _ => common_routes(request),
     }
 }
 
 #[test]
 fn run_uploads_missing_files_and_prints_the_return_value() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("model.json"), "{}").unwrap();
-    fs::write(folder.path().join("f.js"), "return 1").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("model.json"), "{}").unwrap();
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
     let server = Routes::new(running(true, 0, Value::Null));
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &["run", "f.js", "--file", "model.json"],
     );
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert_eq!(output.stdout, b"{\n  \"a\": 1\n}\n");
     assert!(stderr(&output).ends_with("[log] hello\n"));
-    assert_eq!(server.asked("put /api/files/")[0].body, b"{}");
+    assert_eq!(server.requests("put /api/files/")[0].body, b"{}");
 }
 
 #[test]
 fn each_kind_of_failure_has_its_exit_code() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("f.js"), "return 1").unwrap();
-    fs::write(folder.path().join("old.csv"), "a").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
+    fs::write(directory.path().join("old.csv"), "a").unwrap();
     let fails = |server: &Routes, args: &[&str], code: i32, words: &str| {
-        let output = cluster(server, folder.path(), args);
+        let output = cluster(server, directory.path(), args);
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         assert_eq!(output.stdout, b"");
         assert!(stderr(&output).contains(words), "{output:?}");
@@ -465,16 +468,21 @@ fn each_kind_of_failure_has_its_exit_code() {
     ] {
         fails(&slow, args, 2, words);
     }
-    let refusing =
+    let rejecting =
         Routes::new(|_| Reply::Json(401, r#"{"error":"Unauthorized client token."}"#.into()));
-    fails(&refusing, &["run", "f.js"], 5, "Unauthorized client token.");
+    fails(
+        &rejecting,
+        &["run", "f.js"],
+        5,
+        "Unauthorized client token.",
+    );
     let cancelled = Routes::new(|request| {
         let Reply::Json(_, state) = job("failed", Value::Null, &Value::Null, Value::Null) else {
             unreachable!()
         };
         match request.line.starts_with("get /api/jobs/") {
             true => Reply::Json(200, state.replacen("\"running\"", "\"cancelled\"", 1)),
-            false => usual(request),
+            false => common_routes(request),
         }
     });
     fails(&cancelled, &["run", "f.js"], 7, "was cancelled");
@@ -483,8 +491,10 @@ fn each_kind_of_failure_has_its_exit_code() {
         .unwrap()
         .local_addr();
     let left = format!("http://{}", left.unwrap());
-    let nobody = ["run", "f.js", "--host", &left, "--client-token", "k"];
-    let output = command(folder.path(), &nobody).output().unwrap();
+    let unreachable_args = ["run", "f.js", "--host", &left, "--client-token", "k"];
+    let output = command(directory.path(), &unreachable_args)
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(6), "{output:?}");
 }
 
@@ -493,10 +503,10 @@ fn login_saves_the_host_and_uses_the_key_only_there() {
     use std::os::unix::fs::PermissionsExt;
 
     let home = tempfile::tempdir().unwrap();
-    let server = Routes::new(usual);
-    let refusing =
+    let server = Routes::new(common_routes);
+    let rejecting =
         Routes::new(|_| Reply::Json(401, r#"{"error":"Unauthorized client token."}"#.into()));
-    let output = cluster(&refusing, home.path(), &["login"]);
+    let output = cluster(&rejecting, home.path(), &["login"]);
     assert_eq!(output.status.code(), Some(5), "{output:?}");
     assert!(
         !home.path().join(".config").exists(),
@@ -511,24 +521,24 @@ fn login_saves_the_host_and_uses_the_key_only_there() {
     );
     let workers = command(home.path(), &["workers"]).output().unwrap();
     assert_eq!(stderr(&workers), "Not found.\n");
-    assert_eq!(server.asked("get /api/workers").len(), 1);
-    let elsewhere = command(home.path(), &["workers", "--host", &refusing.host])
+    assert_eq!(server.requests("get /api/workers").len(), 1);
+    let elsewhere = command(home.path(), &["workers", "--host", &rejecting.host])
         .output()
         .unwrap();
     assert!(
         stderr(&elsewhere).starts_with("Missing client token."),
         "{elsewhere:?}"
     );
-    assert!(refusing.asked("get /api/workers").is_empty());
+    assert!(rejecting.requests("get /api/workers").is_empty());
 }
 
 #[test]
 fn ctrl_c_prints_the_command_that_fetches_the_results() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.as_str() {
         line if line.contains("/results?follow=1") => {
             std::thread::sleep(Duration::from_secs(20));
-            usual(request)
+            common_routes(request)
         }
         _ => mapping(request),
     });
@@ -542,12 +552,12 @@ fn ctrl_c_prints_the_command_that_fetches_the_results() {
         "--host",
         &server.host,
     ];
-    let child = command(folder.path(), &args)
+    let child = command(directory.path(), &args)
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
     while server
-        .asked(&format!("get /api/jobs/{JOB}/results"))
+        .requests(&format!("get /api/jobs/{JOB}/results"))
         .is_empty()
     {
         std::thread::sleep(Duration::from_millis(10));
@@ -581,10 +591,10 @@ fn succeeding(request: &Request) -> Reply {
 fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
     use std::os::unix::fs::symlink;
 
-    let folder = tempfile::tempdir().unwrap();
-    let input = folder.path().join("in");
+    let directory = tempfile::tempdir().unwrap();
+    let input = directory.path().join("in");
     fs::create_dir(&input).unwrap();
-    fs::write(folder.path().join("f.js"), "return 1").unwrap();
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
     for name in [
         "a.txt",
         "film.bin",
@@ -603,7 +613,7 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
     });
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &["map", "--input", "in", "f.js", "--output", "in/out.ndjson"],
     );
     assert_eq!(output.status.code(), Some(4), "{output:?}");
@@ -622,7 +632,7 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
             stderr(&output)
         );
     }
-    let list = server.asked("put /api/files/").pop().unwrap().body;
+    let list = server.requests("put /api/files/").pop().unwrap().body;
     assert_eq!(
         serde_json::from_slice::<Value>(&list).unwrap()["name"],
         "a.txt"
@@ -635,9 +645,9 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
 
 #[test]
 fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for name in ["f.js", "a.csv", "b.csv", "bad.csv", "c.csv"] {
-        fs::write(folder.path().join(name), name).unwrap();
+        fs::write(directory.path().join(name), name).unwrap();
     }
     // Each file has one item: its content.
     let last = std::sync::Mutex::new(String::new());
@@ -658,7 +668,7 @@ fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
     });
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &[
             "map", "f.js", "--input", "b.csv", "bad.csv", "a.csv", "--input", "c.csv",
         ],
@@ -669,15 +679,15 @@ fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
         "{output:?}"
     );
     assert_eq!(
-        server.asked("put /api/files/").pop().unwrap().body,
+        server.requests("put /api/files/").pop().unwrap().body,
         b"\"b.csv\"\n\"a.csv\"\n\"c.csv\"\n"
     );
-    assert_eq!(server.asked("delete /api/datasets/").len(), 3);
+    assert_eq!(server.requests("delete /api/datasets/").len(), 3);
 }
 
 #[test]
 fn a_table_that_cannot_be_written_names_the_command_that_works() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.ends_with("format=xlsx") {
         true => Reply::Json(
             400,
@@ -687,7 +697,7 @@ fn a_table_that_cannot_be_written_names_the_command_that_works() {
     });
     let output = cluster(
         &server,
-        folder.path(),
+        directory.path(),
         &["results", JOB, "--output", "out.xlsx"],
     );
     let expected = format!(
@@ -695,15 +705,15 @@ fn a_table_that_cannot_be_written_names_the_command_that_works() {
         server.host
     );
     assert_eq!((output.status.code(), stderr(&output)), (Some(1), expected));
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
 #[test]
 fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
     for is_ctrl_c in [true, false] {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("f.js"), "return 1").unwrap();
-        fs::write(folder.path().join("in.txt"), "1").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("f.js"), "return 1").unwrap();
+        fs::write(directory.path().join("in.txt"), "1").unwrap();
         let has_ended = std::sync::Arc::new(AtomicBool::new(false));
         let ended = has_ended.clone();
         let server = Routes::new(move |request| match request.line.as_str() {
@@ -716,20 +726,20 @@ fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
                 let shards = json!({"total": 2, "completed": 1, "failed": 0});
                 job("running", shards, &json!({"type": "collect"}), Value::Null)
             }
-            _ => usual(request),
+            _ => common_routes(request),
         });
         let map = ["map", "f.js", "--input", "in.txt"];
         let (reader, writer) = std::io::pipe().unwrap();
         let _reader = is_ctrl_c.then_some(reader);
         let args = [&map[..], &["--host", &server.host, "--client-token", "key"]].concat();
-        let child = command(folder.path(), &args)
+        let child = command(directory.path(), &args)
             .stdout(writer)
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
         if is_ctrl_c {
             while server
-                .asked(&format!("get /api/jobs/{JOB}/results"))
+                .requests(&format!("get /api/jobs/{JOB}/results"))
                 .is_empty()
             {
                 std::thread::sleep(Duration::from_millis(10));
@@ -752,18 +762,18 @@ fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
 
         has_ended.store(true, Ordering::Relaxed);
         let submits = |args: &[&str]| {
-            let before = server.asked("post /api/jobs/run").len();
-            let output = cluster(&server, folder.path(), args);
+            let before = server.requests("post /api/jobs/run").len();
+            let output = cluster(&server, directory.path(), args);
             assert_eq!(output.stdout, b"{\"index\":0,\"value\":1}\n", "{output:?}");
-            server.asked("post /api/jobs/run").len() > before
+            server.requests("post /api/jobs/run").len() > before
         };
         assert!(
             submits(&[&map[..], &["--arg", "n=2"]].concat()),
             "other arguments"
         );
-        fs::write(folder.path().join("in.txt"), "2").unwrap();
+        fs::write(directory.path().join("in.txt"), "2").unwrap();
         assert!(submits(&map), "other input");
-        fs::write(folder.path().join("in.txt"), "1").unwrap();
+        fs::write(directory.path().join("in.txt"), "1").unwrap();
         assert!(!submits(&map), "the same command");
         assert!(submits(&map), "the job was fetched to its end");
     }
@@ -808,7 +818,7 @@ fn large_results_are_resumed_and_verified_and_a_bad_one_fails_alone() {
     let (server, root) = (Routes::new(storing), directory.path());
     let read = |name| fs::read_to_string(root.join(name)).unwrap();
     let starts = || {
-        let requests = server.asked(&format!("get /api/files/{}", hash(STORED)));
+        let requests = server.requests(&format!("get /api/files/{}", hash(STORED)));
         Vec::from_iter(requests.iter().map(|request| request.range_start))
     };
     // An interrupted command left a part, and it is damaged.
@@ -876,7 +886,7 @@ fn invalid_output_name_is_rejected_before_submission() {
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         assert!(stderr(&output).contains(problem), "{output:?}");
     }
-    assert!(server.asked("post /api/jobs").is_empty());
+    assert!(server.requests("post /api/jobs").is_empty());
 }
 
 fn log_line(seq: u64, text: &str) -> String {
@@ -885,22 +895,22 @@ fn log_line(seq: u64, text: &str) -> String {
 
 #[test]
 fn logs_are_followed_across_a_broken_connection() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.rsplit('/').next().unwrap() {
         "logs?after=0&follow=1" => Reply::Broken(log_line(1, "[log] a") + "\n{\"seq\":2,"),
         "logs?after=0" => Reply::Json(200, log_line(1, "[log] a\u{9b}")),
         "logs?after=1" => Reply::Json(200, log_line(4, "[log] b\u{1b}\nc")),
         JOB => job("done", Value::Null, &Value::Null, Value::Null),
-        _ => usual(request),
+        _ => common_routes(request),
     });
-    let followed = cluster(&server, folder.path(), &["logs", JOB, "--follow"]);
+    let followed = cluster(&server, directory.path(), &["logs", JOB, "--follow"]);
     assert!(followed.status.success(), "{followed:?}");
     assert!(stderr(&followed).ends_with("dropped here: 2\n"));
     assert_eq!(
         String::from_utf8(followed.stdout).unwrap(),
         "shard 0: [log] a\nshard 0: [log] b\u{fffd}\nshard 0: c\n"
     );
-    let stored = cluster(&server, folder.path(), &["logs", JOB, "--json"]);
+    let stored = cluster(&server, directory.path(), &["logs", JOB, "--json"]);
     assert_eq!(
         stored.stdout,
         b"{\"seq\":1,\"shard\":0,\"line\":\"[log] a\\u009b\"}\n"
@@ -909,8 +919,8 @@ fn logs_are_followed_across_a_broken_connection() {
 
 #[test]
 fn a_run_prints_each_line_once_and_sends_its_requirements() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("a.js"), "return 1").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("a.js"), "return 1").unwrap();
     // The job ends once the command has read its first line and asks for more.
     let is_read = AtomicBool::new(false);
     let server = Routes::new(
@@ -929,17 +939,18 @@ fn a_run_prints_each_line_once_and_sends_its_requirements() {
                 job("done", Value::Null, &Value::Null, run)
             }
             JOB => job("running", Value::Null, &Value::Null, Value::Null),
-            _ => usual(request),
+            _ => common_routes(request),
         },
     );
     let args =
         Vec::from_iter("run a.js --gpu --feature simd --feature gc --memory-mb 9".split(' '));
-    let output = cluster(&server, folder.path(), &args);
+    let output = cluster(&server, directory.path(), &args);
     assert_eq!(
         stderr(&output),
         format!("Job {JOB}\n[log] early\n[log] late\n")
     );
-    let sent: Value = serde_json::from_slice(&server.asked("post /api/jobs/run")[0].body).unwrap();
+    let sent: Value =
+        serde_json::from_slice(&server.requests("post /api/jobs/run")[0].body).unwrap();
     assert_eq!(
         sent["requires"],
         json!({"memoryMb": 9, "gpu": true, "features": ["simd", "gc"]})

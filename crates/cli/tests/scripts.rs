@@ -28,13 +28,13 @@ fn command(server: &Server, args: &[&str]) -> Command {
 }
 
 fn server() -> Server {
-    Server::answering(&[(201, r#"{"jobId":"id-1"}"#), (200, DONE)])
+    Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, DONE)])
 }
 
 /// Returns the body of the first request.
 fn sent(server: &Server) -> Value {
-    let asked = server.asked();
-    let body = asked[0].rsplit_once(" | ").unwrap().1;
+    let requests = server.requests();
+    let body = requests[0].rsplit_once(" | ").unwrap().1;
     serde_json::from_str(body).unwrap()
 }
 
@@ -47,8 +47,8 @@ fn run(server: &Server, args: &[&str], input: &[u8]) -> Output {
 
 #[test]
 fn script_is_read_in_any_encoding_or_from_stdin() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("script.js");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("script.js");
     let code = "return 'ä'";
     let utf16: Vec<u8> = code.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for (bytes, is_guess) in [
@@ -62,11 +62,11 @@ fn script_is_read_in_any_encoding_or_from_stdin() {
         let output = run(&server, &["--file", path.to_str().unwrap()], b"");
         assert!(output.status.success(), "{output:?}");
         assert_eq!(sent(&server)["code"], code);
-        let told = String::from_utf8(output.stderr).unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
         assert_eq!(
-            told.contains("is not UTF-8 and was read as windows-1252"),
+            message.contains("is not UTF-8 and was read as windows-1252"),
             is_guess,
-            "{told}"
+            "{message}"
         );
     }
     let server = server();
@@ -76,8 +76,8 @@ fn script_is_read_in_any_encoding_or_from_stdin() {
 
 #[test]
 fn args_json_accepts_files_stdin_and_damaged_quoting() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("args.json");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("args.json");
     let text = "{\"n\": 12}";
     // PowerShell writes redirected output as UTF-16 with a byte order mark.
     let utf16 = format!("\u{feff}{text}");
@@ -95,9 +95,9 @@ fn args_json_accepts_files_stdin_and_damaged_quoting() {
         assert_eq!(sent(&server)["args"], json!({"n": 12}), "{typed}");
     }
     let output = run(&server(), &["--code", "x", "--args-json", "{n:12}"], b"");
-    let told = String::from_utf8(output.stderr).unwrap();
+    let message = String::from_utf8(output.stderr).unwrap();
     let words = "--args-json must be valid JSON: key must be a string at line 1 column 2 of {n:12}";
-    assert!(told.starts_with(words), "{told}");
+    assert!(message.starts_with(words), "{message}");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn downgrade_is_off_by_default_on_a_terminal() {
         "1",
     ];
     let waiting = r#"{"status":"running","executionModel":"sharded","waiting":"no worker"}"#;
-    let patient = Server::answering(&[(201, r#"{"jobId":"id-1"}"#), (200, waiting), (200, DONE)]);
+    let patient = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, waiting), (200, DONE)]);
     let shown = on_terminal(&patient, &sharded);
     assert!(shown.contains("no device is connected"), "{shown}");
     assert_eq!(sent(&patient)["allowDowngrade"], false);
@@ -192,7 +192,7 @@ fn terminal_shows_why_a_job_is_queued() {
     let queued = r#"{"status":"queued","controlState":"running","executionModel":"single"}"#;
     let paused = r#"{"status":"queued","controlState":"paused","executionModel":"single"}"#;
     for (state, words) in [(queued, "all devices are busy"), (paused, " paused")] {
-        let server = Server::answering(&[(201, r#"{"jobId":"id-1"}"#), (200, state), (200, DONE)]);
+        let server = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, state), (200, DONE)]);
         let shown = on_terminal(&server, &["--code", "x"]);
         assert!(shown.contains(words), "{shown}");
     }
@@ -203,15 +203,15 @@ fn json_flag_prints_only_the_state_with_detailed_exit_codes() {
     let cancelled = r#"{"status":"failed","controlState":"cancelled","error":"stopped_by_client"}"#;
     let late =
         r#"{"status":"done","result":{"ok":false,"exitCode":124,"error":{"message":"too long"}}}"#;
-    for (state, code, told) in [
+    for (state, code, message) in [
         (DONE, 0, ""),
         (cancelled, 7, "Job failed: stopped_by_client\n"),
         (late, 124, "The script failed: too long\n"),
     ] {
-        let server = Server::answering(&[(201, r#"{"jobId":"id-1"}"#), (200, state)]);
+        let server = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, state)]);
         let output = run(&server, &["--code", "x", "--json"], b"");
         assert_eq!(output.status.code(), Some(code));
-        assert_eq!(String::from_utf8(output.stderr).unwrap(), told);
+        assert_eq!(String::from_utf8(output.stderr).unwrap(), message);
         let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(printed, serde_json::from_str::<Value>(state).unwrap());
     }

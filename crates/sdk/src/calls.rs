@@ -38,7 +38,7 @@ pub struct Client {
     pub(crate) http: Http,
     /// The name and value of the header that carries the key.
     key: (&'static str, String),
-    told: fn(&Host, Duration),
+    on_rate_limit: fn(&Host, Duration),
 }
 
 /// Whether streamed responses reach this client without buffering.
@@ -138,14 +138,17 @@ impl Client {
         Self {
             http,
             key,
-            told: |_, _| (),
+            on_rate_limit: |_, _| (),
         }
     }
 
     /// Sets a callback that is called before each pause for a rate limit.
     #[must_use]
-    pub fn telling(self, told: fn(&Host, Duration)) -> Self {
-        Self { told, ..self }
+    pub fn on_rate_limit(self, on_rate_limit: fn(&Host, Duration)) -> Self {
+        Self {
+            on_rate_limit,
+            ..self
+        }
     }
 
     pub fn host(&self) -> &Host {
@@ -208,9 +211,9 @@ impl Client {
     pub fn control_job<T: DeserializeOwned>(
         &self,
         job: &str,
-        order: JobAction,
+        action: JobAction,
     ) -> Result<T, CallError> {
-        self.post(&format!("/api/jobs/{job}/{order}"), &json!({}))
+        self.post(&format!("/api/jobs/{job}/{action}"), &json!({}))
     }
 
     /// Cancels every unfinished job (`Stopped`).
@@ -219,8 +222,8 @@ impl Client {
     }
 
     /// Creates an invite for workers (`InviteCreated`).
-    pub fn invite<T: DeserializeOwned>(&self, wishes: &impl Serialize) -> Result<T, CallError> {
-        self.post("/api/invites/worker", wishes)
+    pub fn invite<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, CallError> {
+        self.post("/api/invites/worker", request)
     }
 
     /// Fails unless the server accepts the key (`AuthCheck`).
@@ -235,11 +238,11 @@ impl Client {
 
     /// Creates a named key (`KeyCreated`).
     pub fn add_key<T: DeserializeOwned>(&self, name: &str, role: KeyRole) -> Result<T, CallError> {
-        let wish = KeyWish {
+        let request = KeyWish {
             name: name.to_owned(),
             role: Some(role),
         };
-        self.post("/api/keys", &wish)
+        self.post("/api/keys", &request)
     }
 
     /// Revokes a named key.
@@ -249,8 +252,13 @@ impl Client {
         match response.status.is_success() {
             true => Ok(()),
             false => {
-                let again = response.again();
-                Err(self.refusal(response.status, &response.body, response.leads_to, again))
+                let retry_after = response.retry_after();
+                Err(self.response_error(
+                    response.status,
+                    &response.body,
+                    response.redirect_target,
+                    retry_after,
+                ))
             }
         }
     }
@@ -279,9 +287,9 @@ impl Client {
     pub fn control_worker<T: DeserializeOwned>(
         &self,
         worker: &str,
-        order: WorkerAction,
+        action: WorkerAction,
     ) -> Result<T, CallError> {
-        self.post(&format!("/api/workers/{worker}/{order}"), &json!({}))
+        self.post(&format!("/api/workers/{worker}/{action}"), &json!({}))
     }
 
     /// Returns the statistics of jobs and workers (`ClusterMetrics`).
@@ -299,7 +307,7 @@ impl Client {
         &self,
         job: &str,
         poll: PollOptions,
-        mut look: impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
+        mut on_state: impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
         let mut pauses = poll.pauses();
@@ -311,30 +319,30 @@ impl Client {
         loop {
             let response = self.ask(Method::GET, &path, None);
             let seen = response.map_err(Into::into).and_then(|it| self.read(it));
-            let mut asked_pause = None;
+            let mut retry_after = None;
             match seen {
                 Ok(state) => {
-                    if look(Ok(&state))? {
+                    if on_state(Ok(&state))? {
                         return Ok(Some(state));
                     }
                 }
-                Err(error) if error.is_passing() => {
-                    look(Err(&error))?;
-                    asked_pause = error.pause();
+                Err(error) if error.is_transient() => {
+                    on_state(Err(&error))?;
+                    retry_after = error.pause();
                 }
-                Err(error) if error.is_misplaced() && self.http.search() => continue,
+                Err(error) if error.is_wrong_base_path() && self.http.search() => continue,
                 Err(error) => return Err(error.into()),
             }
             let Some(pause) = pauses.next() else {
                 return Ok(None);
             };
-            if asked_pause.is_none()
+            if retry_after.is_none()
                 && health != StreamHealth::Buffered
-                && self.listen::<T, E>(job, pauses.left(), &mut health, &mut look)?
+                && self.listen::<T, E>(job, pauses.left(), &mut health, &mut on_state)?
             {
                 continue;
             }
-            let pause = asked_pause.map_or(pause, |asked| asked.max(pause));
+            let pause = retry_after.map_or(pause, |requested| requested.max(pause));
             thread::sleep(pause.min(pauses.left()));
         }
     }
@@ -346,7 +354,7 @@ impl Client {
         job: &str,
         limit: Duration,
         health: &mut StreamHealth,
-        look: &mut impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
+        on_state: &mut impl FnMut(Result<&T, &CallError>) -> Result<bool, E>,
     ) -> Result<bool, E> {
         let path = format!("/api/jobs/{job}/stream");
         let headers = [self.authorization()];
@@ -365,7 +373,7 @@ impl Client {
         let mut has_events = false;
         for state in Changes::new(stream.into_body().into_reader()) {
             has_events = true;
-            if look(Ok(&state))? {
+            if on_state(Ok(&state))? {
                 return Ok(true);
             }
         }
@@ -413,10 +421,10 @@ impl Client {
             };
             match error.pause().filter(|pause| *pause <= MAX_PAUSE) {
                 Some(pause) => {
-                    (self.told)(self.host(), pause);
+                    (self.on_rate_limit)(self.host(), pause);
                     thread::sleep(pause);
                 }
-                None if error.is_misplaced() && self.http.search() => {}
+                None if error.is_wrong_base_path() && self.http.search() => {}
                 None => return Err(error),
             }
         }
@@ -425,30 +433,35 @@ impl Client {
     pub(crate) fn read<T: DeserializeOwned>(&self, response: Reply) -> Result<T, CallError> {
         let read = response.json().filter(|_| response.status.is_success());
         read.ok_or_else(|| {
-            let again = response.again();
-            self.refusal(response.status, &response.body, response.leads_to, again)
+            let retry_after = response.retry_after();
+            self.response_error(
+                response.status,
+                &response.body,
+                response.redirect_target,
+                retry_after,
+            )
         })
     }
 
     /// Converts an unexpected response into an error.
-    pub(crate) fn refusal(
+    pub(crate) fn response_error(
         &self,
         status: StatusCode,
         body: &[u8],
-        leads_to: Option<String>,
-        again: Option<Duration>,
+        redirect_target: Option<String>,
+        retry_after: Option<Duration>,
     ) -> CallError {
         match error_text(body).filter(|_| !status.is_success()) {
             Some(text) => CallError::Refused {
                 status,
                 text,
-                again,
+                retry_after,
             },
             None => CallError::NotUnderstood {
                 host: self.host().to_string(),
                 status,
-                leads_to,
-                again,
+                redirect_target,
+                retry_after,
             },
         }
     }

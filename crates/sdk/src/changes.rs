@@ -14,7 +14,7 @@ pub(crate) struct Changes<T, R> {
     stream: R,
     parser: Parser,
     messages: VecDeque<Message>,
-    members: Members,
+    fields: Members,
     states: PhantomData<T>,
 }
 
@@ -24,7 +24,7 @@ impl<T, R> Changes<T, R> {
             stream,
             parser: Parser::default(),
             messages: VecDeque::new(),
-            members: Members::default(),
+            fields: Members::default(),
             states: PhantomData,
         }
     }
@@ -33,13 +33,13 @@ impl<T, R> Changes<T, R> {
 impl<T: DeserializeOwned, R: Read> Changes<T, R> {
     /// Applies an event, and returns the new state; `None` for other event types.
     fn state_after(&mut self, message: &Message) -> Option<T> {
-        let members = serde_json::from_str(&message.data).ok()?;
+        let fields = serde_json::from_str(&message.data).ok()?;
         match message.event.as_str() {
-            SNAPSHOT_EVENT => self.members = members,
-            CHANGE_EVENT => self.members.apply(members),
+            SNAPSHOT_EVENT => self.fields = fields,
+            CHANGE_EVENT => self.fields.apply(fields),
             _ => return None,
         }
-        self.members.read().ok()
+        self.fields.read().ok()
     }
 }
 

@@ -38,7 +38,7 @@ pub struct ReadOptions {
 impl ReadOptions {
     fn query(&self) -> String {
         let format = self.format.map(|format| format.to_string());
-        let members = [
+        let parameters = [
             ("format", &format),
             ("types", &self.types),
             ("header", &self.header),
@@ -48,10 +48,10 @@ impl ReadOptions {
             ("quote", &self.quote),
             ("comment", &self.comment),
         ];
-        let said = members
+        let given = parameters
             .iter()
             .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
-        query(&said.collect::<Vec<_>>())
+        query(&given.collect::<Vec<_>>())
     }
 }
 

@@ -128,28 +128,28 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
     }
     let forwards = via.filter(|proxy| proxy.forwards(host));
     if let Some(proxy) = forwards {
-        let to = Meeting::Proxy(proxy.inner.uri().clone());
+        let to = Target::Proxy(proxy.inner.uri().clone());
         let connector = DefaultConnector::default().chain(Forwarding::by(proxy));
         let config = config.proxy(None).build();
         return ureq::Agent::with_parts(config, connector, to);
     }
     let config = config.proxy(via.map(|proxy| proxy.inner.clone())).build();
-    let to = options.address.map_or(Meeting::FileDigest, Meeting::Known);
+    let to = options.address.map_or(Target::ByName, Target::Known);
     ureq::Agent::with_parts(config, DefaultConnector::default(), to)
 }
 
 /// A resolver that chooses the address to connect to.
 #[derive(Debug)]
-enum Meeting {
+enum Target {
     /// The request's host, resolved by the system.
-    FileDigest,
+    ByName,
     /// A fixed address, whatever the request's host.
     Known(SocketAddr),
     /// A forward proxy, whatever the request's host.
     Proxy(Uri),
 }
 
-impl Resolver for Meeting {
+impl Resolver for Target {
     fn resolve(
         &self,
         uri: &Uri,
@@ -158,7 +158,7 @@ impl Resolver for Meeting {
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let system = DefaultResolver::default();
         match self {
-            Self::FileDigest => system.resolve(uri, config, timeout),
+            Self::ByName => system.resolve(uri, config, timeout),
             Self::Proxy(proxy) => system.resolve(proxy, config, timeout),
             Self::Known(address) => {
                 let mut addresses = self.empty();
@@ -189,10 +189,10 @@ pub(crate) fn resolved(url: &str, location: &str) -> String {
         format!("{origin}{location}")
     } else {
         let path = url.split(['?', '#']).next().unwrap_or_default();
-        let folder = path[origin.len()..]
+        let directory = path[origin.len()..]
             .rfind('/')
             .map_or(path, |at| &path[..origin.len() + at]);
-        format!("{folder}/{location}")
+        format!("{directory}/{location}")
     }
 }
 

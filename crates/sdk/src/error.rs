@@ -93,25 +93,25 @@ pub enum CallError {
         /// The server's error message.
         text: String,
         /// The delay in `Retry-After`.
-        again: Option<Duration>,
+        retry_after: Option<Duration>,
     },
     /// The response is not from a Cluster server, or does not have the expected shape.
-    #[error("{}", foreign(host, *status, leads_to.as_deref()))]
+    #[error("{}", not_understood(host, *status, redirect_target.as_deref()))]
     NotUnderstood {
         /// The server address.
         host: String,
         status: StatusCode,
         /// The server address in a redirect that was not followed.
-        leads_to: Option<String>,
+        redirect_target: Option<String>,
         /// The delay in `Retry-After`.
-        again: Option<Duration>,
+        retry_after: Option<Duration>,
     },
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
 }
 
-fn foreign(host: &str, status: StatusCode, leads_to: Option<&str>) -> String {
-    match leads_to {
+fn not_understood(host: &str, status: StatusCode, redirect_target: Option<&str>) -> String {
+    match redirect_target {
         None => format!(
             "{host} answered with status {status}, but not as a cluster server does. {}",
             remedy(host, status)
@@ -141,7 +141,7 @@ fn remedy(host: &str, status: StatusCode) -> String {
 
 impl CallError {
     /// Returns whether a retry may succeed, as after a server restart or overload.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             // 520 to 524 are Cloudflare's statuses for an unavailable origin.
             Self::Refused { status, .. } | Self::NotUnderstood { status, .. } => {
@@ -154,20 +154,29 @@ impl CallError {
     /// Returns the `Retry-After` delay of a 429 response.
     pub fn pause(&self) -> Option<Duration> {
         match self {
-            Self::Refused { status, again, .. } | Self::NotUnderstood { status, again, .. } => {
-                again.filter(|_| *status == StatusCode::TOO_MANY_REQUESTS)
+            Self::Refused {
+                status,
+                retry_after,
+                ..
             }
+            | Self::NotUnderstood {
+                status,
+                retry_after,
+                ..
+            } => retry_after.filter(|_| *status == StatusCode::TOO_MANY_REQUESTS),
             Self::Unreachable(_) => None,
         }
     }
 
     /// Returns whether the error suggests a wrong base path.
-    pub(crate) fn is_misplaced(&self) -> bool {
+    pub(crate) fn is_wrong_base_path(&self) -> bool {
         match self {
             Self::Refused { status, text, .. } => {
                 *status == StatusCode::NOT_FOUND && text == NO_ROUTE
             }
-            Self::NotUnderstood { leads_to, .. } => !self.is_passing() && leads_to.is_none(),
+            Self::NotUnderstood {
+                redirect_target, ..
+            } => !self.is_transient() && redirect_target.is_none(),
             Self::Unreachable(_) => false,
         }
     }
@@ -181,7 +190,7 @@ mod tests {
     fn invalid_certificate_is_not_retried() {
         let is_retried = |cause: std::io::Error| {
             let (host, cause, via) = (String::new(), cause.into(), None);
-            CallError::from(Unreachable { host, cause, via }).is_passing()
+            CallError::from(Unreachable { host, cause, via }).is_transient()
         };
         let expired = rustls::Error::InvalidCertificate(rustls::CertificateError::Expired);
         assert!(!is_retried(std::io::Error::other(expired)));
@@ -199,12 +208,12 @@ mod tests {
             (502, "Is the server running?"),
         ] {
             let status = StatusCode::from_u16(status).unwrap();
-            let told = foreign("https://grid.example", status, None);
+            let message = not_understood("https://grid.example", status, None);
             assert!(
-                told.contains("but not as a cluster server does. "),
-                "{told}"
+                message.contains("but not as a cluster server does. "),
+                "{message}"
             );
-            assert!(told.ends_with(words), "{told}");
+            assert!(message.ends_with(words), "{message}");
         }
     }
 }

@@ -34,7 +34,7 @@ impl<T: Transport> Connector<T> for Forwarding {
         let authority = authority.map_or("", |authority| authority.as_str());
         Ok(chained.map(|proxy| Forwarded {
             proxy,
-            unsaid: Some((format!("http://{authority}"), self.login.clone())),
+            pending: Some((format!("http://{authority}"), self.login.clone())),
         }))
     }
 }
@@ -44,7 +44,7 @@ impl<T: Transport> Connector<T> for Forwarding {
 pub(crate) struct Forwarded<T> {
     proxy: T,
     /// The origin and login line to insert into the request head; `None` once the head is sent.
-    unsaid: Option<(String, String)>,
+    pending: Option<(String, String)>,
 }
 
 impl<T: Transport> Transport for Forwarded<T> {
@@ -53,13 +53,13 @@ impl<T: Transport> Transport for Forwarded<T> {
     }
 
     fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
-        let Some((origin, login)) = self.unsaid.take() else {
+        let Some((origin, login)) = self.pending.take() else {
             return self.proxy.transmit_output(amount, timeout);
         };
         let head = &self.proxy.buffers().output()[..amount];
         let head = with_origin(head, &origin, &login);
-        let room = self.proxy.buffers().output().len();
-        for part in head.chunks(room) {
+        let capacity = self.proxy.buffers().output().len();
+        for part in head.chunks(capacity) {
             self.proxy.buffers().output()[..part.len()].copy_from_slice(part);
             self.proxy.transmit_output(part.len(), timeout)?;
         }
@@ -78,12 +78,12 @@ impl<T: Transport> Transport for Forwarded<T> {
 
 /// Inserts `origin` before the path in a request head, and `login` after the request line.
 fn with_origin(head: &[u8], origin: &str, login: &str) -> Vec<u8> {
-    let behind = |byte| {
+    let after = |byte| {
         head.iter()
             .position(|it| *it == byte)
             .map_or(0, |at| at + 1)
     };
-    let (path, second_line) = (behind(b' '), behind(b'\n'));
+    let (path, second_line) = (after(b' '), after(b'\n'));
     [
         &head[..path],
         origin.as_bytes(),
@@ -101,9 +101,9 @@ mod tests {
     #[test]
     fn request_head_is_rewritten_to_absolute_form() {
         let head = b"GET /x?a=b HTTP/1.1\r\nhost: h:1\r\n\r\n";
-        let told = with_origin(head, "http://h:1", "Proxy-Authorization: Basic eA==\r\n");
+        let rewritten = with_origin(head, "http://h:1", "Proxy-Authorization: Basic eA==\r\n");
         assert_eq!(
-            String::from_utf8(told).unwrap(),
+            String::from_utf8(rewritten).unwrap(),
             "GET http://h:1/x?a=b HTTP/1.1\r\nProxy-Authorization: Basic eA==\r\nhost: h:1\r\n\r\n"
         );
     }

@@ -162,8 +162,8 @@ impl Host {
 
     /// Returns the explicit port, or the scheme's default.
     pub fn port(&self) -> u16 {
-        let usual = if self.is_plain() { 80 } else { 443 };
-        self.uri.port_u16().unwrap_or(usual)
+        let default_port = if self.is_plain() { 80 } else { 443 };
+        self.uri.port_u16().unwrap_or(default_port)
     }
 
     /// Returns the base path, which is empty or starts with a slash.
@@ -174,10 +174,10 @@ impl Host {
     /// Returns the origin as browsers serialise it: in lower case, without a default port.
     pub fn origin(&self) -> String {
         let scheme = if self.is_plain() { "http" } else { "https" };
-        let usual = if self.is_plain() { 80 } else { 443 };
+        let default_port = if self.is_plain() { 80 } else { 443 };
         let name = self.uri.host().unwrap_or_default().to_ascii_lowercase();
         match self.port() {
-            port if port == usual => format!("{scheme}://{name}"),
+            port if port == default_port => format!("{scheme}://{name}"),
             port => format!("{scheme}://{name}:{port}"),
         }
     }
@@ -213,7 +213,7 @@ impl Host {
 
     /// Returns whether credentials may follow a redirect to `other`: the same origin, or an upgrade to https on the
     /// same host.
-    pub(crate) fn may_lead_to(&self, other: &Self) -> bool {
+    pub(crate) fn may_redirect_to(&self, other: &Self) -> bool {
         let is_same = self.origin() == other.origin();
         let is_safer = self.is_plain() && !other.is_plain();
         self.name().eq_ignore_ascii_case(other.name()) && (is_same || is_safer)
@@ -249,10 +249,10 @@ fn has_name(uri: &Uri) -> bool {
 /// program may listen.
 fn has_real_port(uri: &Uri) -> bool {
     let host = uri.host().unwrap_or_default();
-    let behind = uri
+    let after_host = uri
         .authority()
         .and_then(|it| it.as_str().strip_prefix(host));
-    behind.is_none_or(|behind| matches!(behind, "" | ":")) || uri.port().is_some()
+    after_host.is_none_or(|after_host| matches!(after_host, "" | ":")) || uri.port().is_some()
 }
 
 /// Splits off the scheme, which is "" if absent, and any number of slashes after it.
@@ -310,7 +310,7 @@ fn likely_scheme(text: &str) -> &'static str {
 mod tests {
     use super::*;
 
-    fn complaint(typed: &str) -> String {
+    fn error_text(typed: &str) -> String {
         Host::typed(typed).unwrap_err().to_string()
     }
 
@@ -349,7 +349,7 @@ mod tests {
             let host = Host::typed(typed).unwrap();
             assert_eq!(host.as_str(), meant, "{typed}");
         }
-        assert!(complaint("ftp://h").contains("write --host http://h or https://h"));
+        assert!(error_text("ftp://h").contains("write --host http://h or https://h"));
         for wrong in [
             "http://",
             "",
@@ -360,7 +360,7 @@ mod tests {
             "http://h:80800",
         ] {
             assert!(
-                complaint(wrong).contains("is not a server address"),
+                error_text(wrong).contains("is not a server address"),
                 "{wrong}"
             );
         }
@@ -383,13 +383,13 @@ mod tests {
     #[test]
     fn credentials_follow_only_same_origin_or_https_upgrade() {
         let host: Host = "http://Grid.example:8080/base".parse().unwrap();
-        let may = |to: &str| host.may_lead_to(&to.parse().unwrap());
+        let may = |to: &str| host.may_redirect_to(&to.parse().unwrap());
         assert!(may("http://grid.example:8080/other"));
         assert!(may("https://grid.example"));
         assert!(!may("http://grid.example"), "another program");
         assert!(!may("https://www.grid.example:8080"));
         let secure: Host = "https://grid.example".parse().unwrap();
-        assert!(!secure.may_lead_to(&"http://grid.example".parse().unwrap()));
+        assert!(!secure.may_redirect_to(&"http://grid.example".parse().unwrap()));
     }
 
     #[test]

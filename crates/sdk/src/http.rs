@@ -59,12 +59,12 @@ impl<R: Read> Read for LocalBody<R> {
 type Send<'s> = dyn FnMut(&Endpoint, &str) -> Result<Response<ureq::Body>, ureq::Error> + 's;
 
 /// A response after redirects, whose body has not been read.
-pub(crate) struct Arrived {
+pub(crate) struct OpenResponse {
     pub(crate) response: Response<ureq::Body>,
     /// The endpoint that sent the response.
     endpoint: Endpoint,
     /// The server address in a redirect that was not followed.
-    pub(crate) leads_to: Option<String>,
+    pub(crate) redirect_target: Option<String>,
 }
 
 impl Http {
@@ -112,7 +112,7 @@ impl Http {
             found: Arc::default(),
             options: self.options.clone(),
         };
-        here.whole(|| {
+        here.read_whole(|| {
             here.redirected(url.to_owned(), "", &mut |endpoint, url| {
                 let request = endpoint.request(Method::GET, url, headers);
                 endpoint.agent.run(request.body(())?)
@@ -128,8 +128,8 @@ impl Http {
         headers: &[(&str, &str)],
         json: Option<Vec<u8>>,
     ) -> Result<Reply, Unreachable> {
-        self.whole(|| {
-            self.led_to(path, &mut |endpoint, url| {
+        self.read_whole(|| {
+            self.send_to_path(path, &mut |endpoint, url| {
                 let request = endpoint.request(method.clone(), url, headers);
                 match &json {
                     Some(json) => {
@@ -155,7 +155,7 @@ impl Http {
         silence: Duration,
     ) -> Result<Response<ureq::Body>, Unreachable> {
         let opened = self.open_redirected(path, headers, limit, silence);
-        opened.map(|arrived| arrived.response)
+        opened.map(|opened| opened.response)
     }
 
     /// Works like [`Self::open`], but also returns the target of a redirect that was not followed.
@@ -165,8 +165,8 @@ impl Http {
         headers: &[(&str, &str)],
         limit: Duration,
         silence: Duration,
-    ) -> Result<Arrived, Unreachable> {
-        self.led_to(path, &mut |endpoint, url| {
+    ) -> Result<OpenResponse, Unreachable> {
+        self.send_to_path(path, &mut |endpoint, url| {
             let request = endpoint.request(Method::GET, url, headers).body(())?;
             let request = endpoint.agent.configure_request(request);
             let request = request
@@ -188,8 +188,8 @@ impl Http {
         content: &mut dyn Content,
         limit: Duration,
     ) -> Result<Reply, Unreachable> {
-        self.whole(|| {
-            self.led_to(path, &mut |endpoint, url| {
+        self.read_whole(|| {
+            self.send_to_path(path, &mut |endpoint, url| {
                 content.rewind()?;
                 let mut content = LocalBody(&mut *content).chain(io::repeat(0)).take(length);
                 let request = endpoint.request(method.clone(), url, headers);
@@ -205,7 +205,7 @@ impl Http {
     }
 
     /// Calls `send` for `path`, following redirects on the same host.
-    fn led_to(&self, path: &str, send: &mut Send<'_>) -> Result<Arrived, Unreachable> {
+    fn send_to_path(&self, path: &str, send: &mut Send<'_>) -> Result<OpenResponse, Unreachable> {
         self.redirected(format!("{}{path}", self.host()), path, send)
     }
 
@@ -216,7 +216,7 @@ impl Http {
         mut url: String,
         path: &str,
         send: &mut Send<'_>,
-    ) -> Result<Arrived, Unreachable> {
+    ) -> Result<OpenResponse, Unreachable> {
         let mut endpoint = self.endpoint().clone();
         let mut redirects = 0;
         loop {
@@ -224,14 +224,15 @@ impl Http {
             let next = location(&url, &response);
             let to = next
                 .as_deref()
-                .and_then(|next| endpoint.sent_to(next, path));
+                .and_then(|next| endpoint.redirect_host(next, path));
             let is_followed = self.options.follows_redirects && redirects < MAX_REDIRECTS;
             let (Some(next), Some(to), true) = (&next, to, is_followed) else {
-                let leads_to = next.map(|next| next.strip_suffix(path).unwrap_or(&next).to_owned());
-                return Ok(Arrived {
+                let redirect_target =
+                    next.map(|next| next.strip_suffix(path).unwrap_or(&next).to_owned());
+                return Ok(OpenResponse {
                     response,
                     endpoint,
-                    leads_to,
+                    redirect_target,
                 });
             };
             let next = next.clone();
@@ -256,13 +257,13 @@ impl Http {
             return false;
         }
         let host = self.host();
-        let places = [
-            self.root_leads_to(),
+        let candidates = [
+            self.root_redirect(),
             host.below(INSTALLED_AT),
             host.below(""),
         ];
-        let mut places = places.into_iter().flatten();
-        let found = places.find_map(|to| {
+        let mut candidates = candidates.into_iter().flatten();
+        let found = candidates.find_map(|to| {
             let is_other = to.base_path() != host.base_path();
             let endpoint = self.endpoint().moved_to(to, &self.options);
             (is_other && endpoint.has_server()).then_some(endpoint)
@@ -270,7 +271,7 @@ impl Http {
         found.is_some_and(|endpoint| self.found.searched.set(endpoint).is_ok())
     }
 
-    fn root_leads_to(&self) -> Option<Host> {
+    fn root_redirect(&self) -> Option<Host> {
         let endpoint = self.endpoint();
         let root = format!("{}/", endpoint.host.below("")?);
         let request = endpoint.request(Method::GET, &root, &[]).body(()).ok()?;
@@ -278,22 +279,22 @@ impl Http {
         let location = response.headers().get(LOCATION)?.to_str().ok()?;
         let to = Host::typed(&resolved(&root, location)).ok()?;
         let to = endpoint.host.moved_to(to.as_str())?;
-        endpoint.host.may_lead_to(&to).then_some(to)
+        endpoint.host.may_redirect_to(&to).then_some(to)
     }
 
     /// Calls `send`, and reads the whole response body.
-    fn whole(
+    fn read_whole(
         &self,
-        send: impl FnOnce() -> Result<Arrived, Unreachable>,
+        send: impl FnOnce() -> Result<OpenResponse, Unreachable>,
     ) -> Result<Reply, Unreachable> {
         let (began, at) = (Instant::now(), SystemTime::now());
-        let arrived = send()?;
+        let opened = send()?;
         let took = began.elapsed();
-        let Arrived {
+        let OpenResponse {
             response,
             endpoint,
-            leads_to,
-        } = arrived;
+            redirect_target,
+        } = opened;
         let (head, body) = response.into_parts();
         let body = body.into_with_config().limit(self.options.max_bytes);
         let body = body
@@ -303,7 +304,7 @@ impl Http {
             status: head.status,
             headers: head.headers,
             body,
-            leads_to,
+            redirect_target,
             midway: at + took / 2,
             took,
         })
@@ -330,7 +331,7 @@ fn location(url: &str, response: &Response<ureq::Body>) -> Option<String> {
 impl Endpoint {
     /// Returns the server address in `next`, the redirect target of a request for `path`; `None` if credentials must
     /// not go there.
-    fn sent_to(&self, next: &str, path: &str) -> Option<Host> {
+    fn redirect_host(&self, next: &str, path: &str) -> Option<Host> {
         // `Host` parses more leniently than the HTTP client, so the two would see different hosts in `a?@b`.
         if next.split('/').take(3).any(|it| it.contains('@')) {
             return None;
@@ -338,7 +339,7 @@ impl Endpoint {
         let base = next.strip_suffix(path).unwrap_or(origin_of(next));
         let to = self.host.moved_to(base);
         let to = to.or_else(|| self.host.moved_to(origin_of(next)))?;
-        self.host.may_lead_to(&to).then_some(to)
+        self.host.may_redirect_to(&to).then_some(to)
     }
 
     fn request(&self, method: Method, url: &str, headers: &[(&str, &str)]) -> Builder {
@@ -346,9 +347,12 @@ impl Endpoint {
         let request = headers.iter().fold(request, |request, (name, value)| {
             request.header(*name, *value)
         });
-        let is_shown = |(name, _): &(&str, &str)| name.eq_ignore_ascii_case(AUTHORIZATION.as_str());
+        let is_authorization =
+            |(name, _): &(&str, &str)| name.eq_ignore_ascii_case(AUTHORIZATION.as_str());
         match &self.login {
-            Some(login) if !headers.iter().any(is_shown) => request.header(AUTHORIZATION, login),
+            Some(login) if !headers.iter().any(is_authorization) => {
+                request.header(AUTHORIZATION, login)
+            }
             Some(_) | None => request,
         }
     }

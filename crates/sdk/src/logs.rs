@@ -41,11 +41,11 @@ impl Client {
                 {
                     is_buffered = true;
                 }
-                Err(error) if error.is_passing() => take(Err(&error))?,
+                Err(error) if error.is_transient() => take(Err(&error))?,
                 Err(error) => return Err(error.into()),
             }
             if !has_ended {
-                has_ended = poll.insist(|| self.has_ended(job), |error| take(Err(error)))?;
+                has_ended = poll.retry(|| self.has_ended(job), |error| take(Err(error)))?;
                 if has_ended {
                     continue;
                 }
@@ -70,7 +70,7 @@ impl Client {
             if text.trim().is_empty() {
                 continue;
             }
-            let line: LogLine = serde_json::from_str(&text).map_err(|_| self.foreign())?;
+            let line: LogLine = serde_json::from_str(&text).map_err(|_| self.not_understood())?;
             *after = line.seq;
             if let Err(error) = take(line) {
                 return Ok(Err(error));

@@ -30,22 +30,22 @@ impl PollOptions {
 
     /// Retries `call` with backoff after temporary errors, until the timeout. `on_error` gets each of them, and stops
     /// the retries by failing.
-    pub fn insist<T, E: From<CallError>>(
+    pub fn retry<T, E: From<CallError>>(
         self,
         mut call: impl FnMut() -> Result<T, CallError>,
-        mut told: impl FnMut(&CallError) -> Result<(), E>,
+        mut on_error: impl FnMut(&CallError) -> Result<(), E>,
     ) -> Result<T, E> {
         let mut pauses = self.pauses();
         loop {
             let error = match call() {
-                Err(error) if error.is_passing() => error,
+                Err(error) if error.is_transient() => error,
                 response => return Ok(response?),
             };
-            told(&error)?;
+            on_error(&error)?;
             match pauses.next() {
                 Some(pause) => {
-                    let asked = error.pause().unwrap_or_default();
-                    thread::sleep(pause.max(asked.min(pauses.left())));
+                    let requested = error.pause().unwrap_or_default();
+                    thread::sleep(pause.max(requested.min(pauses.left())));
                 }
                 None => return Err(error.into()),
             }

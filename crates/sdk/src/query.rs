@@ -8,10 +8,10 @@ pub fn quoted(text: &str) -> String {
 }
 
 /// Builds a query string. Only the values are percent-encoded.
-pub(crate) fn query(members: &[(&str, &str)]) -> String {
-    let members = members.iter().map(|(name, value)| {
+pub(crate) fn query(parameters: &[(&str, &str)]) -> String {
+    let parameters = parameters.iter().map(|(name, value)| {
         let value = utf8_percent_encode(value, NON_ALPHANUMERIC);
         format!("{name}={value}")
     });
-    members.collect::<Vec<_>>().join("&")
+    parameters.collect::<Vec<_>>().join("&")
 }

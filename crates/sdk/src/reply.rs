@@ -16,7 +16,7 @@ pub struct Reply {
     /// The whole body, without its transfer encoding.
     pub body: Vec<u8>,
     /// The server address in a redirect that was not followed.
-    pub leads_to: Option<String>,
+    pub redirect_target: Option<String>,
     /// The local time halfway between request and response, an estimate of when the server responded.
     pub midway: SystemTime,
     /// The time from sending the request to receiving the response head.
@@ -31,12 +31,12 @@ struct ProblemFields {
 
 /// Returns the `error` field of a JSON error body.
 pub(crate) fn error_text(body: &[u8]) -> Option<String> {
-    let told: Option<ProblemFields> = serde_json::from_slice(body).ok();
-    told.map(|ProblemFields { error }| error)
+    let fields: Option<ProblemFields> = serde_json::from_slice(body).ok();
+    fields.map(|ProblemFields { error }| error)
 }
 
 /// Parses `Retry-After` in seconds, the only form that the server and common proxies send.
-pub(crate) fn again(headers: &HeaderMap) -> Option<Duration> {
+pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let seconds = headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse();
     seconds.ok().map(Duration::from_secs)
 }
@@ -62,8 +62,8 @@ impl Reply {
     }
 
     /// Returns the delay in `Retry-After`.
-    pub fn again(&self) -> Option<Duration> {
-        again(&self.headers)
+    pub fn retry_after(&self) -> Option<Duration> {
+        retry_after(&self.headers)
     }
 
     /// Returns the `Location` of a redirect.

@@ -66,15 +66,15 @@ impl Client {
         job: &str,
         from: u64,
         poll: PollOptions,
-        mut hear: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
+        mut take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
         let mut health = StreamHealth::Untried;
         let mut empty_streams = 0;
         loop {
-            let opened = poll.insist(
+            let opened = poll.retry(
                 || self.open_from(job, next, &mut health),
-                |error| hear(Err(error)),
+                |error| take(Err(error)),
             )?;
             let Some((stream, follows)) = opened else {
                 continue;
@@ -82,7 +82,7 @@ impl Client {
             let mut lines = Lines::new(stream);
             let first = next;
             while let Some(line) = lines.next() {
-                let line = line.map_err(|_| self.foreign())?;
+                let line = line.map_err(|_| self.not_understood())?;
                 if let Some(end) = line.result.end {
                     return Ok(end);
                 }
@@ -91,15 +91,19 @@ impl Client {
                     break;
                 }
                 next = line.result.index.map_or(next, |index| index + 1);
-                hear(Ok(line))?;
+                take(Ok(line))?;
             }
             if follows {
-                health.learn(lines.has_come);
-                empty_streams = if lines.has_come { 0 } else { empty_streams + 1 };
+                health.learn(lines.has_received_line);
+                empty_streams = if lines.has_received_line {
+                    0
+                } else {
+                    empty_streams + 1
+                };
             }
             if empty_streams >= MAX_EMPTY_STREAMS {
                 let broken = io::Error::from(io::ErrorKind::UnexpectedEof);
-                hear(Err(&self.http.unreachable(broken.into()).into()))?;
+                take(Err(&self.http.unreachable(broken.into()).into()))?;
             }
             if next == first {
                 std::thread::sleep(poll.pause);
@@ -140,8 +144,8 @@ impl Client {
     }
 
     /// Returns the error for a 200 response whose content is not a Cluster server's.
-    pub(crate) fn foreign(&self) -> CallError {
-        self.refusal(StatusCode::OK, b"", None, None)
+    pub(crate) fn not_understood(&self) -> CallError {
+        self.response_error(StatusCode::OK, b"", None, None)
     }
 
     /// Returns the first failed result so far, in order of completion.
@@ -149,7 +153,7 @@ impl Client {
         let path = format!("/api/jobs/{job}/results?order=done");
         let mut lines = Lines::new(self.open_results(&path, POLL_TIMEOUT)?);
         while let Some(line) = lines.next() {
-            let line = line.map_err(|_| self.foreign())?;
+            let line = line.map_err(|_| self.not_understood())?;
             if line.result.error.is_some() {
                 return Ok(Some(line.result));
             }
@@ -169,16 +173,21 @@ impl Client {
         silence: Duration,
     ) -> Result<(StatusCode, impl Read + use<>), CallError> {
         let headers = [&[self.authorization()], headers].concat();
-        let arrived = self
+        let opened = self
             .http
             .open_redirected(path, &headers, READ_LIMIT, silence)?;
-        let (head, mut body) = arrived.response.into_parts();
+        let (head, mut body) = opened.response.into_parts();
         if head.status.is_success() {
             return Ok((head.status, body.into_reader()));
         }
-        let told = body.read_to_vec().unwrap_or_default();
-        let again = reply::again(&head.headers);
-        Err(self.refusal(head.status, &told, arrived.leads_to, again))
+        let error_body = body.read_to_vec().unwrap_or_default();
+        let retry_after = reply::retry_after(&head.headers);
+        Err(self.response_error(
+            head.status,
+            &error_body,
+            opened.redirect_target,
+            retry_after,
+        ))
     }
 }
 
@@ -187,7 +196,7 @@ struct Lines<R> {
     stream: BufReader<R>,
     text: Vec<u8>,
     /// Whether any complete line has arrived, including an empty one.
-    has_come: bool,
+    has_received_line: bool,
 }
 
 impl<R: Read> Lines<R> {
@@ -195,7 +204,7 @@ impl<R: Read> Lines<R> {
         Self {
             stream: BufReader::with_capacity(CHUNK_BYTES, stream),
             text: Vec::new(),
-            has_come: false,
+            has_received_line: false,
         }
     }
 
@@ -207,7 +216,7 @@ impl<R: Read> Lines<R> {
             if !self.text.ends_with(b"\n") {
                 return None;
             }
-            self.has_come = true;
+            self.has_received_line = true;
             if !self.text.trim_ascii().is_empty() {
                 break;
             }

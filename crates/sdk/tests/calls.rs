@@ -28,7 +28,7 @@ fn poll(limit_ms: u64) -> PollOptions {
 #[test]
 fn response_is_parsed_as_the_requested_type() {
     let health = r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#;
-    let server = Server::answering(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
+    let server = Server::responding(&[(200, health), (200, health), (200, "[1]"), (200, "{}")]);
     let http = Http::new(server.host.parse().unwrap(), &HttpOptions::default());
     let response = http.get("/health", &[]).unwrap();
     assert!(response.json::<Health>().unwrap().ok);
@@ -45,25 +45,25 @@ fn response_is_parsed_as_the_requested_type() {
 
 #[test]
 fn rejection_has_the_servers_message_and_status() {
-    let server = Server::answering(&[(404, r#"{"error":"Job not found."}"#), (404, "<html>")]);
+    let server = Server::responding(&[(404, r#"{"error":"Job not found."}"#), (404, "<html>")]);
     let client = client(&server);
-    let refused = client.job::<Value>("x").unwrap_err();
-    assert_eq!(refused.to_string(), "Job not found.");
-    let CallError::Refused { status, .. } = refused else {
-        panic!("{refused:?}");
+    let rejected = client.job::<Value>("x").unwrap_err();
+    assert_eq!(rejected.to_string(), "Job not found.");
+    let CallError::Refused { status, .. } = rejected else {
+        panic!("{rejected:?}");
     };
     assert_eq!(status, 404);
-    let foreign = client.job::<Value>("x").unwrap_err().to_string();
-    let told = format!(
+    let not_understood = client.job::<Value>("x").unwrap_err().to_string();
+    let message = format!(
         "{} answered with status 404 Not Found, but not",
         server.host
     );
-    assert!(foreign.starts_with(&told), "{foreign}");
+    assert!(not_understood.starts_with(&message), "{not_understood}");
 }
 
 #[test]
 fn watch_survives_temporary_server_errors() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (200, r#"{"status":"running"}"#),
         (502, "<html>"),
         (503, r#"{"error":"Too busy."}"#),
@@ -82,10 +82,10 @@ fn watch_survives_temporary_server_errors() {
 
 #[test]
 fn watch_streams_changes_and_then_fetches_the_result() {
-    let told = "event: snapshot\ndata: {\"status\":\"running\"}\n\nevent: change\ndata: {\"status\":\"done\"}\n\n";
-    let server = Server::answering(&[
+    let events = "event: snapshot\ndata: {\"status\":\"running\"}\n\nevent: change\ndata: {\"status\":\"done\"}\n\n";
+    let server = Server::responding(&[
         (200, r#"{"status":"queued","result":null}"#),
-        (200, told),
+        (200, events),
         (200, r#"{"status":"done","result":7}"#),
     ]);
     let poll = PollOptions {
@@ -100,12 +100,12 @@ fn watch_streams_changes_and_then_fetches_the_result() {
     });
     assert_eq!(ended.unwrap().unwrap()["result"], 7);
     assert_eq!(seen, ["queued", "running", "done", "done"]);
-    assert!(server.asked()[1].starts_with("GET /api/jobs/j/stream HTTP/1.1"));
+    assert!(server.requests()[1].starts_with("GET /api/jobs/j/stream HTTP/1.1"));
 }
 
 #[test]
 fn following_results_resumes_across_connections() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (200, "{\"index\":3,\"value\":1.0}\n\n{\"index\":4,\"va"),
         (502, "<html>"),
         (200, "{\"index\":4,\"value\":null}\n"),
@@ -116,7 +116,7 @@ fn following_results_resumes_across_connections() {
         (200, "<html>\n"),
     ]);
     let client = client(&server);
-    let (mut heard, mut missed) = (String::new(), 0);
+    let (mut received, mut missed) = (String::new(), 0);
     let mut follow = || {
         client.follow_results(
             "j",
@@ -124,7 +124,7 @@ fn following_results_resumes_across_connections() {
             poll(10_000),
             |line: Result<Line<'_>, &CallError>| {
                 match line {
-                    Ok(line) => heard += std::str::from_utf8(line.text).unwrap(),
+                    Ok(line) => received += std::str::from_utf8(line.text).unwrap(),
                     Err(_) => missed += 1,
                 }
                 Ok::<_, CallError>(())
@@ -134,36 +134,36 @@ fn following_results_resumes_across_connections() {
     assert_eq!(follow().unwrap().items, 5);
     assert!(matches!(follow(), Err(CallError::NotUnderstood { .. })));
     assert_eq!(
-        heard,
+        received,
         "{\"index\":3,\"value\":1.0}\n{\"index\":4,\"value\":null}\n"
     );
     assert_eq!(missed, 1);
-    let asked = server.asked();
-    for (asked, from) in asked.iter().zip([3, 4, 4, 5]) {
+    let requests = server.requests();
+    for (request, from) in requests.iter().zip([3, 4, 4, 5]) {
         let line = format!("GET /api/jobs/j/results?follow=1&from={from} HTTP/1.1");
-        assert!(asked.starts_with(&line), "{asked}");
+        assert!(request.starts_with(&line), "{request}");
     }
 }
 
 #[test]
 fn watch_survives_an_error_on_the_first_poll() {
-    let server = Server::answering(&[
+    let server = Server::responding(&[
         (503, r#"{"error":"Too busy."}"#),
         (200, r#"{"status":"done"}"#),
     ]);
     let mut missed = 0;
-    let look = |state: Result<&Value, &CallError>| {
+    let on_state = |state: Result<&Value, &CallError>| {
         missed += u32::from(state.is_err());
         Ok::<_, CallError>(state.is_ok())
     };
-    let ended = client(&server).watch("j", poll(10_000), look);
+    let ended = client(&server).watch("j", poll(10_000), on_state);
     assert_eq!(ended.unwrap().unwrap(), json!({"status": "done"}));
     assert_eq!(missed, 1);
 }
 
 #[test]
 fn fixed_address_overrides_name_resolution() {
-    let server = Server::answering(&[(302, "{}")]);
+    let server = Server::responding(&[(302, "{}")]);
     let options = HttpOptions {
         address: Some(
             server
@@ -179,5 +179,5 @@ fn fixed_address_overrides_name_resolution() {
     let public: Host = "http://cluster.invalid/base".parse().unwrap();
     let response = Http::new(public, &options).get("/readyz", &[]).unwrap();
     assert_eq!(response.status, 302);
-    assert!(server.asked()[0].starts_with("GET /base/readyz HTTP/1.1"));
+    assert!(server.requests()[0].starts_with("GET /base/readyz HTTP/1.1"));
 }

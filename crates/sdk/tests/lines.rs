@@ -28,27 +28,27 @@ fn poll(listens: bool) -> PollOptions {
 }
 
 /// Starts a mock server whose response depends on the number of earlier requests.
-fn by_turn(response: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
-    let turn = AtomicUsize::new(0);
-    Routes::new(move |_| response(turn.fetch_add(1, Ordering::Relaxed)))
+fn by_request_number(response: impl Fn(usize) -> Reply + Send + Sync + 'static) -> Routes {
+    let number = AtomicUsize::new(0);
+    Routes::new(move |_| response(number.fetch_add(1, Ordering::Relaxed)))
 }
 
 #[test]
 fn a_cut_connection_and_a_proxy_that_restarts_do_not_end_a_wait() {
-    let server = by_turn(|turn| match turn {
+    let server = by_request_number(|number| match number {
         0 => Reply::Cut,
         1 => Reply::Later(502, 0),
         2 => Reply::Later(522, 0),
         _ => Reply::Json(200, r#"{"status":"done"}"#.into()),
     });
-    let look = |state: Result<&Value, &CallError>| Ok::<_, CallError>(state.is_ok());
-    let ended = client(&server.host).watch("j", poll(false), look);
+    let on_state = |state: Result<&Value, &CallError>| Ok::<_, CallError>(state.is_ok());
+    let ended = client(&server.host).watch("j", poll(false), on_state);
     assert_eq!(ended.unwrap().unwrap()["status"], "done");
 }
 
 #[test]
 fn rate_limited_call_waits_for_retry_after() {
-    let server = by_turn(|turn| match turn {
+    let server = by_request_number(|number| match number {
         0 => Reply::Later(429, 1),
         _ => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
     });
@@ -56,7 +56,7 @@ fn rate_limited_call_waits_for_retry_after() {
     let added: Value = client(&server.host).add(1, 2).unwrap();
     assert_eq!(added["jobId"], "j");
     assert!(start.elapsed() >= Duration::from_secs(1));
-    assert_eq!(server.asked("").len(), 2);
+    assert_eq!(server.requests("").len(), 2);
 }
 
 #[test]
@@ -91,15 +91,15 @@ fn timeout_applies_to_inactivity_not_total_time() {
 }
 
 /// Mocks a server behind a proxy that buffers whole responses, so that streams never arrive.
-fn behind_a_buffer(states: &'static [&'static str]) -> Routes {
-    let looks = AtomicUsize::new(0);
+fn behind_buffering_proxy(states: &'static [&'static str]) -> Routes {
+    let polls = AtomicUsize::new(0);
     Routes::new(move |request: &Request| {
         if request.line.ends_with("/stream") || request.line.contains("follow=1") {
             std::thread::sleep(Duration::from_secs(60));
             return Reply::Cut;
         }
-        let look = looks.fetch_add(1, Ordering::Relaxed);
-        Reply::Json(200, states[look.min(states.len() - 1)].into())
+        let index = polls.fetch_add(1, Ordering::Relaxed);
+        Reply::Json(200, states[index.min(states.len() - 1)].into())
     })
 }
 
@@ -111,25 +111,25 @@ fn buffered_event_stream_falls_back_to_polling() {
         r#"{"status":"running"}"#,
         r#"{"status":"done"}"#,
     ];
-    let server = behind_a_buffer(STATES);
+    let server = behind_buffering_proxy(STATES);
     let start = Instant::now();
-    let look = |state: Result<&Value, &CallError>| {
+    let on_state = |state: Result<&Value, &CallError>| {
         Ok::<_, CallError>(state.is_ok_and(|state| state["status"] == "done"))
     };
-    let ended = client(&server.host).watch("j", poll(true), look);
+    let ended = client(&server.host).watch("j", poll(true), on_state);
     assert_eq!(ended.unwrap().unwrap()["status"], "done");
     assert!(start.elapsed() < Duration::from_secs(12));
-    assert_eq!(server.asked("get /api/jobs/j/stream").len(), 1);
+    assert_eq!(server.requests("get /api/jobs/j/stream").len(), 1);
 }
 
 #[test]
 fn buffered_results_stream_falls_back_to_polling() {
-    let looks = AtomicUsize::new(0);
+    let polls = AtomicUsize::new(0);
     let server = Routes::new(move |request: &Request| {
         let line = request.line.as_str();
-        let has_ended = looks.load(Ordering::Relaxed) > 2;
+        let has_ended = polls.load(Ordering::Relaxed) > 2;
         if line == "get /api/jobs/j" {
-            looks.fetch_add(1, Ordering::Relaxed);
+            polls.fetch_add(1, Ordering::Relaxed);
             let status = if has_ended { "done" } else { "running" };
             return Reply::Json(200, format!(r#"{{"status":"{status}"}}"#));
         }
@@ -157,14 +157,14 @@ fn buffered_results_stream_falls_back_to_polling() {
             },
         )
     });
-    let mut heard = Vec::new();
-    let hear = |line: Result<Line<'_>, &CallError>| {
-        heard.extend(line.ok().and_then(|line| line.result.index));
+    let mut received = Vec::new();
+    let take = |line: Result<Line<'_>, &CallError>| {
+        received.extend(line.ok().and_then(|line| line.result.index));
         Ok::<_, CallError>(())
     };
-    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
+    let end = client(&server.host).follow_results("j", 0, poll(false), take);
     assert_eq!(end.unwrap().items, 3);
-    assert_eq!(heard, [0, 1, 2]);
+    assert_eq!(received, [0, 1, 2]);
 }
 
 #[test]
@@ -176,11 +176,11 @@ fn unreadable_line_fails_only_its_item() {
     ];
     let server = Routes::new(move |_| Reply::Json(200, lines.join("\n") + "\n"));
     let mut errors = Vec::new();
-    let hear = |line: Result<Line<'_>, &CallError>| {
+    let take = |line: Result<Line<'_>, &CallError>| {
         errors.push(line.unwrap().result.error.map(|error| error.kind));
         Ok::<_, CallError>(())
     };
-    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
+    let end = client(&server.host).follow_results("j", 0, poll(false), take);
     assert_eq!(end.unwrap().items, 2);
     assert_eq!(errors, [Some("InvalidResult".to_owned()), None]);
 }
@@ -191,12 +191,12 @@ fn result_stream_that_keeps_breaking_is_reported() {
         true => Reply::Broken("{".into()),
         false => Reply::Json(200, r#"{"status":"done"}"#.into()),
     });
-    let hear = |line: Result<Line<'_>, &CallError>| {
+    let take = |line: Result<Line<'_>, &CallError>| {
         Err(Box::<dyn std::error::Error>::from(
             line.unwrap_err().to_string(),
         ))
     };
-    let end = client(&server.host).follow_results("j", 0, poll(false), hear);
+    let end = client(&server.host).follow_results("j", 0, poll(false), take);
     assert!(end.unwrap_err().to_string().contains("end of file"));
 }
 
@@ -207,7 +207,7 @@ fn upload_of_an_unreadable_file_is_not_retried() {
     let directory = std::fs::File::open(env!("CARGO_MANIFEST_DIR")).unwrap();
     let digest = sdk::FileDigest::of(&b"content"[..]).unwrap();
     let error = client(&host).store(digest, directory).unwrap_err();
-    assert!(!error.is_passing(), "{error}");
+    assert!(!error.is_transient(), "{error}");
 }
 
 #[test]

@@ -30,12 +30,16 @@ fn same_origin_redirect_keeps_method_key_and_body() {
         let client = client(&server.host);
         assert_eq!(client.add::<Value>(1, 2).unwrap()["jobId"], "j");
         assert_eq!(client.workers::<Value>().unwrap(), json!([]));
-        let asked = server.asked("");
-        assert_eq!(asked.len(), 3, "the redirect is remembered: {asked:?}");
-        for request in &asked {
+        let requests = server.requests("");
+        assert_eq!(
+            requests.len(),
+            3,
+            "the redirect is remembered: {requests:?}"
+        );
+        for request in &requests {
             assert_eq!(request.authorization, "bearer key", "{request:?}");
         }
-        assert_eq!(asked[1].body, br#"{"a":1,"b":2}"#);
+        assert_eq!(requests[1].body, br#"{"a":1,"b":2}"#);
         assert_eq!(client.host().as_str(), format!("{}/grid", server.host));
     }
 }
@@ -54,7 +58,7 @@ fn cross_origin_redirect_is_reported_and_gets_no_key() {
             server.host
         )
     );
-    assert!(other.asked("").is_empty());
+    assert!(other.requests("").is_empty());
 }
 
 #[test]
@@ -68,7 +72,7 @@ fn redirect_with_an_ambiguous_authority_gets_no_key() {
     });
     own.set(server.host.clone()).unwrap();
     assert!(client(&server.host).workers::<Value>().is_err());
-    assert!(other.asked("").is_empty());
+    assert!(other.requests("").is_empty());
 }
 
 #[test]
@@ -82,7 +86,7 @@ fn redirect_loop_is_reported() {
         error.to_string().contains("leads back to itself"),
         "{error}"
     );
-    assert!(server.asked("").len() < 10);
+    assert!(server.requests("").len() < 10);
 }
 
 #[test]
@@ -101,7 +105,7 @@ fn missing_or_wrong_base_path_is_discovered() {
         assert_eq!(client.workers::<Value>().unwrap(), json!([]));
         assert_eq!(client.host().base_path(), "/grid");
     }
-    let shown = server.asked("get /grid/api/public-config");
+    let shown = server.requests("get /grid/api/public-config");
     assert!(!shown.is_empty());
     assert!(shown.iter().all(|request| request.authorization.is_empty()));
     let nothing = Routes::new(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
@@ -114,7 +118,7 @@ fn proxy_login_moves_the_key_to_x_client_token() {
     let server = Routes::new(|_| Reply::Json(200, "[]".into()));
     let host = server.host.replace("://", "://ada:secret@");
     assert_eq!(client(&host).workers::<Value>().unwrap(), json!([]));
-    let asked = server.asked("");
-    assert_eq!(asked[0].authorization, "basic ywrhonnly3jlda==");
-    assert_eq!(asked[0].client_token, "key");
+    let requests = server.requests("");
+    assert_eq!(requests[0].authorization, "basic ywrhonnly3jlda==");
+    assert_eq!(requests[0].client_token, "key");
 }

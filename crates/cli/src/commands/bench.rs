@@ -41,14 +41,18 @@ pub(super) fn run(args: &BenchArgs) -> Result<(), Failure> {
     let ended = bench.measure_all(chosen, &mut measured);
     bench.progress.clear();
     let report = Report::new(&bench.sides, measured);
-    tell(&outputs, &report, ended)
+    write_report(&outputs, &report, ended)
 }
 
 /// Writes the report, and fails if any benchmark failed or had a wrong sum.
-fn tell(outputs: &Outputs, report: &Report, ended: Result<(), Failure>) -> Result<(), Failure> {
+fn write_report(
+    outputs: &Outputs,
+    report: &Report,
+    ended: Result<(), Failure>,
+) -> Result<(), Failure> {
     let mut errors = report.errors();
     if !report.is_empty() {
-        errors.extend(outputs.give(report));
+        errors.extend(outputs.write(report));
     }
     errors.extend(ended.err().map(Failure::into_text));
     match errors.is_empty() {

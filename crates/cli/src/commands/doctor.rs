@@ -98,10 +98,10 @@ impl Doctor<'_> {
     fn examine(&self) -> Report {
         let mut report = Report::default();
         let (probe, host) = (&self.probe, self.host);
-        let met = match server::check(probe, host) {
-            Ok((finding, met)) => {
+        let info = match server::check(probe, host) {
+            Ok((finding, info)) => {
                 report.add("server", finding);
-                met
+                info
             }
             Err(finding) => {
                 report.add("server", finding);
@@ -111,7 +111,7 @@ impl Doctor<'_> {
                 return report;
             }
         };
-        report.add("clock", clock::check(&met));
+        report.add("clock", clock::check(&info));
         report.add("store", server::check_store(probe, host));
         report.add("pages", pages::check(probe, host));
         let key = key::check(probe, host, self.key.as_deref(), &self.files);
@@ -120,8 +120,8 @@ impl Doctor<'_> {
             Err(finding) => (finding, None),
         };
         report.add("key", key);
-        report.add("signing key", signing::check(&met.config, &self.files));
-        report.add("invite", invite::check(probe, host, self.invite, &met));
+        report.add("signing key", signing::check(&info.config, &self.files));
+        report.add("invite", invite::check(probe, host, self.invite, &info));
         let [websocket, origin] = socket::check(host, probe.via());
         report.add("websocket", websocket);
         report.add("origin", origin);

@@ -81,10 +81,12 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
 }
 
 /// Returns a note if the server changed the requested lifetime to fit its bounds.
-fn ttl_note(asked_sec: &Value, given_sec: &Value) -> Option<String> {
-    let is_other = asked_sec.is_number() && given_sec.is_number() && asked_sec != given_sec;
+fn ttl_note(requested_sec: &Value, given_sec: &Value) -> Option<String> {
+    let is_other = requested_sec.is_number() && given_sec.is_number() && requested_sec != given_sec;
     is_other.then(|| {
-        format!("the invite is valid for {given_sec} s: the server does not allow {asked_sec} s")
+        format!(
+            "the invite is valid for {given_sec} s: the server does not allow {requested_sec} s"
+        )
     })
 }
 
@@ -146,9 +148,9 @@ mod tests {
 
     #[test]
     fn changed_ttl_and_loopback_links_are_detected() {
-        let told = ttl_note(&5.into(), &60.into()).unwrap();
+        let note = ttl_note(&5.into(), &60.into()).unwrap();
         assert_eq!(
-            told,
+            note,
             "the invite is valid for 60 s: the server does not allow 5 s"
         );
         assert_eq!(ttl_note(&60.into(), &60.into()), None);

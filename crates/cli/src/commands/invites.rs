@@ -24,7 +24,7 @@ pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
 fn columns(row: &Value) -> Vec<String> {
     let uses = match row["maxUses"].as_u64() {
         None => format!("{} used", row["uses"]),
-        Some(most) => format!("{}/{most} used", row["uses"]),
+        Some(max) => format!("{}/{max} used", row["uses"]),
     };
     vec![
         text(&row["jti"]).into(),
@@ -44,8 +44,11 @@ pub(super) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
             "'{jti}' is not the id of an invite"
         )));
     }
-    let answer: Value = args.server.client()?.revoke_invite(jti)?;
+    let response: Value = args.server.client()?.revoke_invite(jti)?;
     output::out(&format!("Invite {jti}: revoked"));
-    output::out(&format!("Disconnected workers: {}", answer["disconnected"]));
+    output::out(&format!(
+        "Disconnected workers: {}",
+        response["disconnected"]
+    ));
     Ok(())
 }

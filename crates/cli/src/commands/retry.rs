@@ -9,8 +9,9 @@ use crate::settings::JobArgs;
 
 pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
     let job = args.id()?;
-    let answer: Result<Value, CallError> = args.server.client()?.control_job(job, JobAction::Retry);
-    answer?;
+    let response: Result<Value, CallError> =
+        args.server.client()?.control_job(job, JobAction::Retry);
+    response?;
     output::err(&format!(
         "Job {job} is retrying its failed items; `cluster results {job}` fetches its results"
     ));

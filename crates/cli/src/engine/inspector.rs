@@ -11,10 +11,10 @@ use crate::interrupt;
 /// A connection to a browser or to Node.
 #[derive(Debug)]
 pub(super) struct Inspector {
-    line: Transport,
+    transport: Transport,
     /// The session id of the attached tab; `None` addresses the browser or the Node process itself.
     tab: Option<String>,
-    asked: u64,
+    last_id: u64,
 }
 
 /// A failed DevTools request.
@@ -24,32 +24,36 @@ pub(crate) enum InspectorError {
     #[error("{0}")]
     Refused(String),
     #[error("no answer in time")]
-    Late,
+    Timeout,
     /// The connection closed, the tab crashed, or Ctrl-C was pressed.
     #[error("the connection to it broke: {0}")]
-    Gone(String),
+    Disconnected(String),
 }
 
 impl From<io::Error> for InspectorError {
     fn from(error: io::Error) -> Self {
-        Self::Gone(error.to_string())
+        Self::Disconnected(error.to_string())
     }
 }
 
 impl Inspector {
-    pub(super) const fn new(line: Transport) -> Self {
+    pub(super) const fn new(transport: Transport) -> Self {
         Self {
-            line,
+            transport,
             tab: None,
-            asked: 0,
+            last_id: 0,
         }
     }
 
     /// Opens an empty tab, to which all later requests go.
-    pub(super) fn open_tab(&mut self, poll: Duration) -> Result<(), InspectorError> {
-        let target = self.call("Target.createTarget", json!({"url": "about:blank"}), poll)?;
+    pub(super) fn open_tab(&mut self, timeout: Duration) -> Result<(), InspectorError> {
+        let target = self.call(
+            "Target.createTarget",
+            json!({"url": "about:blank"}),
+            timeout,
+        )?;
         let attach = json!({"targetId": target["targetId"], "flatten": true});
-        let tab = self.call("Target.attachToTarget", attach, poll)?;
+        let tab = self.call("Target.attachToTarget", attach, timeout)?;
         self.tab = tab["sessionId"].as_str().map(str::to_owned);
         Ok(())
     }
@@ -58,13 +62,13 @@ impl Inspector {
     pub(super) fn evaluate(
         &mut self,
         expression: &str,
-        poll: Duration,
+        timeout: Duration,
     ) -> Result<Value, InspectorError> {
         let params = json!({"expression": expression, "awaitPromise": true, "returnByValue": true});
-        let mut answer = self.call("Runtime.evaluate", params, poll)?;
-        let thrown = &answer["exceptionDetails"];
+        let mut response = self.call("Runtime.evaluate", params, timeout)?;
+        let thrown = &response["exceptionDetails"];
         if thrown.is_null() {
-            return Ok(answer["result"]["value"].take());
+            return Ok(response["result"]["value"].take());
         }
         // A thrown `Error` has a `description`, and a thrown string has a `value`.
         let exception = &thrown["exception"];
@@ -76,16 +80,16 @@ impl Inspector {
         Err(InspectorError::Refused(first.to_owned()))
     }
 
-    pub(super) fn navigate(&mut self, url: &str, poll: Duration) -> Result<(), InspectorError> {
-        let answer = self.call("Page.navigate", json!({"url": url}), poll)?;
-        match answer["errorText"].as_str() {
+    pub(super) fn navigate(&mut self, url: &str, timeout: Duration) -> Result<(), InspectorError> {
+        let response = self.call("Page.navigate", json!({"url": url}), timeout)?;
+        match response["errorText"].as_str() {
             Some(why) => Err(InspectorError::Refused(why.to_owned())),
             None => Ok(()),
         }
     }
 
     /// Evaluates an expression without waiting for its result.
-    pub(super) fn tell(&mut self, expression: &str) {
+    pub(super) fn evaluate_detached(&mut self, expression: &str) {
         // Sending fails only if the engine has exited, which does not matter here.
         let _ = self.send("Runtime.evaluate", json!({"expression": expression}));
     }
@@ -101,9 +105,9 @@ impl Inspector {
         &mut self,
         method: &str,
         params: Value,
-        poll: Duration,
+        timeout: Duration,
     ) -> Result<Value, InspectorError> {
-        let deadline = Instant::now() + poll;
+        let deadline = Instant::now() + timeout;
         let id = self.send(method, params)?;
         while Instant::now() < deadline {
             let Some(mut message) = self.next()? else {
@@ -111,34 +115,34 @@ impl Inspector {
             };
             // A crashed tab may leave the request unanswered.
             if message["method"] == "Inspector.targetCrashed" {
-                return Err(InspectorError::Gone("its tab crashed".to_owned()));
+                return Err(InspectorError::Disconnected("its tab crashed".to_owned()));
             }
             if message["id"] == id {
                 return match message["error"]["message"].as_str() {
-                    Some(refusal) => Err(InspectorError::Refused(refusal.to_owned())),
+                    Some(error) => Err(InspectorError::Refused(error.to_owned())),
                     None => Ok(message["result"].take()),
                 };
             }
         }
-        Err(InspectorError::Late)
+        Err(InspectorError::Timeout)
     }
 
     fn send(&mut self, method: &str, params: Value) -> Result<u64, InspectorError> {
-        self.asked += 1;
-        let mut message = json!({"id": self.asked, "method": method, "params": params});
+        self.last_id += 1;
+        let mut message = json!({"id": self.last_id, "method": method, "params": params});
         if let Some(tab) = &self.tab {
             message["sessionId"] = tab.as_str().into();
         }
-        self.line.send(message.to_string())?;
-        Ok(self.asked)
+        self.transport.send(message.to_string())?;
+        Ok(self.last_id)
     }
 
     /// Returns the next message; `None` if none arrives within the transport's read timeout.
     fn next(&mut self) -> Result<Option<Value>, InspectorError> {
-        match self.line.next()? {
+        match self.transport.next()? {
             Some(message) => Ok(serde_json::from_slice(&message).ok()),
             None if interrupt::is_requested() => {
-                Err(InspectorError::Gone("interrupted".to_owned()))
+                Err(InspectorError::Disconnected("interrupted".to_owned()))
             }
             None => Ok(None),
         }

@@ -10,8 +10,8 @@ use crate::json_arg;
 /// Merges `--args-json` and the `--arg` pairs, which take precedence.
 pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>, Failure> {
     let whole = json.map(json_arg::read).transpose()?;
-    let mut members = pairs.iter().map(|pair| member(pair)).peekable();
-    if members.peek().is_none() {
+    let mut fields = pairs.iter().map(|pair| field(pair)).peekable();
+    if fields.peek().is_none() {
         return Ok(whole);
     }
     let mut object: Map<String, Value> = match whole {
@@ -20,14 +20,14 @@ pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>,
             Failure::usage("--args-json must be an object when --arg is also given")
         })?,
     };
-    for member in members {
-        let (name, value) = member?;
+    for field in fields {
+        let (name, value) = field?;
         object.insert(name, value);
     }
     Ok(Some(Value::Object(object).into()))
 }
 
-fn member(typed: &str) -> Result<(String, Value), Failure> {
+fn field(typed: &str) -> Result<(String, Value), Failure> {
     let (name, text) = typed.split_once('=').ok_or_else(|| {
         Failure::usage(format!(
             "--arg {typed} has no value; write --arg {typed}=VALUE"

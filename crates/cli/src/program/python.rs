@@ -31,7 +31,7 @@ impl Program {
             None => self.request.code.clone().unwrap_or_default(),
         };
         let declared = script_metadata::dependencies(&code);
-        let mut declared = declared.map_err(|fault| Failure::usage(format!("{path}: {fault}")))?;
+        let mut declared = declared.map_err(|error| Failure::usage(format!("{path}: {error}")))?;
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
         let modules = self.add_siblings(code, directory)?;
         let is_name = |package: &String| package.parse::<Digest32>().is_err();

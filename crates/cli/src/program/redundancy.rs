@@ -9,10 +9,10 @@ pub(super) fn read(
     rate: Option<&str>,
     request: &mut RunRequest,
 ) -> Result<(), Failure> {
-    let refused = || Failure::usage("--redundancy takes none, quorum, quorum:3 or adaptive");
+    let invalid = || Failure::usage("--redundancy takes none, quorum, quorum:3 or adaptive");
     if let Some(typed) = rule {
         let (name, equal) = match typed.split_once(':') {
-            Some((name, equal)) => (name, Some(equal.parse().map_err(|_| refused())?)),
+            Some((name, equal)) => (name, Some(equal.parse().map_err(|_| invalid())?)),
             None => (typed, None),
         };
         request.quorum = equal;
@@ -20,7 +20,7 @@ pub(super) fn read(
             "none" => RedundancyName::None,
             "quorum" => RedundancyName::Quorum,
             "adaptive" => RedundancyName::Adaptive,
-            _ => return Err(refused()),
+            _ => return Err(invalid()),
         });
     }
     if let Some(rate) = rate {

@@ -7,23 +7,23 @@ use std::sync::mpsc;
 /// A mock server that sends scripted responses in order, one per request, and records the requests.
 pub(crate) struct Server {
     pub(crate) host: String,
-    pub(crate) asked: mpsc::Receiver<String>,
+    pub(crate) requests: mpsc::Receiver<String>,
 }
 
 impl Server {
-    pub(crate) fn answering(answers: &[(u16, &str)]) -> Self {
+    pub(crate) fn responding(responses: &[(u16, &str)]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let host = format!("http://{}", listener.local_addr().unwrap());
-        let (tell, asked) = mpsc::channel();
-        let answers: Vec<(u16, String)> = answers
+        let (sender, requests) = mpsc::channel();
+        let responses: Vec<(u16, String)> = responses
             .iter()
             .map(|(status, body)| (*status, (*body).to_owned()))
             .collect();
         std::thread::spawn(move || {
-            for (status, body) in answers {
+            for (status, body) in responses {
                 let (stream, _) = listener.accept().unwrap();
                 let mut reader = BufReader::new(stream);
-                tell.send(read_request(&mut reader)).unwrap();
+                sender.send(read_request(&mut reader)).unwrap();
                 write!(
                     reader.get_mut(),
                     "HTTP/1.1 {status} X\r\ncontent-type: application/json\r\n\
@@ -33,11 +33,11 @@ impl Server {
                 .unwrap();
             }
         });
-        Self { host, asked }
+        Self { host, requests }
     }
 
-    pub(crate) fn asked(&self) -> Vec<String> {
-        self.asked.try_iter().collect()
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.requests.try_iter().collect()
     }
 }
 

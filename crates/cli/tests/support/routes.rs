@@ -32,33 +32,33 @@ pub(crate) enum Reply {
 
 pub(crate) struct Routes {
     pub(crate) host: String,
-    asked: Arc<Mutex<Vec<Request>>>,
+    requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl Routes {
-    pub(crate) fn new(answer: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(response: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let host = format!("http://{}", listener.local_addr().unwrap());
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let (answer, seen) = (Arc::new(answer), Arc::clone(&asked));
+        let requests = Arc::new(Mutex::new(Vec::new()));
+        let (response, seen) = (Arc::new(response), Arc::clone(&requests));
         std::thread::spawn(move || {
             for stream in listener.incoming() {
-                let (answer, seen) = (Arc::clone(&answer), Arc::clone(&seen));
+                let (response, seen) = (Arc::clone(&response), Arc::clone(&seen));
                 std::thread::spawn(move || {
                     let mut stream = BufReader::new(stream.unwrap());
                     let request = read(&mut stream);
                     seen.lock().unwrap().push(request.clone());
-                    write(stream.into_inner(), answer(&request));
+                    write(stream.into_inner(), response(&request));
                 });
             }
         });
-        Self { host, asked }
+        Self { host, requests }
     }
 
     /// Returns the requests whose request line starts with `line`.
-    pub(crate) fn asked(&self, line: &str) -> Vec<Request> {
-        let asked = self.asked.lock().unwrap();
-        let those = asked
+    pub(crate) fn requests(&self, line: &str) -> Vec<Request> {
+        let requests = self.requests.lock().unwrap();
+        let those = requests
             .iter()
             .filter(|request| request.line.starts_with(line));
         those.cloned().collect()

@@ -83,17 +83,17 @@ impl Cluster {
     /// Waits until the job has succeeded or failed, and returns its final state.
     fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<Value, Failure> {
         let mut waiting = String::new();
-        let look = |state: &Value| {
+        let on_state = |state: &Value| {
             let blocked = state["waiting"].as_str();
             waiting = blocked.map_or_else(String::new, |what| format!(", waiting: {what}"));
             let shards = &state["task"]["shards"];
-            let standing = match (shards["completed"].as_u64(), shards["total"].as_u64()) {
+            let status = match (shards["completed"].as_u64(), shards["total"].as_u64()) {
                 (Some(done), Some(all)) => format!("{done} of {all} shards"),
                 (_, _) => state["status"].as_str().unwrap_or_default().to_owned(),
             };
-            progress.say(&format!("cluster {name}: {standing}{waiting}"));
+            progress.say(&format!("cluster {name}: {status}{waiting}"));
         };
-        let ended = waiting::until_ended(&self.client, id, self.poll, progress, look)?;
+        let ended = waiting::until_ended(&self.client, id, self.poll, progress, on_state)?;
         ended.ok_or_else(|| {
             let limit = self.poll.limit.as_millis();
             let waiting = output::one_line(&waiting);

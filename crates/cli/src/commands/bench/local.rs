@@ -27,11 +27,11 @@ pub(super) struct Local {
 
 impl Local {
     pub(super) fn start(is_sharded: bool, limit: Duration) -> Result<Self, Failure> {
-        let processors = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
+        let cores = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
         Ok(Self {
             engine: Engine::start()?,
             is_sharded,
-            threads: if is_sharded { processors } else { 1 },
+            threads: if is_sharded { cores } else { 1 },
             limit,
         })
     }
@@ -68,21 +68,21 @@ impl Side for Local {
             "threads": self.threads,
         });
         let name = &job.preset.name;
-        let answer = self.engine.call(THREADS, &request, self.limit);
+        let response = self.engine.call(THREADS, &request, self.limit);
         // Ctrl-C also kills the engine, so report the interrupt instead of the engine's error.
         interrupt::check()?;
-        let answer = answer.map_err(|error| match &error {
-            InspectorError::Late => Failure::message(format!(
+        let response = response.map_err(|error| match &error {
+            InspectorError::Timeout => Failure::message(format!(
                 "Timed out after {} ms waiting for {name} on this machine: does the script end? --timeout-ms gives it longer",
                 self.limit.as_millis()
             )),
-            InspectorError::Refused(_) | InspectorError::Gone(_) => Failure::message(output::one_line(
+            InspectorError::Refused(_) | InspectorError::Disconnected(_) => Failure::message(output::one_line(
                 &format!("{name} on this machine: {error}"),
             )),
         })?;
         Ok(Outcome {
-            seconds: answer["seconds"].as_f64().unwrap_or_default(),
-            sums: job.sums(&answer["sums"])?,
+            seconds: response["seconds"].as_f64().unwrap_or_default(),
+            sums: job.sums(&response["sums"])?,
         })
     }
 

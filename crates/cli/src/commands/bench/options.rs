@@ -165,16 +165,16 @@ impl Number for f64 {
     const KIND: &'static str = "number";
 }
 
-fn positive<N: Number>(name: &str, text: Option<&str>, default: N, most: N) -> Result<N, Failure> {
+fn positive<N: Number>(name: &str, text: Option<&str>, default: N, max: N) -> Result<N, Failure> {
     let Some(typed) = text else {
         return Ok(default);
     };
-    let is_too_much = |number: f64| number.is_finite() && number > most.into();
+    let is_too_much = |number: f64| number.is_finite() && number > max.into();
     if typed.parse().is_ok_and(is_too_much) {
-        return Err(Failure::message(format!("--{name} must be {most} at most")));
+        return Err(Failure::message(format!("--{name} must be {max} at most")));
     }
     let number = typed.parse().ok();
-    let number = number.filter(|number| *number > N::default() && *number <= most);
+    let number = number.filter(|number| *number > N::default() && *number <= max);
     number.ok_or_else(|| Failure::message(format!("--{name} must be a positive {}", N::KIND)))
 }
 
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn invalid_bench_flags_are_rejected() {
-        for (flags, complaint) in [
+        for (flags, message) in [
             (
                 ["--mode", "remote"],
                 "--mode must be one of: both, local, cluster",
@@ -239,7 +239,7 @@ mod tests {
             ),
         ] {
             match read(&flags) {
-                Err(Failure::Message(text)) => assert_eq!(text, complaint),
+                Err(Failure::Message(text)) => assert_eq!(text, message),
                 other => panic!("{flags:?}: {other:?}"),
             }
         }

@@ -34,16 +34,16 @@ impl Outputs {
     }
 
     /// Writes the report in each requested format, and prints plain tables if stdout is unused. Returns the errors.
-    pub(super) fn give(&self, report: &Report) -> Vec<String> {
+    pub(super) fn write(&self, report: &Report) -> Vec<String> {
         let json = || output::json_text(&report.json()) + "\n";
-        let given = [
-            self.json.give(json),
-            self.markdown.give(|| report.text(true)),
+        let written = [
+            self.json.write(json),
+            self.markdown.write(|| report.text(true)),
         ];
         if self.json != Output::Stdout && self.markdown != Output::Stdout {
             output::out(report.text(false).trim_end());
         }
-        given.into_iter().filter_map(Result::err).collect()
+        written.into_iter().filter_map(Result::err).collect()
     }
 }
 
@@ -59,7 +59,7 @@ impl Output {
         }
     }
 
-    fn give(&self, text: impl FnOnce() -> String) -> Result<(), String> {
+    fn write(&self, text: impl FnOnce() -> String) -> Result<(), String> {
         match self {
             Self::Closed => {}
             Self::Stdout => output::out(text().trim_end()),

@@ -117,7 +117,7 @@ fn read(name: &str, preset: Value) -> Result<Preset, String> {
 mod tests {
     use super::*;
 
-    fn complaint(names: &str) -> String {
+    fn message(names: &str) -> String {
         match select(None, Some(names)) {
             Err(Failure::Message(text)) => text,
             other => panic!("{names}: {other:?}"),
@@ -186,14 +186,14 @@ mod tests {
         assert!(!names(None).contains(&ALL_IN_ONE.to_owned()));
         assert_eq!(names(Some("sort, pi,")), ["sort", "pi"]);
         assert_eq!(names(Some("suite")), ["suite"]);
-        assert!(complaint("pi,pie").contains("there is no 'pie'; choose from pi, mandelbrot,"));
-        assert!(complaint(",").contains("at least one name"));
-        assert!(complaint("true").contains("at least one name"));
+        assert!(message("pi,pie").contains("there is no 'pie'; choose from pi, mandelbrot,"));
+        assert!(message(",").contains("at least one name"));
+        assert!(message("true").contains("at least one name"));
     }
 
     #[test]
     fn invalid_preset_error_names_the_problem() {
-        for (preset, complaint) in [
+        for (preset, message) in [
             (
                 r#"{"a": {"totalUnits": 1}}"#,
                 "a: missing field `unitsPerShard`",
@@ -211,7 +211,7 @@ mod tests {
             ("{}", "it has no benchmark"),
         ] {
             let error = parse(preset).unwrap_err();
-            assert!(error.starts_with(complaint), "{error}");
+            assert!(error.starts_with(message), "{error}");
         }
     }
 }

@@ -12,7 +12,7 @@ use super::table::Table;
 /// The measurements, and the sides on which they were taken.
 #[derive(Debug)]
 pub(super) struct Report {
-    sides: Vec<Destination>,
+    sides: Vec<SideInfo>,
     measured: Measured,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Failed {
 
 /// The name and description of a side.
 #[derive(Debug)]
-struct Destination {
+struct SideInfo {
     name: &'static str,
     about: String,
 }
@@ -75,7 +75,7 @@ impl Row {
     }
 
     /// Returns the sums to compare, grouped by job size: the calibration run, then the measured runs.
-    fn numbers(&self, sides: &[Destination]) -> Vec<Numbers<'_>> {
+    fn numbers(&self, sides: &[SideInfo]) -> Vec<Numbers<'_>> {
         let trial = self.trial.iter();
         let trial = trial.map(|trial| (trial.units, trial.outcomes.chunks(1).collect()));
         let runs: Vec<&[Outcome]> = self.runs.iter().map(Vec::as_slice).collect();
@@ -88,7 +88,7 @@ impl Row {
     }
 
     /// Returns a message for each sum that differs from its expected value.
-    fn errors(&self, sides: &[Destination]) -> Vec<String> {
+    fn errors(&self, sides: &[SideInfo]) -> Vec<String> {
         if self.preset.random {
             return Vec::new();
         }
@@ -99,7 +99,7 @@ impl Row {
             .collect()
     }
 
-    fn verdict(&self, sides: &[Destination]) -> &'static str {
+    fn verdict(&self, sides: &[SideInfo]) -> &'static str {
         let mut numbers = self.numbers(sides);
         numbers.retain(Numbers::are_compared);
         if self.preset.random {
@@ -118,7 +118,7 @@ impl Row {
 
 /// Pairs the sums of each run with the name of its side.
 fn named<'a>(
-    sides: &[Destination],
+    sides: &[SideInfo],
     runs: Vec<&'a [Outcome]>,
 ) -> Vec<(&'static str, &'a Map<String, Value>)> {
     let runs = sides.iter().zip(runs);
@@ -129,12 +129,12 @@ fn named<'a>(
 impl Report {
     /// Builds the report. With two `sides`, the local one must come first.
     pub(super) fn new(sides: &[Box<dyn Side>], measured: Measured) -> Self {
-        let places = sides.iter().map(|side| Destination {
+        let infos = sides.iter().map(|side| SideInfo {
             name: side.name(),
             about: side.about(),
         });
         Self {
-            sides: places.collect(),
+            sides: infos.collect(),
             measured,
         }
     }
@@ -310,7 +310,7 @@ mod tests {
             units,
             units_per_shard: 10,
         };
-        let sides = ["local", "cluster"].map(|name| Destination {
+        let sides = ["local", "cluster"].map(|name| SideInfo {
             name,
             about: format!("the {name} one"),
         });
@@ -380,11 +380,11 @@ primes    3.000      0.750    4.00x  same, as recorded
     #[test]
     fn mismatched_sums_are_reported() {
         let wrong = report([&[(1.0, 5963)], &[(1.0, 5963), (1.0, 5964)]], 90_000);
-        let fault = "primes: primeCount is 5964 (cluster), not 5963 (recorded)";
-        assert_eq!(wrong.errors(), [fault]);
+        let error = "primes: primeCount is 5964 (cluster), not 5963 (recorded)";
+        assert_eq!(wrong.errors(), [error]);
         let wrong = report([&[(1.0, 7)], &[(1.0, 8)]], 90_001);
-        let fault = "primes: primeCount is 8 (cluster), not 7 (local)";
-        assert_eq!(wrong.errors(), [fault]);
+        let error = "primes: primeCount is 8 (cluster), not 7 (local)";
+        assert_eq!(wrong.errors(), [error]);
         assert_eq!(wrong.json()["benchmarks"][0]["numbers"], "DIFFERENT");
     }
 }

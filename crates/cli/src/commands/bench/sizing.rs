@@ -16,7 +16,7 @@ const LONG_SECONDS: f64 = 1.0;
 /// Factor by which the units grow after a calibration run that was too short.
 const GROWTH: u64 = 4;
 /// Minimum fraction of a benchmark's time budget that remains for measuring after calibration.
-const LEAST_REST: f64 = 0.5;
+const MIN_REMAINING_FRACTION: f64 = 0.5;
 /// Minimum shards per thread or slot, so that all stay busy until the end.
 const SHARDS_PER_SLOT: u64 = 8;
 
@@ -74,7 +74,8 @@ impl Calibration {
         progress: &Progress,
     ) -> Result<(Size, Trial), Failure> {
         let slots = sides.iter().map(|side| side.slots()).max().unwrap_or(1);
-        let telling = SIGNIFICANT_SECONDS.max(SIGNIFICANT_FRACTION * seconds / sides.len() as f64);
+        let min_seconds =
+            SIGNIFICANT_SECONDS.max(SIGNIFICANT_FRACTION * seconds / sides.len() as f64);
         let first = self.first_units(preset);
         let mut outcomes = Vec::new();
         let (mut spent, mut seconds_per_unit) = (0.0, 0.0);
@@ -91,7 +92,7 @@ impl Calibration {
                 if units == first {
                     outcomes.push(outcome);
                 }
-                let is_enough = taken >= telling && (before.is_some() || taken >= LONG_SECONDS);
+                let is_enough = taken >= min_seconds && (before.is_some() || taken >= LONG_SECONDS);
                 if is_enough || units >= MAX_SAFE_INTEGER / GROWTH {
                     break seconds_per_unit_of(before, (units, taken));
                 }
@@ -99,7 +100,7 @@ impl Calibration {
                 units *= GROWTH;
             };
         }
-        let left = (seconds - spent).max(LEAST_REST * seconds);
+        let left = (seconds - spent).max(MIN_REMAINING_FRACTION * seconds);
         let units = scaled(1, left / seconds_per_unit);
         let trial = Trial {
             units: first,

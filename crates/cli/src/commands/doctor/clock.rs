@@ -19,10 +19,10 @@ struct Skew {
     is_ahead: bool,
 }
 
-pub(super) fn check(met: &ServerInfo) -> Finding {
-    let here = met.answer.midway;
-    let server = SystemTime::UNIX_EPOCH + Duration::from_millis(met.health.now.0.0);
-    let date = met.answer.header("date");
+pub(super) fn check(info: &ServerInfo) -> Finding {
+    let here = info.response.midway;
+    let server = SystemTime::UNIX_EPOCH + Duration::from_millis(info.health.now.0.0);
+    let date = info.response.header("date");
     let date = date.and_then(|date| httpdate::parse_http_date(date).ok());
     check_status(skew(server, here), date.map(|date| skew(date, here)))
 }

@@ -23,7 +23,7 @@ pub(super) struct Files(Vec<Source>);
 
 #[derive(Debug)]
 struct Source {
-    place: String,
+    location: String,
     /// Whether this file was named on the command line.
     is_named: bool,
     pairs: Vec<(String, String)>,
@@ -34,7 +34,7 @@ struct Source {
 pub(super) struct Value<'f> {
     pub(super) text: &'f str,
     /// The file or environment that the value came from.
-    pub(super) place: &'f str,
+    pub(super) location: &'f str,
     /// Whether the value came from `--env-file`, and so belongs to the server being checked.
     pub(super) is_named: bool,
 }
@@ -70,7 +70,7 @@ impl Files {
             pair.filter(|(_, text)| !text.is_empty())
                 .map(|(_, text)| Value {
                     text,
-                    place: &source.place,
+                    location: &source.location,
                     is_named: source.is_named,
                 })
         })
@@ -85,9 +85,9 @@ impl Files {
         self.add(path.display().to_string(), false, pairs);
     }
 
-    fn add(&mut self, place: String, is_named: bool, pairs: Vec<(String, String)>) {
+    fn add(&mut self, location: String, is_named: bool, pairs: Vec<(String, String)>) {
         self.0.push(Source {
-            place,
+            location,
             is_named,
             pairs,
         });
@@ -129,7 +129,7 @@ mod tests {
         assert_eq!((public.text, public.is_named), ("MIIB", true));
         let client = files.client_key().unwrap();
         assert_eq!((client.text, client.is_named), ("kept", false));
-        assert_eq!(client.place, data.join(SECRETS_FILE).to_str().unwrap());
+        assert_eq!(client.location, data.join(SECRETS_FILE).to_str().unwrap());
         assert!(Files::read(Some("/no/such/file")).is_err());
     }
 }

@@ -89,9 +89,9 @@ impl Report {
 
     /// Renders a line per check, a `Fix:` line per problem, and the totals.
     pub(super) fn to_lines(&self) -> String {
-        let (told, rest) = self.0.split_at(self.0.len() - self.skipped_at_the_end());
+        let (listed, rest) = self.0.split_at(self.0.len() - self.skipped_at_the_end());
         let mut lines = Vec::new();
-        for (name, finding) in told {
+        for (name, finding) in listed {
             lines.push(line(finding.verdict(), name, finding.seen()));
             lines.extend(
                 finding

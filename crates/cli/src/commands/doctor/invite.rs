@@ -20,7 +20,7 @@ const TOKEN_PARAMETER: &str = "invite=";
 const LINKS: [&str; 2] = ["/j/", "/p/"];
 
 /// Checks `given`, which is a token, a worker page URL with a token, or a link that redirects to one.
-pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &ServerInfo) -> Finding {
+pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, info: &ServerInfo) -> Finding {
     let Some(given) = given else {
         return Finding::skipped("pass one with --invite to check it");
     };
@@ -31,7 +31,7 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Serve
     let Some(claims) = claims(&token) else {
         return Finding::fail("that is not an invite", MAKE_ANOTHER);
     };
-    match (check_status(&claims, met), refusal(probe, &token)) {
+    match (check_status(&claims, info), rejection_reason(probe, &token)) {
         (Err(finding), _) => finding,
         (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
         (Ok(left_sec), None) => Finding::ok(format!(
@@ -41,13 +41,13 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, met: &Serve
 }
 
 /// Returns the server's reason code for rejecting the invite; `None` if it is accepted or the request fails.
-fn refusal(probe: &Probe, token: &str) -> Option<String> {
+fn rejection_reason(probe: &Probe, token: &str) -> Option<String> {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
-    let answer = probe.get("/api/worker/metrics", &headers).ok()?;
-    let error = answer.error()?;
+    let response = probe.get("/api/worker/metrics", &headers).ok()?;
+    let error = response.error()?;
     let (_, reason) = error.rsplit_once("worker invite: ")?;
-    (answer.status == 401).then(|| reason.to_owned())
+    (response.status == 401).then(|| reason.to_owned())
 }
 
 fn in_words(reason: &str) -> String {
@@ -65,13 +65,13 @@ fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
     if !LINKS.iter().any(|path| given.contains(path)) {
         return Ok(token_in(given).unwrap_or(given).to_owned());
     }
-    let answer = probe.get_url(given, &[])?;
-    let token = answer.redirect().and_then(token_in);
+    let response = probe.get_url(given, &[])?;
+    let token = response.redirect().and_then(token_in);
     let token = token.map(str::to_owned);
-    token.ok_or_else(|| match answer.status.as_u16() {
+    token.ok_or_else(|| match response.status.as_u16() {
         404 => Finding::fail("the server does not know this link", MAKE_ANOTHER),
         410 => Finding::fail("the invite has expired", MAKE_ANOTHER),
-        _ => unexpected::check_status(&answer, host),
+        _ => unexpected::check_status(&response, host),
     })
 }
 
@@ -88,15 +88,15 @@ fn claims(token: &str) -> Option<Value> {
 }
 
 /// Checks the signing key and expiry in the claims. Returns the seconds of validity left.
-fn check_status(claims: &Value, met: &ServerInfo) -> Result<u64, Finding> {
-    let ours = met.config.job_signing_key_id;
-    let previous = met
+fn check_status(claims: &Value, info: &ServerInfo) -> Result<u64, Finding> {
+    let ours = info.config.job_signing_key_id;
+    let previous = info
         .config
         .previous_job_signing_public_key_spki_b64
         .as_deref();
     let previous = previous.and_then(|key| VerifyingKey::from_spki_b64(key).ok());
     let known = [Some(ours), previous.map(|key| key.kid())];
-    let now_sec = met.health.now.0.0 / 1000;
+    let now_sec = info.health.now.0.0 / 1000;
     if let Some(kid) = claims["kid"].as_str().filter(|kid| {
         known
             .iter()

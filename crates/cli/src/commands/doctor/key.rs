@@ -47,13 +47,13 @@ pub(super) fn check<'k>(
         Some(_) => (OTHER_HEADER, key),
         None => ("authorization", bearer.as_str()),
     };
-    let answer = probe.get(PATH, &[shown])?;
-    if answer.status == 429 {
-        return Err(held_off(&answer, host));
+    let response = probe.get(PATH, &[shown])?;
+    if response.status == 429 {
+        return Err(throttled(&response, host));
     }
-    let is_refused = answer.status == 401 && answer.error().is_some();
-    if !is_refused {
-        return unexpected::read::<AuthCheck>(&answer, host).map(|_| Accepted { key });
+    let is_rejected = response.status == 401 && response.error().is_some();
+    if !is_rejected {
+        return unexpected::read::<AuthCheck>(&response, host).map(|_| Accepted { key });
     }
     // Retry with the other header, to detect a proxy that drops or rewrites `Authorization`.
     let other = probe.get(PATH, &[(OTHER_HEADER, key)])?;
@@ -72,17 +72,17 @@ fn no_key(files: &Files) -> Finding {
             "export CLIENT_API_KEY=… as the server showed it; on its machine data/secrets.env holds it"
                 .into()
         },
-        |found| from_file(found.place),
+        |found| from_file(found.location),
     );
     Finding::fail("there is none", fix)
 }
 
 /// Explains a 429, which comes either from the general rate limit or from the limit on wrong keys.
-fn held_off(answer: &Reply, host: &Host) -> Finding {
-    if answer.header("ratelimit-remaining") == Some("0") {
-        return unexpected::check_status(answer, host);
+fn throttled(response: &Reply, host: &Host) -> Finding {
+    if response.header("ratelimit-remaining") == Some("0") {
+        return unexpected::check_status(response, host);
     }
-    let wait = answer.header("retry-after").unwrap_or("60");
+    let wait = response.header("retry-after").unwrap_or("60");
     Finding::fail(
         "this address has sent too many wrong keys (status 429)",
         format!("wait {wait} s, then use the right one"),
@@ -93,8 +93,8 @@ fn not_accepted(key: &str, files: &Files) -> Finding {
     let seen = "the server does not accept it";
     match files.client_key() {
         Some(found) if !ClientKey::new(found.text).accepts(key) => Finding::fail(
-            format!("{seen}, and {} has another", found.place),
-            from_file(found.place),
+            format!("{seen}, and {} has another", found.location),
+            from_file(found.location),
         ),
         Some(_) | None => Finding::fail(
             seen,
@@ -104,8 +104,8 @@ fn not_accepted(key: &str, files: &Files) -> Finding {
 }
 
 /// Returns a shell command that exports the key from a file without printing it.
-fn from_file(place: &str) -> String {
-    format!("export CLIENT_API_KEY=\"$(sed -n 's/^CLIENT_API_KEY=//p' {place} | tail -n 1)\"")
+fn from_file(location: &str) -> String {
+    format!("export CLIENT_API_KEY=\"$(sed -n 's/^CLIENT_API_KEY=//p' {location} | tail -n 1)\"")
 }
 
 #[cfg(test)]

@@ -16,10 +16,10 @@ const TAG_BYTES: usize = 12;
 const PLAIN: (&str, &str) = ("accept-encoding", "identity");
 
 pub(super) fn check(probe: &Probe, host: &Host) -> Finding {
-    look(probe, host).unwrap_or_else(|finding| finding)
+    inspect(probe, host).unwrap_or_else(|finding| finding)
 }
 
-fn look(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
+fn inspect(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
     let page = probe.get(PATH, &[PLAIN])?;
     if page.status == 503 && page.text().contains("not built") {
         return Err(Finding::fail(
@@ -40,11 +40,11 @@ fn look(probe: &Probe, host: &Host) -> Result<Finding, Finding> {
     scripts.dedup();
     check_content("the client page", &page)?;
     for script in &scripts {
-        let answer = probe.get(&format!("/{script}"), &[PLAIN])?;
-        if answer.status != 200 {
-            return Err(unexpected::check_status(&answer, host));
+        let response = probe.get(&format!("/{script}"), &[PLAIN])?;
+        if response.status != 200 {
+            return Err(unexpected::check_status(&response, host));
         }
-        check_content(script, &answer)?;
+        check_content(script, &response)?;
     }
     Ok(Finding::ok("they arrive as the server sends them"))
 }
@@ -81,13 +81,13 @@ fn check_headers(page: &Reply) -> Result<(), Finding> {
     Ok(())
 }
 
-fn check_content(name: &str, answer: &Reply) -> Result<(), Finding> {
-    let digest = Sha256::digest(&answer.body);
+fn check_content(name: &str, response: &Reply) -> Result<(), Finding> {
+    let digest = Sha256::digest(&response.body);
     let hash: String = digest[..TAG_BYTES]
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect();
-    let tag = answer.header("etag").unwrap_or_default();
+    let tag = response.header("etag").unwrap_or_default();
     if tag.trim_start_matches("W/").trim_matches('"') == hash {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use sdk::{Host, Http, HttpOptions, Proxy, Reply, Unreachable};
 
 use super::finding::Finding;
 use crate::commands::doctor::unreachable;
-use crate::commands::doctor::unreachable::POLL_FOREVER;
+use crate::commands::doctor::unreachable::REQUEST_TIMEOUT;
 
 /// Limit on a response body. Only the worker list can come close to it.
 const MAX_RESPONSE_BYTES: u64 = 16 << 20;
@@ -18,7 +18,7 @@ pub(super) struct Probe(Http);
 impl Probe {
     pub(super) fn new(host: &Host) -> Self {
         let options = HttpOptions {
-            limit: POLL_FOREVER,
+            limit: REQUEST_TIMEOUT,
             max_bytes: MAX_RESPONSE_BYTES,
             follows_redirects: false,
             address: None,
@@ -37,7 +37,7 @@ impl Probe {
         path: &str,
         headers: &[(&str, &str)],
     ) -> Result<Option<Duration>, Finding> {
-        let stream = self.0.open(path, headers, POLL_FOREVER, POLL_FOREVER);
+        let stream = self.0.open(path, headers, REQUEST_TIMEOUT, REQUEST_TIMEOUT);
         let stream = stream.map_err(|error| unreachable::check_status(self.0.host(), &error))?;
         let lines = BufReader::new(stream.into_body().into_reader()).lines();
         let mut events = lines
@@ -58,12 +58,12 @@ impl Probe {
         self.check_outcome(self.0.get_url(url, headers))
     }
 
-    fn check_outcome(&self, answer: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
+    fn check_outcome(&self, response: Result<Reply, Unreachable>) -> Result<Reply, Finding> {
         let host = self.0.host();
-        let answer = answer.map_err(|error| unreachable::check_status(host, &error))?;
-        let refused = self
+        let response = response.map_err(|error| unreachable::check_status(host, &error))?;
+        let rejected = self
             .via()
-            .and_then(|proxy| unreachable::refused_on_the_way(host, proxy, &answer));
-        refused.map_or(Ok(answer), Err)
+            .and_then(|proxy| unreachable::proxy_rejection(host, proxy, &response));
+        rejected.map_or(Ok(response), Err)
     }
 }

@@ -12,7 +12,7 @@ use super::finding::Finding;
 use super::key::Accepted;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
-use crate::commands::doctor::unreachable::POLL_FOREVER;
+use crate::commands::doctor::unreachable::REQUEST_TIMEOUT;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 /// An address reserved for documentation (RFC 5737), which no real client has.
@@ -34,7 +34,7 @@ struct Seen {
 
 /// Returns two findings: on `TRUST_PROXY`, and on the base URL of invites.
 pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
-    match look(probe, host, key) {
+    match inspect(probe, host, key) {
         Ok(seen) => [
             match probe.via() {
                 None => check_status(&seen),
@@ -52,7 +52,7 @@ pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding;
     }
 }
 
-fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
+fn inspect(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
     let path = "/api/connection";
     let plain = probe.get(path, &[key.header()])?;
     if plain.status == 404 && plain.error().is_some() {
@@ -61,8 +61,8 @@ fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding>
             "install this version on the server, too",
         ));
     }
-    let nobody = SPOOFED_ADDRESS.to_string();
-    let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &nobody)])?;
+    let spoofed_address = SPOOFED_ADDRESS.to_string();
+    let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &spoofed_address)])?;
     Ok(Seen {
         own: match probe.via() {
             None => own_address(host),
@@ -78,7 +78,8 @@ fn look(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding>
 fn own_address(host: &Host) -> Option<IpAddr> {
     use std::net::ToSocketAddrs;
     let mut addresses = (host.name(), host.port()).to_socket_addrs().ok()?;
-    let connected = |address: SocketAddr| TcpStream::connect_timeout(&address, POLL_FOREVER).ok();
+    let connected =
+        |address: SocketAddr| TcpStream::connect_timeout(&address, REQUEST_TIMEOUT).ok();
     let own = addresses.find_map(connected)?.local_addr().ok()?;
     Some(own.ip().to_canonical())
 }
@@ -315,13 +316,13 @@ mod tests {
 
     impl Case {
         fn check_status(&self) -> Finding {
-            let connection = |place: usize| Connection {
+            let connection = |index: usize| Connection {
                 peer: self.peer.parse().unwrap(),
-                client: self.clients[place].parse().unwrap(),
+                client: self.clients[index].parse().unwrap(),
                 trust_proxy: self.trust,
                 is_peer_trusted: self.is_peer_trusted,
                 url: self.url.into(),
-                forwarded: Some(self.lines[place])
+                forwarded: Some(self.lines[index])
                     .filter(|line| !line.is_empty())
                     .map(|line| (FORWARDED_FOR.into(), line.into()))
                     .into_iter()
@@ -397,16 +398,16 @@ mod tests {
         };
         assert_found(&translated, "ok", "there is NAT in between");
         let believed = ["198.51.100.4", "203.0.113.77"];
-        let anybody = Case {
+        let trusts_any_peer = Case {
             trust: ProxiesTrusted::OneHop,
             is_peer_trusted: true,
             clients: believed,
             ..direct()
         };
-        assert_found(&anybody, "fail", "set TRUST_PROXY=0");
+        assert_found(&trusts_any_peer, "fail", "set TRUST_PROXY=0");
         let in_network = Case {
             trust: ProxiesTrusted::Networks,
-            ..anybody
+            ..trusts_any_peer
         };
         assert_found(&in_network, "warn", "name the proxies alone");
         let on_the_machine = Case {
@@ -429,11 +430,11 @@ mod tests {
             ..base()
         };
         assert_found(&local, "fail", "which is exempt from rate limits");
-        let elsewhere = Case {
+        let outside_networks = Case {
             trust: ProxiesTrusted::Networks,
             ..base()
         };
-        assert_found(&elsewhere, "fail", "add 10.0.0.2 to TRUST_PROXY");
+        assert_found(&outside_networks, "fail", "add 10.0.0.2 to TRUST_PROXY");
     }
 
     #[test]

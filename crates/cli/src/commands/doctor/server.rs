@@ -13,59 +13,59 @@ pub(super) struct ServerInfo {
     pub(super) health: Health,
     pub(super) config: PublicConfig,
     /// The `/health` response, for its timing and Date header.
-    pub(super) answer: Reply,
+    pub(super) response: Reply,
 }
 
 /// Checks that the server is reachable. `/health` alone is not enough, since it also responds outside `BASE_PATH`.
 pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo), Finding> {
-    let answer = probe.get("/health", &[])?;
-    let health: Health = match unexpected::read(&answer, host) {
+    let response = probe.get("/health", &[])?;
+    let health: Health = match unexpected::read(&response, host) {
         Ok(health) => health,
-        Err(_) if is_elsewhere(&answer) => return Err(elsewhere(probe, host)),
+        Err(_) if is_wrong_base_path(&response) => return Err(diagnose_base_path(probe, host)),
         Err(finding) => return Err(finding),
     };
     let config = probe.get("/api/public-config", &[])?;
-    if is_elsewhere(&config) {
-        return Err(elsewhere(probe, host));
+    if is_wrong_base_path(&config) {
+        return Err(diagnose_base_path(probe, host));
     }
     let config: PublicConfig = unexpected::read(&config, host)?;
-    let seen = format!("{host} answers in {} ms", answer.took.as_millis());
-    let met = ServerInfo {
+    let seen = format!("{host} answers in {} ms", response.took.as_millis());
+    let info = ServerInfo {
         health,
         config,
-        answer,
+        response,
     };
-    Ok((Finding::ok(seen), met))
+    Ok((Finding::ok(seen), info))
 }
 
 /// Checks with `/readyz` that the server can store jobs.
 pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
-    let answer = match probe.get("/readyz", &[]) {
-        Ok(answer) => answer,
+    let response = match probe.get("/readyz", &[]) {
+        Ok(response) => response,
         Err(finding) => return finding,
     };
-    if let Some(error) = answer.error().filter(|_| answer.status == 503) {
+    if let Some(error) = response.error().filter(|_| response.status == 503) {
         return Finding::fail(
             format!("the server is not accepting jobs: {error}"),
             "see its log, and the space and permissions of its DATA_DIR",
         );
     }
-    match unexpected::read::<Health>(&answer, host) {
+    match unexpected::read::<Health>(&response, host) {
         Ok(_) => Finding::ok("ready: jobs are accepted and stored"),
         Err(finding) => finding,
     }
 }
 
 /// Returns whether the response is a Cluster server's own 404, which suggests a wrong base path.
-fn is_elsewhere(answer: &Reply) -> bool {
-    answer.status == 404 && answer.error().is_some()
+fn is_wrong_base_path(response: &Reply) -> bool {
+    response.status == 404 && response.error().is_some()
 }
 
 /// Diagnoses a wrong base path. A server with `BASE_PATH` redirects its root to that path.
-fn elsewhere(probe: &Probe, host: &Host) -> Finding {
+fn diagnose_base_path(probe: &Probe, host: &Host) -> Finding {
     let (root, base) = (host.origin(), host.base_path());
     let twice = probe.get(&format!("{base}/api/public-config"), &[]);
-    let is_cut_off = twice.is_ok_and(|answer| answer.json::<PublicConfig>().is_some());
+    let is_cut_off = twice.is_ok_and(|response| response.json::<PublicConfig>().is_some());
     if !base.is_empty() && is_cut_off {
         return Finding::fail(
             format!("a proxy takes {base} off the path, below which the server is (BASE_PATH)"),
@@ -77,7 +77,7 @@ fn elsewhere(probe: &Probe, host: &Host) -> Finding {
     let led = probe.get_url(&format!("{root}/"), &[]);
     let base = led
         .ok()
-        .and_then(|answer| answer.redirect().map(str::to_owned));
+        .and_then(|response| response.redirect().map(str::to_owned));
     match base.filter(|base| base.starts_with('/') && !base.ends_with("/client")) {
         Some(base) => Finding::fail(seen, format!("--host {root}{base}")),
         None if host.base_path().is_empty() => Finding::fail(

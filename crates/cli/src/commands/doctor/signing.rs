@@ -33,13 +33,13 @@ pub(super) fn check(config: &PublicConfig, files: &Files) -> Finding {
     let Some(local) = files.public_key() else {
         return Finding::ok(format!("its id {kid} matches"));
     };
-    let place = local.place;
+    let location = local.location;
     if VerifyingKey::from_spki_b64(local.text).is_ok_and(|local| local.kid() == key.kid()) {
         return Finding::ok(format!(
-            "its id {kid} matches, and {place} has the same key"
+            "its id {kid} matches, and {location} has the same key"
         ));
     }
-    let seen = format!("the server signs with {kid}, which is not the key in {place}");
+    let seen = format!("the server signs with {kid}, which is not the key in {location}");
     if local.is_named {
         Finding::fail(
             seen,

@@ -20,7 +20,7 @@ use tungstenite::http::header::{AUTHORIZATION, LOCATION, ORIGIN, SEC_WEBSOCKET_P
 use tungstenite::{HandshakeError, Message, WebSocket};
 
 use super::finding::Finding;
-use crate::commands::doctor::unreachable::{POLL_FOREVER, past, tls_failed};
+use crate::commands::doctor::unreachable::{REQUEST_TIMEOUT, bypass_advice, tls_failed};
 
 const PATH: &str = "/ws/worker";
 const PING: &[u8] = b"doctor";
@@ -139,15 +139,15 @@ fn open_over(
 )]
 fn closed(host: &Host, error: tungstenite::Error) -> Closed {
     match error {
-        tungstenite::Error::Http(answer) => {
+        tungstenite::Error::Http(response) => {
             let text = |name| {
-                answer
+                response
                     .headers()
                     .get(name)
                     .and_then(|value| value.to_str().ok())
             };
             Closed::Status {
-                status: answer.status().as_u16(),
+                status: response.status().as_u16(),
                 is_json: text(tungstenite::http::header::CONTENT_TYPE)
                     .is_some_and(|kind| kind.contains("json")),
                 location: text(LOCATION).map(str::to_owned),
@@ -166,7 +166,7 @@ fn connect(host: &Host, via: Option<&Proxy>) -> Result<Box<dyn Stream>, Finding>
         Some((proxy, tunnel)) => {
             let mut tcp = connect_tcp(tunnel.to);
             if let Ok(tcp) = &mut tcp {
-                dig(tcp, host, proxy, &tunnel.login)?;
+                open_tunnel(tcp, host, proxy, &tunnel.login)?;
             }
             tcp
         }
@@ -180,17 +180,22 @@ fn connect(host: &Host, via: Option<&Proxy>) -> Result<Box<dyn Stream>, Finding>
 }
 
 /// Opens a CONNECT tunnel through the proxy, as browsers do for every WebSocket, even without TLS.
-fn dig(tcp: &mut TcpStream, host: &Host, proxy: &Proxy, login: &str) -> Result<(), Finding> {
+fn open_tunnel(
+    tcp: &mut TcpStream,
+    host: &Host,
+    proxy: &Proxy,
+    login: &str,
+) -> Result<(), Finding> {
     let lost = |cause: &dyn std::fmt::Display| {
-        let (variable, place) = (proxy.variable, format!("{}:{}", host.name(), host.port()));
+        let (variable, authority) = (proxy.variable, format!("{}:{}", host.name(), host.port()));
         Finding::fail(
             format!(
-                "the proxy {proxy}, which {variable} names, opens no tunnel to {place} ({cause}): no browser behind it \
+                "the proxy {proxy}, which {variable} names, opens no tunnel to {authority} ({cause}): no browser behind it \
                  can take part"
             ),
             format!(
                 "serve the cluster over https on port 443, which proxies let through; or {}",
-                past(host, proxy)
+                bypass_advice(host, proxy)
             ),
         )
     };
@@ -219,10 +224,10 @@ fn dig(tcp: &mut TcpStream, host: &Host, proxy: &Proxy, login: &str) -> Result<(
 fn connect_tcp(to: impl ToSocketAddrs) -> std::io::Result<TcpStream> {
     let mut failure = std::io::Error::other("the name has no address");
     for address in to.to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, POLL_FOREVER) {
+        match TcpStream::connect_timeout(&address, REQUEST_TIMEOUT) {
             Ok(tcp) => {
-                tcp.set_read_timeout(Some(POLL_FOREVER))?;
-                tcp.set_write_timeout(Some(POLL_FOREVER))?;
+                tcp.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+                tcp.set_write_timeout(Some(REQUEST_TIMEOUT))?;
                 return Ok(tcp);
             }
             Err(error) => failure = error,
@@ -289,11 +294,11 @@ fn not_opened(host: &Host, closed: Closed) -> Finding {
             status,
             is_json,
             location,
-        } => refused(host, status, is_json, location),
+        } => rejected(host, status, is_json, location),
     }
 }
 
-fn refused(host: &Host, status: u16, is_json: bool, location: Option<String>) -> Finding {
+fn rejected(host: &Host, status: u16, is_json: bool, location: Option<String>) -> Finding {
     if let Some(to) = location {
         return Finding::fail(
             format!("the handshake is redirected to {to}, which browsers do not follow"),
@@ -368,14 +373,14 @@ mod tests {
         let thread = std::thread::spawn(move || {
             let (tcp, _) = listener.accept().unwrap();
             let session = ServerConnection::new(Arc::new(config)).unwrap();
-            let mut asked = String::new();
+            let mut received = String::new();
             #[expect(
                 clippy::result_large_err,
                 reason = "the type that the library asks for"
             )]
             let note = |request: &Request, mut response: Response| {
                 let protocol = &request.headers()[SEC_WEBSOCKET_PROTOCOL];
-                asked = format!("{} {}", request.uri(), protocol.to_str().unwrap());
+                received = format!("{} {}", request.uri(), protocol.to_str().unwrap());
                 response
                     .headers_mut()
                     .insert(SEC_WEBSOCKET_PROTOCOL, protocol.clone());
@@ -383,7 +388,7 @@ mod tests {
             };
             let mut socket = tungstenite::accept_hdr(StreamOwned::new(session, tcp), note).unwrap();
             while socket.read().is_ok() {}
-            asked
+            received
         });
         let host = format!("https://localhost:{port}/base").parse().unwrap();
         (host, certificate, thread)

@@ -11,34 +11,34 @@ use crate::commands::doctor::unreachable::not_plain;
 const SHOWN_CHARS: usize = 120;
 
 /// Parses a 200 response as `T`, and diagnoses any other response.
-pub(super) fn read<T: DeserializeOwned>(answer: &Reply, host: &Host) -> Result<T, Finding> {
-    let read = answer.json().filter(|_| answer.status == 200);
-    read.ok_or_else(|| check_status(answer, host))
+pub(super) fn read<T: DeserializeOwned>(response: &Reply, host: &Host) -> Result<T, Finding> {
+    let read = response.json().filter(|_| response.status == 200);
+    read.ok_or_else(|| check_status(response, host))
 }
 
 /// Diagnoses a response that is not the expected one.
-pub(super) fn check_status(answer: &Reply, host: &Host) -> Finding {
-    let status = answer.status.as_u16();
-    if let Some(to) = answer.redirect() {
+pub(super) fn check_status(response: &Reply, host: &Host) -> Finding {
+    let status = response.status.as_u16();
+    if let Some(to) = response.redirect() {
         return redirected(host, to);
     }
     if status == 429 {
-        return rate_limited(answer);
+        return rate_limited(response);
     }
-    if let Some(error) = answer.error() {
+    if let Some(error) = response.error() {
         return Finding::fail(
             format!("the server refuses with status {status}: {error}"),
             "see the server's log for the cause",
         );
     }
-    if host.is_plain() && status == 400 && answer.text().to_lowercase().contains("https") {
+    if host.is_plain() && status == 400 && response.text().to_lowercase().contains("https") {
         return not_plain(host);
     }
-    not_ours(answer, status, host)
+    not_ours(response, status, host)
 }
 
-fn rate_limited(answer: &Reply) -> Finding {
-    let wait = answer.header("retry-after").unwrap_or("60");
+fn rate_limited(response: &Reply) -> Finding {
+    let wait = response.header("retry-after").unwrap_or("60");
     Finding::fail(
         "this address is rate limited (status 429)",
         format!(
@@ -47,7 +47,7 @@ fn rate_limited(answer: &Reply) -> Finding {
     )
 }
 
-fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
+fn not_ours(response: &Reply, status: u16, host: &Host) -> Finding {
     match status {
         502..=504 => Finding::fail(
             format!("a proxy answers, but it does not reach the server (status {status})"),
@@ -68,8 +68,8 @@ fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
         _ => Finding::fail(
             format!(
                 "{} (status {status}) came instead of the server's response: {}",
-                kind(answer),
-                shown(&answer.text())
+                kind(response),
+                shown(&response.text())
             ),
             format!(
                 "{host} is another program, or a proxy that does not pass this path on: set \
@@ -79,13 +79,13 @@ fn not_ours(answer: &Reply, status: u16, host: &Host) -> Finding {
     }
 }
 
-fn kind(answer: &Reply) -> &'static str {
-    let is_html = answer
+fn kind(response: &Reply) -> &'static str {
+    let is_html = response
         .header("content-type")
         .is_some_and(|kind| kind.starts_with("text/html"));
-    if is_html || answer.text().trim_start().starts_with('<') {
+    if is_html || response.text().trim_start().starts_with('<') {
         "a web page"
-    } else if answer.json::<Value>().is_some() {
+    } else if response.json::<Value>().is_some() {
         "other JSON"
     } else {
         "a text"

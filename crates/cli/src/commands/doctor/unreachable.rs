@@ -9,7 +9,7 @@ use sdk::{Host, Proxy, Reply, Unreachable};
 use super::finding::Finding;
 
 /// Timeout for each of the doctor's requests.
-pub(super) const POLL_FOREVER: Duration = Duration::from_secs(10);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Diagnoses a request that got no response.
 pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
@@ -17,7 +17,7 @@ pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
         return tls_failed(host, cause);
     }
     match &error.via {
-        Some(proxy) => lost_on_the_way(host, proxy, &error.cause),
+        Some(proxy) => proxy_failure(host, proxy, &error.cause),
         None => check_direct(host, &error.cause),
     }
 }
@@ -27,7 +27,7 @@ pub(super) fn check_status(host: &Host, error: &Unreachable) -> Finding {
     clippy::wildcard_enum_match_arm,
     reason = "an enum of another crate, which grows"
 )]
-fn lost_on_the_way(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
+fn proxy_failure(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
     let variable = proxy.variable;
     let seen = match error {
         ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => {
@@ -39,13 +39,13 @@ fn lost_on_the_way(host: &Host, proxy: &Proxy, error: &ureq::Error) -> Finding {
         ),
         other => format!("the proxy {proxy}, which {variable} names, does not answer: {other}"),
     };
-    Finding::fail(seen, past(host, proxy))
+    Finding::fail(seen, bypass_advice(host, proxy))
 }
 
 /// Diagnoses an error response from the forward proxy itself; `None` for any other response.
-pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Reply) -> Option<Finding> {
-    let status = answer.status.as_u16();
-    let is_its_own = matches!(status, 403 | 407 | 502..=504) && answer.error().is_none();
+pub(super) fn proxy_rejection(host: &Host, proxy: &Proxy, response: &Reply) -> Option<Finding> {
+    let status = response.status.as_u16();
+    let is_its_own = matches!(status, 403 | 407 | 502..=504) && response.error().is_none();
     let variable = proxy.variable;
     is_its_own.then(|| match status {
         407 => Finding::fail(
@@ -57,13 +57,13 @@ pub(super) fn refused_on_the_way(host: &Host, proxy: &Proxy, answer: &Reply) -> 
                 "the proxy {proxy}, which {variable} names, does not let us through to {} (status {status})",
                 host.authority()
             ),
-            past(host, proxy),
+            bypass_advice(host, proxy),
         ),
     })
 }
 
 /// Returns advice on bypassing the proxy.
-pub(super) fn past(host: &Host, proxy: &Proxy) -> String {
+pub(super) fn bypass_advice(host: &Host, proxy: &Proxy) -> String {
     format!(
         "export NO_PROXY={} where it is reached without a proxy, else correct {}",
         host.name(),
@@ -76,18 +76,18 @@ pub(super) fn past(host: &Host, proxy: &Proxy) -> String {
     reason = "an enum of another crate, which grows"
 )]
 fn check_direct(host: &Host, error: &ureq::Error) -> Finding {
-    let place = host.authority();
+    let authority = host.authority();
     match error {
         ureq::Error::HostNotFound => unknown_name(host),
         ureq::Error::Timeout(_) => Finding::fail(
             format!(
-                "{place} does not answer within {} s",
-                POLL_FOREVER.as_secs()
+                "{authority} does not answer within {} s",
+                REQUEST_TIMEOUT.as_secs()
             ),
             "open the port in the firewall, and see whether the server's machine is up",
         ),
         ureq::Error::Io(error) if error.kind() == ErrorKind::ConnectionRefused => Finding::fail(
-            format!("nothing listens at {place}"),
+            format!("nothing listens at {authority}"),
             "start the server there, or set --host to its address and port",
         ),
         ureq::Error::Io(error) if is_hung_up(error.kind()) => hung_up(host),
@@ -96,7 +96,7 @@ fn check_direct(host: &Host, error: &ureq::Error) -> Finding {
             unknown_name(host)
         }
         other => Finding::fail(
-            format!("{place} cannot be reached: {other}"),
+            format!("{authority} cannot be reached: {other}"),
             "check --host, and the network in between",
         ),
     }

@@ -11,7 +11,7 @@ use crate::commands::doctor::unexpected;
 pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Finding {
     let list = probe
         .get("/api/workers", &[key.header()])
-        .and_then(|answer| unexpected::read::<Value>(&answer, host));
+        .and_then(|response| unexpected::read::<Value>(&response, host));
     let list = match list {
         Ok(list) => list,
         Err(finding) => return finding,

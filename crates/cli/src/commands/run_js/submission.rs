@@ -7,7 +7,7 @@ use shared::plan::{Plan, PlanError, Sharding};
 use shared::reduce;
 
 use crate::failure::Failure;
-use crate::job_options::{priority, refused, seed, word};
+use crate::job_options::{invalid_request, priority, seed, word};
 use crate::{flags, json_arg, output, text_file};
 
 #[derive(Debug, clap::Args)]
@@ -151,7 +151,7 @@ fn timeout_ms(args: &ScriptArgs) -> Result<Option<u64>, Failure> {
         return Ok(None);
     };
     let timeout = u64::try_from(flags::integer("run-timeout-ms", Some(text))?);
-    let timeout = timeout.map_err(|_| refused(&JobRequestError::TimeoutNegative))?;
+    let timeout = timeout.map_err(|_| invalid_request(&JobRequestError::TimeoutNegative))?;
     Ok(Some(timeout))
 }
 
@@ -169,7 +169,7 @@ fn plan(args: &ScriptArgs) -> Result<Plan, Failure> {
                     PlanError::TotalUnits(_) => "totalUnits",
                     PlanError::UnitsPerShard(_) => "unitsPerShard",
                 };
-                refused(&JobRequestError::ShardConfig(name))
+                invalid_request(&JobRequestError::ShardConfig(name))
             })?;
             Ok(Plan::Sharded(sharding))
         }

@@ -74,8 +74,8 @@ mod tests {
             (block("# dependencies = 'numpy'"), "block is invalid"),
             (block("#").repeat(2), "several"),
         ] {
-            let refusal = dependencies(&code).unwrap_err();
-            assert!(refusal.contains(words), "{refusal}");
+            let error = dependencies(&code).unwrap_err();
+            assert!(error.contains(words), "{error}");
         }
     }
 
