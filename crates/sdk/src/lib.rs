@@ -6,8 +6,6 @@
 //! Each call deserializes into the type that the caller chooses: one from `shared::api`, or a [`serde_json::Value`] to
 //! print the response, to tolerate older servers, or to detect a renamed field in a test.
 
-#![warn(missing_docs)]
-
 mod calls;
 mod changes;
 mod datasets;
