@@ -7,9 +7,9 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory, Parser};
 
 use crate::commands::Command;
-use crate::exit_code::{self, ExitStyle};
-use crate::failure::Failure;
-use crate::output;
+use crate::terminal::exit_code::{self, ExitStyle};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 /// Commands added after the first release. They always use detailed exit codes.
 const DETAILED: [&str; 12] = [

@@ -25,9 +25,9 @@ mod workers;
 
 use sdk::{JobAction, WorkerAction};
 
-use crate::failure::Failure;
+use crate::connection::settings::{JobArgs, ServerArgs};
 use crate::listing::ListArgs;
-use crate::settings::{JobArgs, ServerArgs};
+use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {

@@ -7,8 +7,8 @@ use std::convert::Infallible;
 use clap::Arg;
 use shared::job::typed_integer;
 
-use crate::failure::Failure;
-use crate::output;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 /// Makes the value of a flag optional, as in the first release: a bare `--name` means `--name true`.
 pub(crate) fn optional_value(arg: Arg) -> Arg {

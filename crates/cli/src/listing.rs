@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use crate::settings::ServerArgs;
-use crate::{flags, output};
+use crate::connection::settings::ServerArgs;
+use crate::flags;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::{Arg, Args, Command, CommandFactory};
 
 use crate::command_line::Cli;
-use crate::settings::ServerArgs;
+use crate::connection::settings::ServerArgs;
 
 const HEAD: &str = "\
 # The command `cluster`

@@ -38,7 +38,7 @@ pub(crate) fn lint() -> Result<()> {
     let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
     let others = [
         "worker-wasm/languages/python",
-        "crates/cli/src/program/python",
+        "crates/cli/src/job/program/python",
     ];
     let others = others.map(|path| tools::root().join(path));
     for project in [folder("python")].into_iter().chain(others) {

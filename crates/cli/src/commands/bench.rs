@@ -14,9 +14,9 @@ mod sizing;
 mod table;
 
 use crate::commands::bench::outputs::Outputs;
-use crate::failure::Failure;
-use crate::interrupt;
-use crate::progress::Progress;
+use crate::terminal::failure::Failure;
+use crate::terminal::interrupt;
+use crate::terminal::progress::Progress;
 use cluster::Cluster;
 use job::{Job, Side, Size};
 use local::Local;

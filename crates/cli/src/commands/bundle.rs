@@ -5,10 +5,11 @@ use std::path::{self, PathBuf};
 
 use serde_json::{Map, json};
 
-use crate::failure::Failure;
-use crate::program::{Program, ProgramArgs};
-use crate::settings::ServerArgs;
-use crate::{discovery, output, trial};
+use crate::connection::settings::ServerArgs;
+use crate::job::program::{Program, ProgramArgs};
+use crate::job::{discovery, trial};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BundleArgs {

@@ -21,9 +21,10 @@ mod workers;
 use sdk::Host;
 
 use crate::commands::doctor::probe::Probe;
-use crate::failure::Failure;
-use crate::settings::ServerArgs;
-use crate::{flags, output};
+use crate::connection::settings::ServerArgs;
+use crate::flags;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 use files::Files;
 use finding::{Finding, Report};
 

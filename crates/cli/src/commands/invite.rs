@@ -8,9 +8,10 @@ use sdk::Host;
 use serde_json::{Map, Value};
 use shared::qr;
 
-use crate::failure::Failure;
-use crate::settings::ServerArgs;
-use crate::{flags, output};
+use crate::connection::settings::ServerArgs;
+use crate::flags;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-use crate::failure::Failure;
+use crate::connection::settings;
+use crate::connection::settings::ServerArgs;
 use crate::listing::{self, ListArgs, text};
-use crate::settings::ServerArgs;
-use crate::{output, settings};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RevokeArgs {

@@ -3,11 +3,13 @@
 use sdk::{CallError, JobAction};
 use serde_json::Value;
 
-use crate::failure::Failure;
+use crate::connection::settings;
+use crate::connection::settings::{JobArgs, ServerArgs};
+use crate::flags;
+use crate::job::waiting::{self, Wait};
 use crate::listing::{self, ListArgs, text};
-use crate::settings::{JobArgs, ServerArgs};
-use crate::waiting::{self, Wait};
-use crate::{flags, output, settings};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

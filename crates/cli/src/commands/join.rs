@@ -2,10 +2,11 @@
 
 use std::io;
 
-use crate::engine::is_root;
-use crate::failure::Failure;
-use crate::worker_page::{WorkerOptions, WorkerPage, keep_working};
-use crate::{flags, interrupt, output, user_dirs};
+use crate::local::engine::is_root;
+use crate::local::worker_page::{WorkerOptions, WorkerPage, keep_working};
+use crate::terminal::failure::Failure;
+use crate::terminal::{interrupt, output};
+use crate::{flags, user_dirs};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct JoinArgs {

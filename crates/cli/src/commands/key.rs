@@ -2,8 +2,10 @@
 
 use shared::mnemonic;
 
-use crate::failure::Failure;
-use crate::{flags, output, settings};
+use crate::connection::settings;
+use crate::flags;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

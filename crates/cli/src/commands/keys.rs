@@ -3,9 +3,9 @@
 use serde_json::Value;
 use shared::api::KeyRole;
 
-use crate::failure::Failure;
 use crate::listing::{self, ListArgs, text};
-use crate::output;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct KeysArgs {

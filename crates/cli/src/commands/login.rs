@@ -5,10 +5,11 @@ use sdk::{Client, Host};
 use serde::de::IgnoredAny;
 use shared::secrets;
 
-use crate::account::Account;
-use crate::failure::{Failure, KEY_LOCATION, Reason};
-use crate::settings::ServerArgs;
-use crate::{output, settings};
+use crate::connection::account::Account;
+use crate::connection::settings;
+use crate::connection::settings::ServerArgs;
+use crate::terminal::failure::{Failure, KEY_LOCATION, Reason};
+use crate::terminal::output;
 
 pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let host = args.host()?;

@@ -5,11 +5,12 @@ use std::io::Write;
 use indicatif::HumanCount;
 use shared::api::LogLine;
 
-use crate::failure::Failure;
-use crate::outage::{Outage, POLL_FOREVER};
-use crate::progress::Progress;
-use crate::settings::JobArgs;
-use crate::{delivery, live_output, output};
+use crate::connection::outage::{Outage, POLL_FOREVER};
+use crate::connection::settings::JobArgs;
+use crate::job::{delivery, live_output};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct LogsArgs {

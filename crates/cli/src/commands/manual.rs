@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::failure::Failure;
-use crate::output;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ManualArgs {

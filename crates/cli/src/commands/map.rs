@@ -1,13 +1,14 @@
 //! `cluster map`: runs a program on each item of a dataset.
 
-use crate::delivery::{Destination, OutputArgs};
-use crate::failure::{Failure, Reason};
-use crate::input::{self, Input, InputArgs};
-use crate::outcome::{self, OutputOptions};
-use crate::program::{Program, ProgramArgs};
-use crate::resume::Bookmark;
-use crate::settings::ServerArgs;
-use crate::{discovery, interrupt, output, trial};
+use crate::connection::settings::ServerArgs;
+use crate::job::delivery::{Destination, OutputArgs};
+use crate::job::input::{self, Input, InputArgs};
+use crate::job::outcome::{self, OutputOptions};
+use crate::job::program::{Program, ProgramArgs};
+use crate::job::resume::Bookmark;
+use crate::job::{discovery, trial};
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::{interrupt, output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MapArgs {

@@ -2,12 +2,12 @@
 
 use shared::api::RESULT_FORMATS;
 
-use crate::delivery::{self, Destination, OutputArgs};
-use crate::failure::Failure;
-use crate::outcome::{self, OutputOptions};
-use crate::resume::Bookmark;
-use crate::settings::JobArgs;
-use crate::trial;
+use crate::connection::settings::JobArgs;
+use crate::job::delivery::{self, Destination, OutputArgs};
+use crate::job::outcome::{self, OutputOptions};
+use crate::job::resume::Bookmark;
+use crate::job::trial;
+use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ResultsArgs {

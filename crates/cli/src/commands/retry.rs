@@ -3,9 +3,9 @@
 use sdk::{CallError, JobAction};
 use serde_json::Value;
 
-use crate::failure::Failure;
-use crate::output;
-use crate::settings::JobArgs;
+use crate::connection::settings::JobArgs;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
     let job = args.id()?;

@@ -1,12 +1,13 @@
 //! `cluster run`: runs a program, once or in shards.
 
-use crate::delivery::{Destination, OutputArgs};
-use crate::failure::Failure;
-use crate::outcome::{self, OutputOptions};
-use crate::program::{Program, ProgramArgs};
-use crate::resume::Bookmark;
-use crate::settings::ServerArgs;
-use crate::{discovery, flags, trial};
+use crate::connection::settings::ServerArgs;
+use crate::flags;
+use crate::job::delivery::{Destination, OutputArgs};
+use crate::job::outcome::{self, OutputOptions};
+use crate::job::program::{Program, ProgramArgs};
+use crate::job::resume::Bookmark;
+use crate::job::{discovery, trial};
+use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {

@@ -2,10 +2,10 @@
 
 mod submission;
 
-use crate::failure::Failure;
-use crate::output;
-use crate::settings::ServerArgs;
-use crate::waiting::{self, Wait, WaitArgs};
+use crate::connection::settings::ServerArgs;
+use crate::job::waiting::{self, Wait, WaitArgs};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 use submission::ScriptArgs;
 
 #[derive(Debug, clap::Args)]

@@ -2,7 +2,7 @@
 
 use shared::secrets::Secrets;
 
-use crate::output;
+use crate::terminal::output;
 
 pub(super) fn run() {
     let secrets = Secrets::generate(&mut |bytes| {

@@ -1,9 +1,9 @@
 //! `cluster submit`: adds two integers.
 
-use crate::failure::Failure;
+use crate::connection::settings::ServerArgs;
 use crate::flags;
-use crate::settings::ServerArgs;
-use crate::waiting::{self, Wait, WaitArgs};
+use crate::job::waiting::{self, Wait, WaitArgs};
+use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

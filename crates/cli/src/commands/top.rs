@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use shared::api::{ClusterMetrics, WorkerMetrics};
 
-use crate::failure::Failure;
+use crate::connection::outage::Outage;
+use crate::connection::settings::ServerArgs;
 use crate::listing::{aligned, text};
-use crate::outage::Outage;
-use crate::output;
-use crate::progress::Progress;
-use crate::settings::ServerArgs;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The query for the jobs to show.

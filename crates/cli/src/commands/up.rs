@@ -14,12 +14,15 @@ use shared::ids::Digest32;
 use shared::qr;
 
 use super::invite::is_loopback_url;
-use crate::account::Account;
-use crate::connection_file::ConnectionFile;
-use crate::failure::Failure;
-use crate::local_cluster::{DataDir, Server, ServerOptions};
-use crate::worker_page::{WorkerOptions, WorkerPage, keep_working};
-use crate::{engine, flags, interrupt, output, settings};
+use crate::connection::account::Account;
+use crate::connection::connection_file::ConnectionFile;
+use crate::connection::settings;
+use crate::flags;
+use crate::local::engine;
+use crate::local::local_cluster::{DataDir, Server, ServerOptions};
+use crate::local::worker_page::{WorkerOptions, WorkerPage, keep_working};
+use crate::terminal::failure::Failure;
+use crate::terminal::{interrupt, output};
 
 /// The longest lifetime that the server allows.
 const INVITE_TTL_SEC: u64 = 86_400;

@@ -4,10 +4,10 @@ use sdk::{CallError, WorkerAction};
 use serde_json::Value;
 use shared::ids::WorkerId;
 
-use crate::failure::Failure;
+use crate::connection::settings::ServerArgs;
 use crate::listing::{self, ListArgs, text};
-use crate::output;
-use crate::settings::ServerArgs;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct WorkerArgs {

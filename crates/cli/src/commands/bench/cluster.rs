@@ -11,9 +11,10 @@ use shared::reduce::Parameter;
 
 use super::job::{Job, Outcome, Side};
 use super::options::Options;
-use crate::failure::Failure;
-use crate::progress::Progress;
-use crate::{output, waiting};
+use crate::job::waiting;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
 
 /// A server with its connected workers.
 #[derive(Debug)]

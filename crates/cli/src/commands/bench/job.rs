@@ -3,8 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::presets::Preset;
-use crate::failure::Failure;
-use crate::progress::Progress;
+use crate::terminal::failure::Failure;
+use crate::terminal::progress::Progress;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Size {

@@ -8,10 +8,10 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::job::{Job, Outcome, Side, Size};
-use crate::engine::{Engine, InspectorError};
-use crate::failure::Failure;
-use crate::progress::Progress;
-use crate::{interrupt, output};
+use crate::local::engine::{Engine, InspectorError};
+use crate::terminal::failure::Failure;
+use crate::terminal::progress::Progress;
+use crate::terminal::{interrupt, output};
 
 /// JavaScript that runs a benchmark script on worker threads.
 const THREADS: &str = include_str!("threads.js");

@@ -4,11 +4,11 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::connection::settings::ServerArgs;
 use crate::flags;
-use crate::settings::ServerArgs;
 
 use super::sizing::Calibration;
-use crate::failure::Failure;
+use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

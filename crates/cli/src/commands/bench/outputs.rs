@@ -4,8 +4,8 @@ use std::fs::{self, OpenOptions};
 use std::io;
 
 use super::report::Report;
-use crate::failure::Failure;
-use crate::output;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 /// The destinations selected by `--json` and `--md`.
 #[derive(Debug)]

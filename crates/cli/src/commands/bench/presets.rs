@@ -6,7 +6,7 @@ use std::fs;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::failure::Failure;
+use crate::terminal::failure::Failure;
 
 const SCRIPT: &str = include_str!("../../../../../benchmarks/cluster_benchmark_suite.js");
 const PRESETS: &str = include_str!("../../../../../benchmarks/presets.json");

@@ -4,8 +4,8 @@ use shared::limits::MAX_SAFE_INTEGER;
 
 use super::job::{Job, Outcome, Side, Size};
 use super::presets::Preset;
-use crate::failure::Failure;
-use crate::progress::Progress;
+use crate::terminal::failure::Failure;
+use crate::terminal::progress::Progress;
 
 /// Minimum duration of a usable calibration run. Shorter runs are dominated by engine warm-up and noise.
 const SIGNIFICANT_SECONDS: f64 = 0.1;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use shared::env_file;
 use shared::secrets::{CLIENT_KEY, PUBLIC_KEY};
 
-use crate::failure::Failure;
-use crate::settings;
+use crate::connection::settings;
+use crate::terminal::failure::Failure;
 
 /// The env file that the server reads by default.
 const DEFAULT_ENV_FILE: &str = ".env";

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::output;
+use crate::terminal::output;
 
 /// Widths of the report's first two columns.
 const VERDICT_WIDTH: usize = 5;

@@ -11,7 +11,7 @@ use super::server::ServerInfo;
 use super::signing::short;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
-use crate::output::one_line;
+use crate::terminal::output::one_line;
 
 const MAKE_ANOTHER: &str = "make another with `cluster invite`";
 /// The query parameter that holds the token in a worker page URL.

@@ -8,7 +8,7 @@ use super::files::Files;
 use super::finding::Finding;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
-use crate::settings;
+use crate::connection::settings;
 
 const PATH: &str = "/api/auth/check";
 /// The header that the server accepts as an alternative to `Authorization`.

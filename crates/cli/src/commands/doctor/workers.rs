@@ -19,7 +19,7 @@ pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Finding {
     let number = |name: &str| list[name].as_u64().unwrap_or(0);
     match (
         number("count"),
-        crate::output::counted(number("totalSlots"), "slot"),
+        crate::terminal::output::counted(number("totalSlots"), "slot"),
     ) {
         (0, _) => Finding::warn(
             "none is connected",

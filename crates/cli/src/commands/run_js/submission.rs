@@ -6,9 +6,11 @@ use shared::job::JobRequestError;
 use shared::plan::{Plan, PlanError, Sharding};
 use shared::reduce;
 
-use crate::failure::Failure;
-use crate::job_options::{invalid_request, priority, seed, word};
-use crate::{flags, json_arg, output, text_file};
+use crate::flags;
+use crate::job::job_options::{invalid_request, priority, seed, word};
+use crate::job::{json_arg, text_file};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]

@@ -1,0 +1,7 @@
+//! The connection to a server: its address and key, retries during outages, and uploads.
+
+pub(crate) mod account;
+pub(crate) mod connection_file;
+pub(crate) mod outage;
+pub(crate) mod settings;
+pub(crate) mod upload;

@@ -1,0 +1,255 @@
+//! Server address and client key, from flags, the environment, `cluster login` or `cluster up`.
+//!
+//! Scripts match these error messages.
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use sdk::{Client, Host};
+use serde::de::IgnoredAny;
+use shared::{env_file, mnemonic, secrets};
+
+use crate::connection::account::Account;
+use crate::connection::connection_file;
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::output;
+
+/// The environment variable that holds the server address.
+const HOST: &str = "CLUSTER_HOST";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ServerArgs {
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else that of `cluster up`, else http://127.0.0.1:8080]")]
+    host: Option<String>,
+    /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`, else that of `cluster up`]
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
+    pub(crate) client_token: Option<String>,
+}
+
+impl ServerArgs {
+    pub(crate) fn host(&self) -> Result<Host, Failure> {
+        let key = given_key(self.client_token.as_deref())?;
+        host(self.host.as_deref(), key.as_deref())
+    }
+
+    pub(crate) fn key(&self) -> Result<Option<String>, Failure> {
+        client_key(self.client_token.as_deref(), self.host.as_deref())
+    }
+
+    pub(crate) fn client(&self) -> Result<Client, Failure> {
+        self.client_with(self.key()?)
+    }
+
+    /// Returns a client after checking its key with the server, so that later failures can be retried as outages.
+    pub(crate) fn checked_client(&self) -> Result<Client, Failure> {
+        let client = self.client()?;
+        client.check_key::<IgnoredAny>()?;
+        Ok(client)
+    }
+
+    /// A client that takes its key from `env_file`, unless `--client-token` is given.
+    pub(crate) fn client_from(&self, env_file: Option<&str>) -> Result<Client, Failure> {
+        match (&self.client_token, env_file) {
+            (None, Some(path)) => self.client_with(key_of_env_file(path)?),
+            (_, _) => self.client(),
+        }
+    }
+
+    fn client_with(&self, key: Option<String>) -> Result<Client, Failure> {
+        let key = key.ok_or_else(|| {
+            let text =
+                "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
+            let hint =
+                output::hint("`cluster up` starts a cluster on this machine that needs neither");
+            Failure::WithReason(Reason::KeyRejected, format!("{text}{hint}"))
+        })?;
+        check_key(&key)?;
+        let host = host(self.host.as_deref(), Some(&key))?;
+        Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct JobArgs {
+    /// Job id, as listed by `cluster jobs` (required)
+    pub(crate) job: Option<String>,
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
+}
+
+impl JobArgs {
+    pub(crate) fn id(&self) -> Result<&str, Failure> {
+        job_id(self.job.as_deref())
+    }
+}
+
+/// `--host`, else the environment, else the login, else the local cluster unless `key` belongs to another server.
+fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
+    let host = match flag {
+        Some(flag) => Some(flag.to_owned()),
+        None => configured_host()?,
+    };
+    let host = host.or_else(|| {
+        let local =
+            connection_file::running().filter(|local| key.is_none_or(|key| key == local.key));
+        local.map(|local| local.host)
+    });
+    Ok(host.map_or_else(|| Ok(Host::default()), |host| Host::typed(&host))?)
+}
+
+fn configured_host() -> Result<Option<String>, Failure> {
+    match variable(HOST)?.filter(|host| !host.is_empty()) {
+        Some(host) => Ok(Some(host)),
+        None => Ok(Account::read()?.map(|account| account.host)),
+    }
+}
+
+/// Returns the ` --host` flag that a suggested command needs to reach `server`, or "" if that is the default.
+pub(crate) fn same_server(server: &Host) -> String {
+    match given_key(None).and_then(|key| host(None, key.as_deref())) {
+        Ok(default) if default.as_str() == server.as_str() => String::new(),
+        Ok(_) | Err(_) => format!(" --host {server}"),
+    }
+}
+
+/// Explains the setting that keeps commands from using the running local cluster, if there is one.
+pub(crate) fn overriding_local_cluster() -> Option<String> {
+    let local = connection_file::running()?;
+    let key = given_key(None).ok()?;
+    if key.is_some_and(|key| key != local.key) {
+        return Some(format!(
+            "CLIENT_API_KEY is set for another server. Unset it wherever you use this cluster, {}",
+            local.host
+        ));
+    }
+    let other = Host::typed(&configured_host().ok()??).ok()?;
+    (other.as_str() != local.host).then(|| {
+        format!(
+            "commands and clients still use {other}. For this cluster, add --host {0} or set CLUSTER_HOST={0}",
+            local.host
+        )
+    })
+}
+
+/// Rate limit pauses up to this length are not reported.
+const NOTED_PAUSE: Duration = Duration::from_secs(2);
+
+fn report_rate_limit(host: &Host, pause: Duration) {
+    if pause > NOTED_PAUSE {
+        output::err(&format!(
+            "Note: {host} is rate limiting this address; retrying in {} s",
+            pause.as_secs()
+        ));
+    }
+}
+
+/// Rejects a key that is not printable ASCII, or that is a mistyped mnemonic.
+pub(crate) fn check_key(key: &str) -> Result<(), Failure> {
+    if !is_header_safe(key) {
+        return Err(Failure::message(
+            "The client token holds characters that no key has: it must be printable ASCII",
+        ));
+    }
+    match mnemonic::slip(key) {
+        Some(error) => Err(Failure::message(format!(
+            "The client token is not right: {error}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Parses an env file as the server does, and warns about misspelled secret names.
+pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
+    let unreadable =
+        |cause: String| Failure::message(format!("Failed to read env file '{path}': {cause}"));
+    let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
+    let text = env_file::text(&bytes);
+    let pairs = env_file::parse(&text).map_err(|error| unreadable(error.to_string()))?;
+    for (name, _) in &pairs {
+        if let Some(meant) = mistyped_secret(name) {
+            output::err(&format!(
+                "Note: {path} sets {name}, which nothing reads; {meant} is probably meant"
+            ));
+        }
+    }
+    let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+    Ok(pairs.into_iter().map(owned).collect())
+}
+
+pub(crate) fn key_of_env_file(path: &str) -> Result<Option<String>, Failure> {
+    let pairs = env_file(path)?.into_iter();
+    let mut keys = pairs.filter(|(name, _)| name == secrets::CLIENT_KEY);
+    Ok(keys
+        .next()
+        .map(|(_, key)| key)
+        .filter(|key| !key.is_empty()))
+}
+
+/// Returns the secret of which `name` is probably a misspelling.
+fn mistyped_secret(name: &str) -> Option<&'static str> {
+    let known = [
+        secrets::CLIENT_KEY,
+        secrets::CLIENT_KEY_MNEMONIC,
+        secrets::INVITE_SECRET,
+        secrets::PRIVATE_KEY,
+        secrets::PUBLIC_KEY,
+    ];
+    if known.contains(&name) {
+        return None;
+    }
+    env_file::probably_meant(name, known)
+}
+
+/// Returns `--client-token`, else the environment's key, else that of the login or the local cluster for this server.
+pub(crate) fn client_key(
+    flag: Option<&str>,
+    host_flag: Option<&str>,
+) -> Result<Option<String>, Failure> {
+    if let Some(key) = given_key(flag)? {
+        return Ok(Some(key));
+    }
+    let host = host(host_flag, None)?;
+    let saved = Account::read()?.and_then(|account| account.key_for(&host));
+    Ok(saved.or_else(|| connection_file::running()?.key_for(&host)))
+}
+
+fn given_key(flag: Option<&str>) -> Result<Option<String>, Failure> {
+    let key = match flag {
+        Some(key) => Some(key.to_owned()),
+        None => variable(secrets::CLIENT_KEY)?,
+    };
+    let key = key.map(|key| secrets::typed_key(&key));
+    Ok(key.filter(|key| !key.is_empty()))
+}
+
+/// Returns whether the key is printable ASCII, which servers also require of their keys.
+pub(crate) fn is_header_safe(key: &str) -> bool {
+    key.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+}
+
+/// Returns whether `text` could be a job or invite id. Ids go into URL paths, where other characters are special.
+pub(crate) fn is_id(text: &str) -> bool {
+    let is_of_ids = |it: char| it.is_ascii_alphanumeric() || it == '-';
+    !text.is_empty() && text.chars().all(is_of_ids)
+}
+
+/// Validates the JOB argument.
+pub(crate) fn job_id(job: Option<&str>) -> Result<&str, Failure> {
+    let job = job
+        .ok_or_else(|| Failure::usage("Missing JOB, the id of a job; `cluster jobs` lists them"))?;
+    if is_id(job) {
+        Ok(job)
+    } else {
+        Err(Failure::usage(format!("'{job}' is not the id of a job")))
+    }
+}
+
+/// Reads an environment variable. Fails if it is not UTF-8.
+pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
+    let text = std::env::var_os(name).map(OsString::into_string);
+    text.transpose().map_err(|_| {
+        Failure::message(format!(
+            "{name} in the environment is not UTF-8; set it again"
+        ))
+    })
+}

@@ -1,0 +1,20 @@
+//! The steps of a job: reading its program and input, submitting it, waiting, and writing its results.
+
+mod advice;
+mod blocked;
+pub(crate) mod delivery;
+pub(crate) mod discovery;
+pub(crate) mod input;
+pub(crate) mod job_options;
+mod job_status;
+pub(crate) mod json_arg;
+pub(crate) mod live_output;
+pub(crate) mod outcome;
+pub(crate) mod program;
+mod project;
+pub(crate) mod resume;
+mod run_notes;
+pub(crate) mod text_file;
+pub(crate) mod trial;
+mod verification;
+pub(crate) mod waiting;

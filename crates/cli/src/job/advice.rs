@@ -1,0 +1,159 @@
+//! Error messages adapted to the command line: they name the user's file, and the flags that help.
+//!
+//! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
+
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+
+/// The file names that workers give to programs, one per language.
+const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
+
+/// Pairs of an error message fragment and the advice to append.
+const ADVICE: [(&str, &str); 6] = [
+    (
+        "Execution timeout exceeded",
+        "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop",
+    ),
+    (
+        "in the job's `packages`",
+        "name it with --package NAME, list it as a dependency in a `# /// script` block (PEP 723), or send a wheel with --package FILE.whl",
+    ),
+    (
+        "index-sized integer",
+        "Python on devices is 32-bit: keep each object below 2 GB",
+    ),
+    (
+        "MemoryError",
+        "a device has less than 2 GB for a program: work on smaller parts",
+    ),
+    ("maximum recursion depth", RECURSION),
+    ("Maximum call stack size", RECURSION),
+];
+const RECURSION: &str = "the recursion is too deep: check its base case, or use a loop";
+
+/// Puts the job's `name` in place of the generic file name in its failure, and appends advice.
+pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
+    let Failure::WithReason(reason, mut text) = failure else {
+        return failure;
+    };
+    for file in FILES {
+        let ending = file.trim_start_matches("job");
+        if let Some(name) = name.filter(|name| name.ends_with(ending)) {
+            text = named(&text, file, &output::one_line(name));
+        }
+    }
+    if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
+        text = format!("{text}\nNote: {advice}");
+    }
+    Failure::WithReason(reason, text)
+}
+
+/// Replaces `file` with `name`. A syntax error that names no file gets `name` as a prefix.
+fn named(text: &str, file: &str, name: &str) -> String {
+    // In a WebAssembly error, the position after `job.wasm` belongs to the source file named on the line before.
+    let text = match file {
+        "job.wasm" => text.replace(&format!("\n{file}:"), ":"),
+        _ => text.to_owned(),
+    };
+    match text.contains(file) {
+        true => text.replace(file, name),
+        false if text.contains("SyntaxError") => format!("{name}: {text}"),
+        false => text,
+    }
+}
+
+/// Reading options, which have the same names as query parameters and as flags.
+const OPTIONS: [&str; 8] = [
+    "format",
+    "types",
+    "header",
+    "delimiter",
+    "quote",
+    "comment",
+    "encoding",
+    "sheet",
+];
+
+/// Rewrites the query parameters in a message about a dataset as flags: `header=3` becomes `--header 3`.
+///
+/// A message may start with the name of an option, and has its advice after the last semicolon. The rest can quote the
+/// user's data, and is left alone.
+pub(crate) fn with_flags(message: &str) -> String {
+    let (problem, advice) = message.split_at(message.rfind("; ").unwrap_or(message.len()));
+    let mut advice = advice.to_owned();
+    // A column name may need shell quoting.
+    if let Some((before, rest)) = advice.split_once(" types=")
+        && let Some((column, after)) = rest.rsplit_once(':')
+    {
+        advice = format!("{before} --types {}:{after}", output::shell_quoted(column));
+    }
+    for option in OPTIONS {
+        advice = advice.replace(&format!(" {option}="), &format!(" --{option} "));
+    }
+    let starts_with_option = problem
+        .split(' ')
+        .next()
+        .is_some_and(|word| OPTIONS.contains(&word));
+    format!(
+        "{}{problem}{advice}",
+        if starts_with_option { "--" } else { "" }
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::terminal::failure::Reason;
+
+    fn adapted(text: &str, name: &str) -> String {
+        let Failure::WithReason(_, text) = with(
+            Failure::WithReason(Reason::JobFailed, text.into()),
+            Some(name),
+        ) else {
+            panic!("the failure lost its reason");
+        };
+        text
+    }
+
+    #[test]
+    fn advice_names_flags_instead_of_query_parameters() {
+        for (message, expected) in [
+            (
+                "Line 1 is 'a header=1'; header=1 fixes it",
+                "Line 1 is 'a header=1'; --header 1 fixes it",
+            ),
+            (
+                "Text; types=Pay (£):number helps",
+                "Text; --types 'Pay (£)':number helps",
+            ),
+            (
+                "Odd; set quote=none, or quote=double.",
+                "Odd; set --quote none, or --quote double.",
+            ),
+            (
+                "sheet does not apply; remove it.",
+                "--sheet does not apply; remove it.",
+            ),
+        ] {
+            assert_eq!(with_flags(message), expected);
+        }
+    }
+
+    #[test]
+    fn error_names_the_users_file_and_adds_advice() {
+        assert_eq!(
+            adapted("File \"job.py\", line 3", "score.py"),
+            "File \"score.py\", line 3"
+        );
+        assert_eq!(adapted("at job.js:2:1", "Run of Monday"), "at job.js:2:1");
+        assert_eq!(
+            adapted("SyntaxError in line 2", "a.js"),
+            "a.js: SyntaxError in line 2"
+        );
+        assert_eq!(
+            adapted("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
+            "boom\nat b.rs:2:9"
+        );
+        assert!(adapted("Execution timeout exceeded", "a.js").contains("\nNote: it ran longer"));
+    }
+}

@@ -1,0 +1,47 @@
+//! Notes about why a job is blocked.
+
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+
+/// The job's `waiting` value when no worker is connected.
+const NO_WORKER: &str = "no worker";
+/// Stands in for the `waiting` of a paused job, which has none.
+pub(crate) const PAUSED: &str = "`cluster resume`, because it is paused";
+
+/// Reports each reason for waiting, also one that returns.
+#[derive(Debug, Default)]
+pub(crate) struct BlockedNotice {
+    reported: Option<String>,
+    /// Whether loading has been reported. It recurs for each device that joins the job, but is reported once.
+    has_reported_loading: bool,
+}
+
+impl BlockedNotice {
+    /// Returns whether the job was blocked at the last call of `report`.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.reported.is_some()
+    }
+
+    /// Prints a note if the reason has changed. `waiting` and `is_loading` come from the job's state.
+    pub(crate) fn report(&mut self, waiting: Option<&str>, is_loading: bool, progress: &Progress) {
+        if self.reported.as_deref() == waiting {
+            return;
+        }
+        self.reported = waiting.map(str::to_owned);
+        self.has_reported_loading &= waiting.is_none() || is_loading;
+        let note = match waiting {
+            None => return,
+            Some(NO_WORKER) => {
+                "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
+            }
+            Some(_) if is_loading => {
+                if std::mem::replace(&mut self.has_reported_loading, true) {
+                    return;
+                }
+                "Devices are loading the program, its packages and its files".into()
+            }
+            Some(other) => format!("Note: the job waits for {}", output::one_line(other)),
+        };
+        progress.suspend(|| output::err(&note));
+    }
+}

@@ -1,0 +1,367 @@
+//! Result output: downloads a job's per-item results to standard output, a file or a directory.
+
+mod csv;
+mod destination;
+mod directory;
+mod downloads;
+mod format;
+mod items;
+mod lines;
+mod partial_file;
+mod stamp;
+mod summary;
+
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use sdk::{Client, Line};
+use serde_json::value::RawValue;
+use shared::api::{JobStatus, ResultLine, ResultsEnd, TaskView};
+use shared::outputs::{self, NameTemplate};
+
+use crate::connection::outage::{Outage, POLL_FOREVER};
+use crate::connection::settings;
+use crate::job::job_status;
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+pub(crate) use csv::CsvOptions;
+pub(crate) use destination::{Destination, OutputArgs};
+use directory::Directory;
+use downloads::{Downloads, WriteError};
+use format::Format;
+use items::Items;
+pub(crate) use items::dataset_of;
+use lines::Lines;
+use partial_file::PartialFile;
+use summary::Summary;
+
+/// Writes a job's results to `destination`, streaming them while it runs if the format allows.
+pub(crate) fn deliver(
+    client: &Client,
+    job: &str,
+    destination: &Destination,
+    csv: CsvOptions,
+) -> Result<(), Failure> {
+    let mut summary = Summary::default();
+    let end = match destination {
+        Destination::Stdout(format @ (Format::Ndjson | Format::Whole("json"))) => {
+            let lines = Lines::new(client, BufWriter::new(output::results()), *format);
+            write_lines(client, job, 0, &mut summary, lines, stdout_error)?
+        }
+        Destination::Stdout(format) => {
+            let end = end_of(client, job)?;
+            let mut stdout = output::results();
+            let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
+                stdout.write_all(bytes)
+            });
+            copied
+                .map_err(|error| table_failure(client, job, error.into(), None))?
+                .map_err(stdout_error)?;
+            end
+        }
+        Destination::File(path, format @ (Format::Ndjson | Format::Whole("json"))) => {
+            follow_into(client, job, path, *format, &mut summary)?
+        }
+        Destination::File(path, Format::Whole(format)) => {
+            let end = download(client, job, &format!("{format}{}", csv.query()), path)?;
+            let warnings = (*format == "csv" && end.status == "done").then(|| csv.warnings(path));
+            for warning in warnings.into_iter().flatten() {
+                output::err(&format!("Note: {}", output::one_line(&warning)));
+            }
+            end
+        }
+        Destination::Archive(path, template) => {
+            let name = sdk::quoted(&template.to_string());
+            download(client, job, &format!("zip&name={name}"), path)?
+        }
+        Destination::Directory(path, template) => {
+            fill_directory(client, job, path, template.as_ref(), &mut summary)?
+        }
+    };
+    if end.status != "done" {
+        return job_status::check_status(&client.job(job)?);
+    }
+    sample_results(client, job, &mut summary, &end);
+    if let Some(warning) = summary.warning() {
+        output::err(&format!("Note: {warning}"));
+    }
+    let name = summary.first_failed().and_then(|index| {
+        let mut items = Items::of(client, job).ok()?;
+        Some(items.get(index).ok()?.get("name")?.as_str()?.to_owned())
+    });
+    let server = settings::same_server(client.host());
+    if summary.names_files() && destination.is_table() {
+        output::err(&format!(
+            "Note: a table has only the hash of large binary results; `cluster results {job} --output results/{server}` downloads them"
+        ));
+    }
+    summary.check_status(job, name.as_deref(), &server, &end)
+}
+
+/// Reads some results into `summary` if the download bypassed it: up to the first failure, or a sample if none failed.
+fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &ResultsEnd) {
+    const SOME: u64 = 100;
+    if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
+        return;
+    }
+    let mut seen = 0;
+    let _ = follow(client, job, 0, summary, stdout_error, |line| {
+        seen += 1;
+        match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
+            true => Err(Failure::Reported.into()),
+            false => Ok(()),
+        }
+    });
+}
+
+/// Writes the aggregate or the single result of a job.
+pub(crate) fn deliver_text(
+    text: &str,
+    job: &str,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    write_single(job, destination, |to| Ok(writeln!(to, "{text}")?))
+}
+
+/// Writes the return value of a single run. `printed` formats one that needs no further downloads.
+pub(crate) fn deliver_value(
+    client: &Client,
+    job: &str,
+    value: &RawValue,
+    printed: impl FnOnce(&RawValue) -> String,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    let mut downloads = Downloads::new(client);
+    write_single(job, destination, |to| {
+        let value = downloads.start(value.get())?;
+        let json = outputs::rows(&value).unwrap_or(&value);
+        match serde_json::from_str(json) {
+            Ok(json) if !outputs::names_files(&value) => write!(to, "{}", printed(json))?,
+            _ => downloads.inline(&output::escaped(json), to)?,
+        }
+        Ok(writeln!(to)?)
+    })
+}
+
+fn write_single(
+    job: &str,
+    destination: &Destination,
+    write: impl FnOnce(&mut dyn Write) -> Result<(), WriteError>,
+) -> Result<(), Failure> {
+    let written = match destination {
+        Destination::File(path, _) => (|| {
+            let mut part = PartialFile::open(path, job)?;
+            part.keep(|_| false)?;
+            write(&mut part)?;
+            Ok(part.finish()?)
+        })(),
+        Destination::Stdout(_) | Destination::Directory(..) | Destination::Archive(..) => {
+            write(&mut output::results())
+        }
+    };
+    match written {
+        Ok(()) => Ok(()),
+        // The job has ended, so a closed pipe needs no message.
+        Err(WriteError::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(WriteError::Io(error)) => Err(unwritable(destination.path(), &error)),
+        Err(WriteError::Fatal(failure)) => Err(failure),
+        Err(WriteError::Unavailable(reason)) => Err(Failure::WithReason(
+            Reason::JobFailed,
+            format!("Cannot download the result: {reason}"),
+        )),
+    }
+}
+
+/// Passes each result to `take` as it arrives, and counts it in `summary`, until the job has ended.
+fn follow(
+    client: &Client,
+    job: &str,
+    from: u64,
+    summary: &mut Summary,
+    unwritable: impl Fn(io::Error) -> Failure,
+    mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
+) -> Result<ResultsEnd, Failure> {
+    let progress = Arc::new(Progress::of("items"));
+    let live = job_status::show_progress(client, job, &progress);
+    let mut outage = Outage::default();
+    let end = client.follow_results(job, from, POLL_FOREVER, |line| {
+        let Some(line) = outage.observe(client, &progress, line) else {
+            return Ok(());
+        };
+        summary.count(&line.result);
+        match take(&line) {
+            Ok(()) => {}
+            Err(WriteError::Unavailable(reason)) => {
+                summary.count_unavailable(line.result.index.unwrap_or_default(), reason);
+            }
+            Err(WriteError::Io(error)) => return Err(unwritable(error)),
+            Err(WriteError::Fatal(failure)) => return Err(failure),
+        }
+        Ok(())
+    });
+    progress.clear();
+    if end.is_ok() {
+        live.finish();
+    }
+    end
+}
+
+fn write_lines(
+    client: &Client,
+    job: &str,
+    from: u64,
+    summary: &mut Summary,
+    mut lines: Lines<'_, impl Write>,
+    unwritable: impl Fn(io::Error) -> Failure,
+) -> Result<ResultsEnd, Failure> {
+    let write = |line: &Line<'_>| lines.write(line);
+    let end = follow(client, job, from, summary, &unwritable, write)?;
+    lines.finish().map_err(unwritable)?;
+    Ok(end)
+}
+
+/// Writes NDJSON or JSON into a file. NDJSON resumes before the first failed item, which may have been retried since.
+fn follow_into(
+    client: &Client,
+    job: &str,
+    path: &Path,
+    format: Format,
+    summary: &mut Summary,
+) -> Result<ResultsEnd, Failure> {
+    let unwritable = |error| unwritable(path, &error);
+    let mut part = PartialFile::open(path, job).map_err(unwritable)?;
+    let mut next = 0;
+    let kept = part.keep(|line| match serde_json::from_slice(line) {
+        Ok(ResultLine {
+            index: Some(index),
+            error: None,
+            ..
+        }) if format == Format::Ndjson => {
+            next = index + 1;
+            true
+        }
+        Ok(_) | Err(_) => false,
+    });
+    kept.map_err(unwritable)?;
+    let lines = Lines::new(client, &mut part, format);
+    let end = write_lines(client, job, next, summary, lines, unwritable)?;
+    if end.status == "done" {
+        part.finish().map_err(unwritable)?;
+        output::err(&format!("Wrote {}", path.display()));
+    } else {
+        let partial_path = part.path().display();
+        output::err(&format!("Note: the results so far are in {partial_path}"));
+    }
+    Ok(end)
+}
+
+fn fill_directory(
+    client: &Client,
+    job: &str,
+    path: &Path,
+    template: Option<&NameTemplate>,
+    summary: &mut Summary,
+) -> Result<ResultsEnd, Failure> {
+    let mut items = Items::of(client, job)?;
+    let mut downloads = Downloads::new(client);
+    let mut directory = Directory::new(path, template.cloned());
+    let unwritable = |error| unwritable(path, &error);
+    let end = follow(client, job, 0, summary, unwritable, |line| {
+        let value = match &line.result {
+            ResultLine {
+                rows: Some(rows), ..
+            } => format!(r#"{{"$rows":{rows}}}"#),
+            ResultLine {
+                value: Some(value), ..
+            } => value.get().to_owned(),
+            // A `null` value is read as none, and gets no file.
+            ResultLine { .. } => return Ok(()),
+        };
+        let index = line.result.index.unwrap_or_default();
+        directory.write(index, items.get(index)?, &value, &mut downloads)
+    })?;
+    directory.report();
+    Ok(end)
+}
+
+/// Downloads a table or an archive, once the job is done.
+fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<ResultsEnd, Failure> {
+    let unwritable = |error| unwritable(path, &error);
+    // An unwritable path is reported before the job has run.
+    let part = PartialFile::open(path, job).and_then(PartialFile::discard);
+    part.map_err(unwritable)?;
+    let end = end_of(client, job)?;
+    if end.status != "done" {
+        return Ok(end);
+    }
+    let mut part = PartialFile::open(path, job).map_err(unwritable)?;
+    let progress = Progress::new();
+    let mut outage = Outage::default();
+    let written = outage.retry(client, &progress, || {
+        let begun = part.keep(|_| false);
+        match begun {
+            Ok(()) => client.results(job, format, |bytes| part.write_all(bytes)),
+            Err(error) => Ok(Err(error)),
+        }
+    });
+    let written = match written {
+        Ok(written) => written,
+        Err(failure) => {
+            let _ = part.discard();
+            return Err(table_failure(client, job, failure, Some(path)));
+        }
+    };
+    written.map_err(unwritable)?;
+    part.finish().map_err(unwritable)?;
+    output::err(&format!("Wrote {}", path.display()));
+    Ok(end)
+}
+
+/// Replaces the server's advice to request another format with the command that does so.
+fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Path>) -> Failure {
+    if let Failure::Message(text) = &failure
+        && let Some((problem, advice)) = text.rsplit_once("; ")
+        && let Some((_, format)) = advice.split_once("format=")
+        && let Some(format) = format.split(|it: char| !it.is_ascii_lowercase()).next()
+    {
+        let option = match path {
+            Some(path) => Destination::File(path.with_extension(format), Format::Ndjson).option(),
+            None => format!(" --format {format}"),
+        };
+        let server = settings::same_server(client.host());
+        return Failure::message(format!(
+            "{problem}. The results are kept: get them with `cluster results {job}{option}{server}`"
+        ));
+    }
+    failure
+}
+
+fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
+    let (state, _) = job_status::until_ended(client, job, "items")?;
+    let shards = match &state.task {
+        TaskView::RunJs(task) => task.shards,
+        TaskView::Add { .. } => None,
+    };
+    let is_done = state.status == JobStatus::Done;
+    Ok(ResultsEnd {
+        status: if is_done { "done" } else { "failed" }.into(),
+        items: shards.map_or(1, |shards| shards.total),
+        failed: shards.map_or(0, |shards| shards.failed),
+    })
+}
+
+pub(crate) fn stdout_error(error: io::Error) -> Failure {
+    if error.kind() == io::ErrorKind::BrokenPipe {
+        Failure::PipeClosed
+    } else {
+        Failure::message(format!("Cannot write the results: {error}"))
+    }
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Failure {
+    // The error may contain a file name from untrusted data.
+    let text = format!("Cannot write {}: {error}", path.display());
+    Failure::message(output::one_line(&text))
+}

@@ -1,0 +1,347 @@
+//! Directory output: a file for each result, or a directory for one with several files.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use sdk::FileDigest;
+use serde_json::Value;
+use shared::ids::Digest32;
+use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
+
+use super::downloads::{Downloads, WriteError};
+use super::stamp;
+use crate::terminal::output;
+
+const MAX_NOTES: usize = 10;
+
+pub(super) struct Directory {
+    root: PathBuf,
+    /// Each file is written here first, and then renamed.
+    temporary: PathBuf,
+    layout: Layout,
+    /// The first notes about changed names. `renamed` counts all of them.
+    notes: Vec<String>,
+    renamed: usize,
+    /// The number of files written, and the last one.
+    written: Option<(u64, String)>,
+}
+
+impl Directory {
+    pub(super) fn new(root: &Path, template: Option<NameTemplate>) -> Self {
+        Self {
+            root: root.to_owned(),
+            temporary: root.join(format!(".{}.part", std::process::id())),
+            layout: Layout::new(template, cfg!(any(target_os = "macos", windows))),
+            notes: Vec::new(),
+            renamed: 0,
+            written: None,
+        }
+    }
+
+    /// Writes the result of an item. If the file system rejects its name, the item's index is used instead.
+    pub(super) fn write(
+        &mut self,
+        index: u64,
+        item: &Value,
+        value: &str,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<(), WriteError> {
+        let value = downloads.start(value)?;
+        fs::create_dir_all(&self.root)?;
+        let name = self.layout.name(index, item);
+        let mut placed = self.place(index, &name, &value)?;
+        let mut saved = self.save(&placed, downloads);
+        if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
+            let problem = match error.get_ref() {
+                Some(problem) => format!(" ({problem})"),
+                None => String::new(),
+            };
+            placed = self.place(index, &index.to_string(), &value)?;
+            saved = self.save(&placed, downloads);
+            let file = placed.files.first().map_or("", |file| &file.path);
+            placed.notes = vec![format!(
+                "the name '{name:.100}' of item {index} cannot be used as a file name{problem}, so its result is in {file}"
+            )];
+        }
+        if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
+            let reason = format!("its files cannot be created: {error}");
+            return Err(WriteError::Unavailable(reason));
+        }
+        saved?;
+        self.renamed += placed.notes.len();
+        let wanted = MAX_NOTES - self.notes.len();
+        self.notes.extend(placed.notes.into_iter().take(wanted));
+        for file in placed.files {
+            let count = self.written.as_ref().map_or(0, |(count, _)| *count);
+            self.written = Some((count + 1, file.path));
+        }
+        Ok(())
+    }
+
+    /// Prints the changed names, and where the results are.
+    pub(super) fn report(&self) {
+        for note in &self.notes {
+            output::err(&format!("Note: {}", output::one_line(note)));
+        }
+        if self.renamed > MAX_NOTES {
+            output::err(&format!(
+                "Note: {} results in total were written under another name",
+                self.renamed
+            ));
+        }
+        match &self.written {
+            Some((1, file)) if self.root == Path::new(".") => {
+                output::err(&format!("Wrote {}", output::one_line(file)));
+            }
+            Some(_) => output::err(&format!("Wrote {}", self.root.display())),
+            None => {}
+        }
+    }
+
+    fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, WriteError> {
+        let placed = self.layout.place(index, name, value);
+        placed.map_err(WriteError::Unavailable)
+    }
+
+    fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {
+        for file in &placed.files {
+            self.check(file, placed.is_directory)?;
+        }
+        for OutputFile { path, pieces } in &placed.files {
+            let path = self.root.join(path);
+            if placed.is_directory && stamp::is_foreign(&path) {
+                // `check` has found that the user's file has the same content, so it is left unmarked.
+                continue;
+            }
+            fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
+            if let [Piece::File(hash)] = pieces[..] {
+                self.download(hash, &path, downloads)?;
+            } else {
+                downloads.write(pieces, &mut File::create(&self.temporary)?)?;
+                fs::rename(&self.temporary, &path)?;
+            }
+            if placed.is_directory {
+                stamp::apply(&path);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails for a file that must not be written under its name.
+    fn check(&self, file: &OutputFile, is_named_by_device: bool) -> io::Result<()> {
+        let invalid = |problem: String| Err(io::Error::new(ErrorKind::InvalidFilename, problem));
+        let name = &file.path;
+        if cfg!(windows) && !name.split('/').all(is_plain_on_windows) {
+            return invalid("Windows reserves this name".into());
+        }
+        if !is_named_by_device {
+            return Ok(());
+        }
+        // A link that was already there would let the device choose a file outside the root.
+        let mut parents = name.match_indices('/').map(|(at, _)| &name[..at]);
+        if parents.any(|parent| self.root.join(parent).is_symlink()) {
+            return invalid("a symbolic link is in the way".into());
+        }
+        let path = self.root.join(name);
+        if stamp::is_foreign(&path) && !has_content(&path, &file.pieces) {
+            return invalid(format!(
+                "{name} exists and is not known as an earlier result; remove it to have it replaced"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Downloads a stored file unless `path` already has its content. Resumes an interrupted download.
+    fn download(
+        &self,
+        hash: Digest32,
+        path: &Path,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<(), WriteError> {
+        if has_content(path, &[Piece::File(hash)]) {
+            return Ok(());
+        }
+        let partial = self.root.join(format!(".{hash}.part"));
+        let mut options = File::options();
+        let options = options.read(true).write(true).create(true).truncate(false);
+        let mut file = options.open(&partial)?;
+        file.try_lock()
+            .map_err(|_| io::Error::other("another command is writing it"))?;
+        let saved = downloads.complete(hash, &mut file);
+        let saved = saved.and_then(|()| Ok(fs::rename(&partial, path)?));
+        if saved.is_err() {
+            let _ = fs::remove_file(partial);
+        }
+        saved
+    }
+}
+
+impl Drop for Directory {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.temporary);
+    }
+}
+
+fn has_content(path: &Path, pieces: &[Piece]) -> bool {
+    let hash = match pieces {
+        [Piece::File(hash)] => *hash,
+        [Piece::Bytes(bytes)] => Digest32::of(bytes),
+        _ => return false,
+    };
+    let digest = || File::open(path).and_then(FileDigest::of);
+    path.is_file() && digest().is_ok_and(|found| found.hash == hash)
+}
+
+/// Returns false for names that Windows treats specially: devices, alternate data streams, paths, and names with a
+/// trailing dot or space.
+fn is_plain_on_windows(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default();
+    let stem = stem.trim_end().to_ascii_uppercase();
+    let port = stem.strip_prefix("COM").or(stem.strip_prefix("LPT"));
+    let is_port = port.is_some_and(|it| it.parse().is_ok_and(char::is_numeric));
+    let is_device = ["CON", "CONIN$", "CONOUT$", "PRN", "AUX", "NUL"].contains(&&*stem);
+    !(is_port || is_device || name.contains([':', '\\']) || name.ends_with(['.', ' ']))
+}
+
+fn is_bad_name(saved: &Result<(), WriteError>) -> bool {
+    use ErrorKind::{AlreadyExists, InvalidFilename, InvalidInput, IsADirectory, NotADirectory};
+    matches!(saved, Err(WriteError::Io(error)) if matches!(
+        error.kind(),
+        InvalidFilename | InvalidInput | IsADirectory | NotADirectory | AlreadyExists
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn windows_devices_and_streams_are_not_file_names() {
+        for name in [
+            "nul",
+            "Aux.txt",
+            "COM1",
+            "lpt².a.b",
+            "a:b",
+            r"a\b",
+            ".. ",
+            "a.",
+        ] {
+            assert!(!is_plain_on_windows(name), "{name}");
+        }
+        for name in ["null", "com10", "compiler.txt", ".a", "a b.png"] {
+            assert!(is_plain_on_windows(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn every_result_gets_its_own_file_inside_the_directory() {
+        let parent = tempfile::tempdir().unwrap();
+        let root = parent.path().join("out");
+        let mut directory = Directory::new(&root, None);
+        // No value here names a stored file, so nothing connects.
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let mut downloads = Downloads::new(&client);
+        let long = "x".repeat(300);
+        let results = [
+            (
+                "a/b.png",
+                r#"{"$bytes":"AAEC"}"#,
+                "a/b.png",
+                &b"\0\x01\x02"[..],
+            ),
+            (
+                "c.png",
+                r#"{"width": 1.0}"#,
+                "c.png.json",
+                b"{\"width\": 1.0}\n",
+            ),
+            ("a/b.png", r#"{"$bytes":"Aw=="}"#, "a/b-2.png", b"\x03"),
+            (
+                "c.png.json",
+                r#"{"$bytes":"BA=="}"#,
+                "c.png-3.json",
+                b"\x04",
+            ),
+            ("a", r#"{"$bytes":"BQ=="}"#, "4", b"\x05"),
+            ("a/b.png/c", "5", "5.json", b"5\n"),
+            ("../x", "6", "6.json", b"6\n"),
+            ("a/../../x", "7", "7.json", b"7\n"),
+            ("a//b.png", "8", "8.json", b"8\n"),
+            ("", "9", "9.json", b"9\n"),
+            (".", "10", "10.json", b"10\n"),
+            (&long, "11", "11.json", b"11\n"),
+            (
+                &format!("{}/x", parent.path().display()),
+                "12",
+                "12.json",
+                b"12\n",
+            ),
+        ];
+        for (index, (name, json, file, _)) in (0..).zip(results) {
+            let item = serde_json::json!({"name": name});
+            directory.write(index, &item, json, &mut downloads).unwrap();
+            assert_eq!(
+                directory.notes.pop().map(|note| note.ends_with(file)),
+                (index >= 2).then_some(true),
+                "{name}"
+            );
+        }
+        for (_, _, file, content) in results {
+            assert_eq!(fs::read(root.join(file)).unwrap(), content, "{file}");
+        }
+        assert_eq!(
+            fs::read_dir(&root).unwrap().count(),
+            12,
+            "no temporary file is left"
+        );
+        assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_device_replaces_earlier_results_but_no_other_file() {
+        let root = tempfile::tempdir().unwrap();
+        let read = |name| fs::read_to_string(root.path().join(name)).unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let run = |files: &str| {
+            let mut directory = Directory::new(root.path(), None);
+            let item = serde_json::json!({"name": "a"});
+            let value = format!(r#"{{"$files":{files}}}"#);
+            let written = directory.write(7, &item, &value, &mut Downloads::new(&client));
+            written.map(|()| directory.notes.concat())
+        };
+        fs::create_dir(root.path().join("a")).unwrap();
+        fs::write(root.path().join("a/mine"), "mine").unwrap();
+        assert_eq!(run(r#"{"b":"first","mine":"mine"}"#).unwrap(), "");
+        assert_eq!(run(r#"{"b":"second"}"#).unwrap(), "");
+
+        let note = run(r#"{"b":"third","mine":"theirs"}"#).unwrap();
+        assert!(note.contains("a/mine exists"), "{note}");
+        let contents = ["a/b", "a/mine", "7/b", "7/mine"].map(read);
+        assert_eq!(contents, ["second", "mine", "third", "theirs"]);
+
+        fs::write(root.path().join("7/mine"), "edited").unwrap();
+        let failed = run(r#"{"mine":"theirs"}"#);
+        assert!(matches!(failed, Err(WriteError::Unavailable(_))));
+        assert_eq!(read("7/mine"), "edited");
+    }
+
+    #[test]
+    fn a_device_cannot_write_through_a_symbolic_link() {
+        let parent = tempfile::tempdir().unwrap();
+        let root = parent.path().join("out");
+        fs::create_dir_all(root.join("a")).unwrap();
+        std::os::unix::fs::symlink(parent.path(), root.join("a/link")).unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let (item, value) = (
+            serde_json::json!({"name": "a"}),
+            r#"{"$files":{"link/x":"t"}}"#,
+        );
+        let mut directory = Directory::new(&root, None);
+        let written = directory.write(7, &item, value, &mut Downloads::new(&client));
+        written.unwrap();
+        assert_eq!(fs::read(root.join("7/link/x")).unwrap(), b"t");
+        assert!(!parent.path().join("x").exists());
+    }
+}

@@ -1,0 +1,330 @@
+//! The input of `cluster map`: files, standard input or directories, uploaded as one dataset.
+
+mod directory;
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use sdk::{CallError, Client, ReadOptions};
+use shared::api::{DataFormat, DatasetItems, DatasetView};
+use shared::ids::{DatasetId, Digest32};
+use ureq::http::Method;
+
+use crate::connection::upload::{FileResult, Pieces, Uploader, rejection};
+use crate::job::advice;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+pub(crate) use directory::{files_in, name_in};
+
+const CHUNK_BYTES: usize = 64 << 10;
+/// The most items that the server returns at once.
+const PAGE_ITEMS: u64 = 10_000;
+const STDIN: &str = "-";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct InputArgs {
+    /// The data: files (also .gz or .zst), directories, or - for standard input. Several are concatenated (required)
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    pub(crate) input: Vec<String>,
+    /// Input format: csv, ndjson, json, xlsx, parquet or lines [default: detected from the name and content]
+    #[arg(long)]
+    format: Option<String>,
+    /// Column types, like zip:text,price:number (also boolean, date) [default: inferred]
+    #[arg(long)]
+    types: Option<String>,
+    /// Line number of the header row, or none [default: detected]
+    #[arg(long, value_name = "LINE")]
+    header: Option<String>,
+    /// Cell separator: one character, or tab [default: detected]
+    #[arg(long, value_name = "CHARACTER")]
+    delimiter: Option<String>,
+    /// Cell quoting: double, or none to read " as an ordinary character [default: auto, which is double with a check for stray quotes]
+    #[arg(long, value_name = "STYLE")]
+    quote: Option<String>,
+    /// Skip lines that start with this character, such as '#'
+    #[arg(long, value_name = "CHARACTER")]
+    comment: Option<String>,
+    /// Text encoding, such as utf-8, windows-1252 or shift_jis [default: detected]
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<String>,
+    /// Worksheet to read from an XLSX file [default: the first with a table]
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+}
+
+impl InputArgs {
+    pub(crate) fn stdin_count(&self) -> usize {
+        self.input.iter().filter(|path| *path == STDIN).count()
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Input {
+    paths: Vec<PathBuf>,
+    is_directory: bool,
+    options: ReadOptions,
+}
+
+/// The input after it has become a dataset on the server.
+#[derive(Debug)]
+pub(crate) struct Uploaded {
+    pub(crate) dataset: DatasetId,
+    /// An identifier that is stable for the same content and options, unlike the dataset's id.
+    pub(crate) fingerprint: String,
+    /// The number of files that were left out because of an error.
+    pub(crate) failed_files: u64,
+}
+
+impl Input {
+    pub(crate) fn read(args: &InputArgs) -> Result<Self, Failure> {
+        if args.input.is_empty() {
+            return Err(Failure::usage(
+                "Missing --input, the file or directory with your data; - is standard input",
+            ));
+        }
+        let format = args.format.as_deref().map(str::parse).transpose();
+        let options = ReadOptions {
+            format: format.map_err(|error| Failure::usage(format!("--format {error}")))?,
+            types: args.types.clone(),
+            header: args.header.clone(),
+            delimiter: args.delimiter.clone(),
+            sheet: args.sheet.clone(),
+            encoding: args.encoding.clone(),
+            quote: args.quote.clone(),
+            comment: args.comment.clone(),
+        };
+        let paths: Vec<PathBuf> = args.input.iter().map(PathBuf::from).collect();
+        let directories = paths
+            .iter()
+            .filter(|path| *path != STDIN && path.is_dir())
+            .count();
+        if directories > 0 && directories < paths.len() {
+            return Err(Failure::usage(
+                "--input mixes files and directories. A file's items are its rows, and a directory's items are its \
+                 files: give only one kind",
+            ));
+        }
+        if directories > 0 && options != ReadOptions::default() {
+            return Err(Failure::usage(
+                "--format and the other reading options do not apply to a directory, whose files are passed to the \
+                 program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
+            ));
+        }
+        Ok(Self {
+            paths,
+            is_directory: directories > 0,
+            options,
+        })
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        self.is_directory
+    }
+
+    /// Fails if the results would replace an input.
+    pub(crate) fn check_output(&self, output: &Path) -> Result<(), Failure> {
+        let Ok(output) = fs::canonicalize(output) else {
+            return Ok(());
+        };
+        // A terminal may be both input and output, so only files and directories are compared.
+        let is_stored = output.is_file() || output.is_dir();
+        let is_output =
+            |path: &&PathBuf| is_stored && fs::canonicalize(path).is_ok_and(|it| it == output);
+        match self.paths.iter().find(is_output) {
+            None => Ok(()),
+            Some(path) => Err(Failure::usage(format!(
+                "--output is the same as --input {}, which would be lost: give it another name",
+                path.display()
+            ))),
+        }
+    }
+
+    /// Uploads the input and reports how the server read it. `output` is left out of input directories.
+    pub(crate) fn upload(&self, client: &Client, output: &Path) -> Result<Uploaded, Failure> {
+        let progress = Progress::of("files");
+        let (pieces, failed_files) = match self.paths.as_slice() {
+            paths if self.is_directory => directory::upload(client, &progress, paths, output)?,
+            [path] => {
+                let read = self.read_file(client, path)?;
+                let (dataset, fingerprint) =
+                    read.map_err(|error| Failure::message(error.describe(path)))?;
+                report(&dataset, "");
+                return Ok(Uploaded {
+                    dataset: dataset.dataset,
+                    fingerprint,
+                    failed_files: 0,
+                });
+            }
+            _ => self.concatenate(client, &progress)?,
+        };
+        let options = ReadOptions {
+            format: Some(DataFormat::Ndjson),
+            ..ReadOptions::default()
+        };
+        let dataset =
+            Uploader::new(client, &progress).retry(|| client.create_dataset(&pieces, &options));
+        progress.clear();
+        let dataset: DatasetView = dataset?;
+        output::err(&match self.is_directory {
+            true => format!("Read {}", output::counted(dataset.items, "file")),
+            false => format!("Read {} in total", output::counted(dataset.items, "item")),
+        });
+        Ok(Uploaded {
+            dataset: dataset.dataset,
+            fingerprint: format!("{pieces:?}"),
+            failed_files,
+        })
+    }
+
+    /// Makes a dataset of one file. Also returns its fingerprint.
+    fn read_file(&self, client: &Client, path: &Path) -> FileResult<(DatasetView, String)> {
+        let progress = Progress::of("files");
+        let pieces = match upload_file(client, &progress, path)? {
+            Ok(pieces) => pieces,
+            Err(error) => return Ok(Err(error)),
+        };
+        let mut options = self.options.clone();
+        options.format = options.format.or_else(|| self.format_of(path));
+        let create = || {
+            client
+                .create_dataset(&pieces, &options)
+                .map(Ok)
+                .or_else(|error: CallError| {
+                    let mut error = rejection(error)?;
+                    error.reason = advice::with_flags(&error.reason);
+                    Ok(Err(error))
+                })
+        };
+        let dataset = Uploader::new(client, &progress).retry(create);
+        progress.clear();
+        Ok(dataset?.map(|dataset| (dataset, format!("{pieces:?}{options:?}"))))
+    }
+
+    /// Has the server read each file separately, since each has its own header and encoding, and uploads their items as
+    /// one NDJSON stream. Returns its pieces, and the number of files that failed.
+    fn concatenate(
+        &self,
+        client: &Client,
+        progress: &Progress,
+    ) -> Result<(Vec<Digest32>, u64), Failure> {
+        let mut uploader = Uploader::new(client, progress);
+        let mut all = Pieces::new(Uploader::new(client, progress));
+        let (mut first, mut failed) = (None, 0);
+        for path in &self.paths {
+            let dataset = match self.read_file(client, path)? {
+                Ok((dataset, _)) => dataset,
+                Err(error) => {
+                    output::err(&error.describe(path));
+                    failed += 1;
+                    continue;
+                }
+            };
+            report(&dataset, &format!("{}: ", path.display()));
+            let (first_path, columns) =
+                first.get_or_insert_with(|| (path, dataset.columns.clone()));
+            if columns.len() != dataset.columns.len()
+                || !columns.iter().all(|it| dataset.columns.contains(it))
+            {
+                output::err(&output::one_line(&format!(
+                    "Note: {} and {} have different columns or column types; --types sets a type for all files",
+                    first_path.display(),
+                    path.display()
+                )));
+            }
+            let (id, mut next) = (dataset.dataset.to_string(), Some(0));
+            while let Some(from) = next {
+                let page: DatasetItems =
+                    uploader.retry(|| client.dataset_items(&id, from, PAGE_ITEMS))?;
+                for item in &page.items {
+                    all.push(item.get().as_bytes())?;
+                    all.push(b"\n")?;
+                }
+                next = page.next;
+            }
+            discard(client, dataset.dataset);
+        }
+        match first {
+            Some(_) => Ok((all.finish()?, failed)),
+            None => Err(Failure::message("None of the input files could be read")),
+        }
+    }
+
+    /// Returns the format that a file's extension implies; `None` lets the server detect it.
+    fn format_of(&self, path: &Path) -> Option<DataFormat> {
+        let name = path.file_name()?.to_str()?.to_lowercase();
+        let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
+        let ReadOptions {
+            types,
+            header,
+            delimiter,
+            quote,
+            ..
+        } = &self.options;
+        let is_table = [types, header, delimiter, quote]
+            .iter()
+            .any(|it| it.is_some());
+        match name.rsplit_once('.')?.1 {
+            "csv" | "tsv" => Some(DataFormat::Csv),
+            "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
+            "json" => Some(DataFormat::Json),
+            "txt" | "log" if !is_table => Some(DataFormat::Lines),
+            _ => None,
+        }
+    }
+}
+
+/// Frees the quota of a dataset that no job will use. If this fails, the dataset expires later.
+pub(crate) fn discard(client: &Client, dataset: DatasetId) {
+    let _ = client.ask(Method::DELETE, &format!("/api/datasets/{dataset}"), None);
+}
+
+fn upload_file(client: &Client, progress: &Progress, path: &Path) -> FileResult<Vec<Digest32>> {
+    let (mut content, length): (Box<dyn Read>, _) = match (path != STDIN).then(|| File::open(path))
+    {
+        None => (Box::new(io::stdin().lock()), None),
+        Some(Ok(file)) => {
+            let length = file.metadata().ok().map(|it| it.len());
+            (Box::new(file), length)
+        }
+        Some(Err(error)) => return Ok(Err(error.into())),
+    };
+    let mut pieces = Pieces::new(Uploader::new(client, progress));
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut sent = 0;
+    loop {
+        match content.read(&mut chunk) {
+            Ok(0) => return pieces.finish().map(Ok),
+            Ok(read) => {
+                pieces.push(&chunk[..read])?;
+                sent += read as u64;
+                progress.sent(sent, length);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Ok(Err(error.into())),
+        }
+    }
+}
+
+fn report(dataset: &DatasetView, prefix: &str) {
+    let columns = dataset.columns.iter();
+    let columns: Vec<_> = columns
+        .map(|column| format!("{} ({})", column.name, column.kind))
+        .collect();
+    let columns = match columns.as_slice() {
+        [] => String::new(),
+        columns => format!(": {}", columns.join(", ")),
+    };
+    let items = output::counted(dataset.items, "item");
+    output::err(&output::one_line(&format!(
+        "{prefix}Read {items} of {}{columns}",
+        dataset.format
+    )));
+    for note in &dataset.notes {
+        output::err(&output::one_line(&format!(
+            "Note: {prefix}{}",
+            advice::with_flags(note)
+        )));
+    }
+}

@@ -1,0 +1,200 @@
+//! Directories as input: each file becomes the item `{"name": …, "file": {"$file": …}}`.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::{io, thread};
+
+use sdk::{Client, FileDigest};
+use serde_json::json;
+use shared::ids::Digest32;
+
+use crate::connection::upload::{FileError, Pieces, Uploader};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+
+const PARALLEL_UPLOADS: usize = 8;
+/// The number of paths named in a note about skipped entries.
+const EXAMPLES: usize = 3;
+
+/// Uploads all files. Returns the pieces of the list of items, and the number of files that failed.
+pub(super) fn upload(
+    client: &Client,
+    progress: &Progress,
+    roots: &[PathBuf],
+    output: &Path,
+) -> Result<(Vec<Digest32>, u64), Failure> {
+    let mut list = Pieces::new(Uploader::new(client, progress));
+    let (mut uploaded, mut failed) = (0, 0);
+    let mut report = |path: &Path, error: FileError| {
+        progress.suspend(|| output::err(&error.describe(path)));
+        failed += 1;
+    };
+    for root in roots {
+        let files = files_in(root, output, &mut report);
+        for (path, hash) in files.iter().zip(upload_files(client, progress, &files)?) {
+            match hash {
+                Ok(hash) => {
+                    let item =
+                        json!({"name": name_in(root, path), "file": {"$file": hash.to_string()}});
+                    list.push(format!("{item}\n").as_bytes())?;
+                    uploaded += 1;
+                }
+                Err(error) => report(path, error),
+            }
+        }
+    }
+    if uploaded == 0 {
+        return Err(Failure::message(format!(
+            "{} has no files to process",
+            roots[0].display()
+        )));
+    }
+    Ok((list.finish()?, failed))
+}
+
+/// Uploads files in parallel. Returns the hash or error of each, in order.
+fn upload_files(
+    client: &Client,
+    progress: &Progress,
+    files: &[PathBuf],
+) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
+    let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
+    let upload_some = || {
+        let mut uploader = Uploader::new(client, progress);
+        let mut results = Vec::new();
+        loop {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(path) = files.get(index) else {
+                return Ok(results);
+            };
+            let result = match File::open(path).and_then(FileDigest::of) {
+                Ok(digest) => {
+                    // A failure that is not about this file stops the other threads too.
+                    let sent = uploader
+                        .try_send(path, digest)
+                        .inspect_err(|_| next.store(files.len(), Ordering::Relaxed));
+                    sent?.map(|()| digest.hash)
+                }
+                Err(error) => Err(error.into()),
+            };
+            results.push((index, result));
+            progress.count(
+                done.fetch_add(1, Ordering::Relaxed) + 1,
+                files.len() as u64,
+                0,
+            );
+        }
+    };
+    let results = thread::scope(|scope| {
+        let threads: Vec<_> = (0..PARALLEL_UPLOADS)
+            .map(|_| scope.spawn(upload_some))
+            .collect();
+        let results = threads
+            .into_iter()
+            .map(|thread| thread.join().expect("an upload does not panic"));
+        results.collect::<Result<Vec<_>, Failure>>()
+    });
+    let in_order: BTreeMap<_, _> = results?.into_iter().flatten().collect();
+    Ok(in_order.into_values().collect())
+}
+
+/// All regular files below `root`, sorted by path. Prints a note for each kind of entry that is skipped.
+pub(crate) fn files_in(
+    root: &Path,
+    output: &Path,
+    mut report: impl FnMut(&Path, FileError),
+) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    let mut skipped: BTreeMap<[&str; 2], Vec<String>> = BTreeMap::new();
+    let output = resolved(output);
+    let mut directories = vec![root.to_owned()];
+    while let Some(directory) = directories.pop() {
+        let entries = fs::read_dir(&directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        let entries = entries.map_err(|error| report(&directory, error.into()));
+        let real = fs::canonicalize(&directory).unwrap_or_default();
+        for entry in entries.unwrap_or_default() {
+            let (path, name) = (entry.path(), entry.file_name());
+            let kind = match fs::metadata(&path) {
+                _ if output
+                    .as_ref()
+                    .is_some_and(|it| is_output(&real.join(&name), it)) =>
+                {
+                    ["earlier result", "earlier results"]
+                }
+                _ if is_hidden(&name) => ["hidden file", "hidden files"],
+                Err(error) => {
+                    report(&path, error.into());
+                    continue;
+                }
+                Ok(target) if target.is_file() => {
+                    files.push(path);
+                    continue;
+                }
+                // Links to directories are skipped, because following them could loop.
+                Ok(target) if target.is_dir() && path.is_symlink() => [
+                    "symbolic link to a directory",
+                    "symbolic links to directories",
+                ],
+                Ok(target) if target.is_dir() => {
+                    directories.push(path);
+                    continue;
+                }
+                Ok(_) => ["pipe, socket or device", "pipes, sockets or devices"],
+            };
+            skipped.entry(kind).or_default().push(name_in(root, &path));
+        }
+    }
+    for ([singular, plural], mut names) in skipped {
+        names.sort();
+        let (count, root) = (names.len(), root.display());
+        let examples = names[..count.min(EXAMPLES)].join(", ");
+        let more = if count > EXAMPLES { ", …" } else { "" };
+        let (kind, verb) = match count {
+            1 => (singular, "was"),
+            _ => (plural, "were"),
+        };
+        output::err(&output::one_line(&format!(
+            "Note: {count} {kind} in {root} {verb} left out: {examples}{more}"
+        )));
+    }
+    files.sort();
+    files
+}
+
+/// The absolute path without symbolic links, also of a file that does not exist yet.
+fn resolved(path: &Path) -> Option<PathBuf> {
+    fs::canonicalize(path).ok().or_else(|| {
+        let path = std::path::absolute(path).ok()?;
+        Some(
+            fs::canonicalize(path.parent()?)
+                .ok()?
+                .join(path.file_name()?),
+        )
+    })
+}
+
+/// Whether `path` is the output, or its partial file `OUTPUT.JOB.part`.
+fn is_output(path: &Path, output: &Path) -> bool {
+    let rest = path
+        .as_os_str()
+        .as_encoded_bytes()
+        .strip_prefix(output.as_os_str().as_encoded_bytes());
+    rest.is_some_and(|rest| rest.is_empty() || (rest.starts_with(b".") && rest.ends_with(b".part")))
+}
+
+/// Returns whether the name is a dot file or a Windows metadata file.
+fn is_hidden(name: &OsStr) -> bool {
+    let is = |other: &str| name.eq_ignore_ascii_case(other);
+    name.as_encoded_bytes().starts_with(b".") || is("Thumbs.db") || is("desktop.ini")
+}
+
+/// The relative path, with `/` as the separator on every platform.
+pub(crate) fn name_in(root: &Path, path: &Path) -> String {
+    let inner = path.strip_prefix(root).unwrap_or(path);
+    let parts = inner.iter().map(|part| part.to_string_lossy());
+    parts.collect::<Vec<_>>().join("/")
+}

@@ -1,0 +1,93 @@
+//! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy, requirements and session.
+
+use serde::de::DeserializeOwned;
+use shared::api::{Feature, Requires, RunRequest};
+use shared::job::{JobRequestError, Priority};
+
+use crate::flags;
+use crate::terminal::failure::Failure;
+
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct JobOptions {
+    /// Random seed; the same seed reproduces the same numbers [default: random]
+    #[arg(long, value_name = "N")]
+    seed: Option<String>,
+    /// Source of random numbers: seeded, or system for the browser's own [default: seeded]
+    #[arg(long, value_name = "KIND")]
+    random: Option<String>,
+    /// Scheduling weight relative to other jobs, 1 to 100 [default: 1]
+    #[arg(long, value_name = "N")]
+    priority: Option<String>,
+    /// Policy for an item or shard that fails on every attempt: record, fold, fail or skip [default: record for items, else fold]
+    #[arg(long, value_name = "POLICY")]
+    on_shard_error: Option<String>,
+    /// Do not run a duplicate of a slow shard on a second device
+    #[arg(long)]
+    no_speculation: bool,
+    /// Memory that one shard needs; only devices with enough run the job [default: estimated]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..=i64::from(shared::job::MAX_MEMORY_MB)))]
+    memory_mb: Option<u32>,
+    /// Use WebGPU; only devices whose volunteers offer their GPU run the job (JavaScript only)
+    #[arg(long)]
+    pub(crate) gpu: bool,
+    /// WebAssembly feature that devices must have: simd, relaxed-simd, exceptions, tail-calls, gc, memory64 or multi-memory (repeatable)
+    #[arg(long, value_name = "NAME")]
+    feature: Vec<Feature>,
+    /// Reuse the loaded runtime, packages and models of earlier jobs with this session name
+    #[arg(long, value_name = "NAME")]
+    session: Option<String>,
+}
+
+impl JobOptions {
+    pub(crate) fn apply(&self, request: &mut RunRequest) -> Result<(), Failure> {
+        request.seed = seed(self.seed.as_deref())?.map(|seed| seed.to_string());
+        request.random = word("random", self.random.as_deref(), &["seeded", "system"])?;
+        request.priority = priority(self.priority.as_deref())?;
+        let policies = ["record", "fold", "fail", "skip"];
+        request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
+        request.speculation = self.no_speculation.then_some(false);
+        request.session.clone_from(&self.session);
+        let requires = Requires {
+            memory_mb: self.memory_mb,
+            gpu: self.gpu,
+            features: self.feature.clone(),
+        };
+        request.requires = (requires != Requires::default()).then_some(requires);
+        Ok(())
+    }
+}
+
+pub(crate) fn seed(text: Option<&str>) -> Result<Option<u64>, Failure> {
+    text.map(str::parse)
+        .transpose()
+        .map_err(|_| Failure::message(format!("--seed must be an integer from 0 to {}", u64::MAX)))
+}
+
+pub(crate) fn priority(text: Option<&str>) -> Result<Option<Priority>, Failure> {
+    if text.is_none() {
+        return Ok(None);
+    }
+    let weight = u8::try_from(flags::positive("priority", text)?);
+    let priority = weight.ok().and_then(Priority::new);
+    let priority = priority.ok_or_else(|| invalid_request(&JobRequestError::Priority))?;
+    Ok(Some(priority))
+}
+
+/// Reports a locally detected request error with the message that the server would send.
+pub(crate) fn invalid_request(error: &JobRequestError) -> Failure {
+    Failure::message(error.to_string())
+}
+
+/// Parses a flag as an API enum, ignoring case. `words` lists its values for the error message.
+pub(crate) fn word<T: DeserializeOwned>(
+    name: &str,
+    text: Option<&str>,
+    words: &[&str],
+) -> Result<Option<T>, Failure> {
+    let Some(typed) = text else {
+        return Ok(None);
+    };
+    let word = serde_json::from_value(typed.to_lowercase().into());
+    word.map(Some)
+        .map_err(|_| Failure::message(format!("--{name} must be one of: {}", words.join(", "))))
+}

@@ -1,0 +1,200 @@
+//! The outcome of `run`, `map` and `results`: waits for the job, and prints or writes its results.
+
+use sdk::Client;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
+
+use crate::connection::settings;
+use crate::job::delivery::{self, CsvOptions, Destination};
+use crate::job::resume::Bookmark;
+use crate::job::{advice, job_status, verification};
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::{interrupt, output};
+
+#[derive(Debug)]
+pub(crate) struct OutputOptions {
+    pub(crate) destination: Destination,
+    pub(crate) csv: CsvOptions,
+    /// Whether to also print the job's final state as JSON (`--json`).
+    pub(crate) with_state: bool,
+}
+
+/// Waits for a job and writes its results: one per item, or a single value.
+pub(crate) fn fetch(
+    client: &Client,
+    job: &str,
+    options: &OutputOptions,
+    bookmark: &Bookmark,
+) -> Result<(), Failure> {
+    let server = settings::same_server(client.host());
+    let output = options.destination.option();
+    let message = format!(
+        "The job goes on. `cluster results {job}{output}{server}` fetches its results; \
+         `cluster cancel {job}{server}` ends it"
+    );
+    let (saved, id) = (bookmark.clone(), job.to_owned());
+    let detach = move || match saved.save(&id) {
+        true => format!("{message}; the same command again resumes it"),
+        false => message.clone(),
+    };
+    let on_interrupt = detach.clone();
+    interrupt::on_exit(move || output::err(&format!("\n{}", on_interrupt())))?;
+    let state: JobState = client.job(job)?;
+    let name = match &state.task {
+        TaskView::RunJs(task) => task.name.as_deref(),
+        TaskView::Add { .. } => None,
+    };
+    let fetched = fetch_results(client, job, &state, options);
+    let is_running = || {
+        !client
+            .job::<JobState>(job)
+            .is_ok_and(|state| state.status.is_final())
+    };
+    match fetched {
+        Err(Failure::PipeClosed) if is_running() => output::err(&detach()),
+        _ => bookmark.remove(),
+    }
+    fetched.map_err(|failure| advice::with(failure, name))
+}
+
+fn fetch_results(
+    client: &Client,
+    job: &str,
+    state: &JobState,
+    options: &OutputOptions,
+) -> Result<(), Failure> {
+    let destination = &options.destination;
+    if keeps_results(state) {
+        let delivered = delivery::deliver(client, job, destination, options.csv);
+        if state.checks.is_some() {
+            verification::report(&client.job(job)?);
+        }
+        if options.with_state {
+            let state = output::json_text(&client.job(job)?);
+            match destination.is_stdout() {
+                true => output::err(&state),
+                false => output::out(&state),
+            }
+        }
+        return delivered;
+    }
+    let writes_files = !state.is_sharded() && destination.has_files();
+    if !writes_files {
+        destination.check_single_result()?;
+    }
+    let (state, live) = job_status::until_ended(client, job, "shards")?;
+    verification::report(&state);
+    let mut run = state.envelope();
+    if let Some(run) = &mut run {
+        run.output.text = live.rest_of(&run.output.text);
+    }
+    let returned = job_status::check_status(&state);
+    let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
+    let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
+    if options.with_state {
+        output::json(&client.job(job)?);
+        if destination.is_stdout() {
+            return returned.map(drop);
+        }
+    }
+    match returned? {
+        _ if writes_files => delivery::deliver(client, job, destination, options.csv),
+        Some(value) => delivery::deliver_value(client, job, value, printed, destination),
+        None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
+    }
+}
+
+fn keeps_results(state: &JobState) -> bool {
+    match &state.task {
+        TaskView::RunJs(task) => {
+            let reducer = task.reducer.as_ref();
+            reducer.is_some_and(|reducer| reducer.name == "collect")
+        }
+        TaskView::Add { .. } => false,
+    }
+}
+
+/// Formats the result of a finished job that is not a single run.
+fn aggregate_of(state: &JobState) -> String {
+    if let Some(reduced) = state.reduced() {
+        if let (Some(count), Some(first)) = (reduced.skipped_count, reduced.skipped_shards.first())
+        {
+            output::err(&format!(
+                "Note: the result leaves out shards that failed: {count}, of which the first is shard {first}"
+            ));
+        }
+        for (name, exact) in &reduced.aggregate_exact.0 {
+            if long_integer(exact.as_bytes()).is_some() {
+                output::err(&output::one_line(&format!(
+                    "Note: {name} is rounded; it is exactly {exact}"
+                )));
+            }
+        }
+        return output::plain(
+            &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
+        );
+    }
+    printed(state.result.as_deref().unwrap_or(RawValue::NULL))
+}
+
+/// Returns a single run's return value, or its error as a failure. Prints its console output and notes on stderr.
+pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
+    if !run.output.text.is_empty() {
+        output::err(&run.output.text);
+    }
+    for note in &run.notes {
+        output::err(&format!("Note: {}", output::one_line(note)));
+    }
+    let Some(error) = run.error.as_ref().filter(|_| !run.ok) else {
+        let value = run.return_value.as_ref();
+        if value.is_some_and(|value| is_preview(value.get(), &run.notes)) {
+            let text = "Only a preview of the result is available; `cluster watch` shows it";
+            return Err(Failure::WithReason(Reason::JobFailed, text.to_owned()));
+        }
+        return Ok(value.map_or(RawValue::NULL, |value| value));
+    };
+    let reason = match run.exit_code {
+        124 => Reason::TimedOut,
+        _ => Reason::JobFailed,
+    };
+    let line = output::one_line(&error.to_string());
+    let text = match &error.stack {
+        // A compile error's stack is only its position, which the message already has.
+        Some(stack) if stack.starts_with("job.") => line,
+        // Some engines start the stack with the message.
+        Some(stack) if stack.starts_with(&line) => stack.clone(),
+        Some(stack) => format!("{line}\n{stack}"),
+        None => line,
+    };
+    Err(Failure::WithReason(reason, text))
+}
+
+/// Formats JSON for printing: indented, unless parsing would round a number or the value is large.
+fn printed(json: &RawValue) -> String {
+    // Parsing and indenting can take 200 times the size of a deeply nested value.
+    const MAX_INDENTED_BYTES: usize = 1 << 20;
+    let text = json.get();
+    let is_nested = text.starts_with(['[', '{']);
+    let is_parsed = !is_nested || text.len() <= MAX_INDENTED_BYTES;
+    let value = is_parsed.then(|| serde_json::from_str::<Value>(text).ok());
+    let value = value.flatten();
+    match value.filter(|_| long_integer(json.get().as_bytes()).is_none()) {
+        Some(value) => output::plain(&value),
+        None => output::escaped(json.get()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_nested_result_is_printed_without_indentation() {
+        let print = |json: &str| printed(serde_json::from_str(json).unwrap());
+        assert_eq!(print("[0]"), "[\n  0\n]");
+        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        let json = format!("{open}{}0{close}", "0,".repeat(1 << 19));
+        assert_eq!(print(&json).len(), json.len());
+    }
+}

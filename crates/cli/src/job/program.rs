@@ -1,0 +1,263 @@
+//! The program of `run` and `map`: its flags, its files, and its submission.
+
+mod args;
+mod command;
+mod job_files;
+mod python;
+mod reducer;
+mod redundancy;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use sdk::{Client, FileDigest, Submission};
+use shared::api::{JobCreated, Language, RunRequest};
+use shared::mnemonic::to_base64url;
+use tempfile::NamedTempFile;
+
+use crate::connection::outage::Outage;
+use crate::connection::upload::{Uploader, unreadable};
+use crate::flags;
+use crate::job::job_options::JobOptions;
+use crate::job::project::Project;
+use crate::job::text_file;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+
+/// Longer code is uploaded as a file, since servers accept 32 KiB of inline code by default.
+const MAX_INLINE_BYTES: usize = 16 << 10;
+/// The server's limit on a job name.
+const MAX_NAME_CHARS: usize = 120;
+/// Submission attempts. The server may evict uploaded files between two attempts to free space.
+const MAX_ATTEMPTS: usize = 3;
+
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct ProgramArgs {
+    /// A .js, .ts, .py or .wasm file, or - for JavaScript on standard input (required)
+    pub(crate) program: Option<String>,
+    /// Set args.NAME to a number, true, false, null, or else a string (repeatable)
+    #[arg(long, value_name = "NAME=VALUE")]
+    arg: Vec<String>,
+    /// Set args from JSON, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON")]
+    args_json: Option<String>,
+    /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"] (repeatable)
+    #[arg(long, value_name = "[NAME=]PATH")]
+    file: Vec<String>,
+    /// Load a Python package: a name such as numpy or 'numpy>=2', fetched with pip if the server lacks it, or a .whl file; imported ones that the server has are found without it (repeatable)
+    #[arg(long, value_name = "NAME|WHEEL")]
+    package: Vec<String>,
+    /// Time limit for one run, in milliseconds; 0 for none
+    #[arg(long, value_name = "N", value_parser = flags::count)]
+    timeout_ms: Option<u64>,
+    #[arg(long, help = reducer::help())]
+    reducer: Option<String>,
+    /// Verify results on other devices: quorum (two matching results), quorum:N (2 to 5), or adaptive (new devices, and a sample of trusted ones) [default: none]
+    #[arg(long, value_name = "RULE")]
+    redundancy: Option<String>,
+    /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
+    #[arg(long, value_name = "SHARE")]
+    check_rate: Option<String>,
+    /// Use a virtual clock, so that results do not depend on the real time
+    #[arg(long)]
+    deterministic: bool,
+    /// Job name [default: the program's file name]
+    #[arg(long)]
+    name: Option<String>,
+    /// First run one shard or item in a local browser, and submit only if it succeeds; with --redundancy, devices must reproduce its result
+    #[arg(long = "try")]
+    pub(crate) try_first: bool,
+    /// Print the job's final state as JSON, instead of a single result or in addition to per-item results
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) options: JobOptions,
+    #[command(flatten)]
+    pub(crate) command: command::CommandArgs,
+}
+
+/// A program that can be submitted.
+#[derive(Debug)]
+pub(crate) struct Program {
+    pub(crate) request: RunRequest,
+    /// Holds the wheels that pip has fetched.
+    downloads: Option<tempfile::TempDir>,
+    /// The files that the request refers to, by hash.
+    files: BTreeMap<String, (PathBuf, FileDigest)>,
+    /// The generated files in `files`, which are deleted on drop.
+    temporary: Vec<NamedTempFile>,
+    /// Hashes of JavaScript job files whose names the server would reject.
+    aliased: BTreeMap<String, String>,
+    pub(crate) project: Option<Project>,
+}
+
+impl Program {
+    /// Reads the program and hashes its files. `stdin_inputs` counts the `--input -` arguments.
+    pub(crate) fn read(args: &ProgramArgs, stdin_inputs: usize) -> Result<Self, Failure> {
+        let path = args.program.as_deref().ok_or_else(|| {
+            Failure::usage("Missing PROGRAM, the file with your code, such as score.js")
+        })?;
+        let args_json = args.args_json.as_deref();
+        if usize::from(path == "-") + usize::from(args_json == Some("-")) + stdin_inputs > 1 {
+            return Err(Failure::usage(
+                "Only one of PROGRAM, --args-json and --input can be standard input",
+            ));
+        }
+        let mut program = Self {
+            request: RunRequest {
+                args: args::read(args_json, &args.arg)?,
+                timeout_ms: args.timeout_ms,
+                deterministic: args.deterministic.then_some(true),
+                reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
+                name: args.name.clone().or_else(|| name_of(path)),
+                ..RunRequest::default()
+            },
+            downloads: None,
+            files: BTreeMap::new(),
+            temporary: Vec::new(),
+            aliased: BTreeMap::new(),
+            project: None,
+        };
+        redundancy::read(
+            args.redundancy.as_deref(),
+            args.check_rate.as_deref(),
+            &mut program.request,
+        )?;
+        args.options.apply(&mut program.request)?;
+        program.read_code(path)?;
+        args.command.apply(&mut program.request)?;
+        for file in &args.file {
+            program.read_file(file)?;
+        }
+        for package in &args.package {
+            let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
+            let package = if is_wheel {
+                program.named_file(Path::new(package))?
+            } else {
+                package.to_owned()
+            };
+            program.request.packages.push(package);
+        }
+        Ok(program)
+    }
+
+    /// Deletes the temporary files. Call this once the server has them, because Ctrl-C exits without running
+    /// destructors.
+    pub(crate) fn remove_temporary_files(&mut self) {
+        self.temporary.clear();
+        self.downloads = None;
+    }
+
+    fn read_code(&mut self, path: &str) -> Result<(), Failure> {
+        self.request.language = language_of(path)?;
+        let needs_gpu = self.request.requires.as_ref().is_some_and(|it| it.gpu);
+        if needs_gpu && self.request.language.is_some() {
+            return Err(Failure::usage(format!(
+                "{path}: only JavaScript programs can use the GPU; omit --gpu"
+            )));
+        }
+        if self.request.language == Some(Language::Wasm) {
+            self.request.program = Some(self.named_file(Path::new(path))?);
+            return Ok(());
+        }
+        let code = text_file::read(path).map_err(|error| {
+            Failure::message(format!("Cannot read the program '{path}': {error}"))
+        })?;
+        let code = self.bundled(path, code)?;
+        if code.len() > MAX_INLINE_BYTES {
+            self.request.program = Some(self.named_text(&code)?);
+        } else {
+            self.request.code = Some(code);
+        }
+        Ok(())
+    }
+
+    fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
+        let named = File::open(path).and_then(FileDigest::of);
+        let named = named.map_err(|error| unreadable(path, &error))?;
+        let hash = named.hash.to_string();
+        self.files.insert(hash.clone(), (path.to_owned(), named));
+        Ok(hash)
+    }
+
+    /// Uploads the program's files that the server does not have yet.
+    pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
+        let progress = Progress::of("files");
+        let mut uploader = Uploader::new(client, &progress);
+        for (path, named) in self.files.values() {
+            uploader.send(path, *named)?;
+        }
+        progress.clear();
+        Ok(())
+    }
+
+    /// Submits the job, uploading the files that the server reports missing. Returns the job id.
+    pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
+        let progress = Progress::of("files");
+        let mut uploader = Uploader::new(client, &progress);
+        let mut outage = Outage::default();
+        let key = random_key()?;
+        for _ in 0..MAX_ATTEMPTS {
+            let submission = outage.retry(client, &progress, || client.run(&self.request, &key))?;
+            let missing = match submission {
+                Submission::Accepted(JobCreated { job_id, note, .. }) => {
+                    output::err(&format!("Job {job_id}"));
+                    if let Some(note) = note {
+                        output::err(&format!("Note: {}", output::one_line(&note)));
+                    }
+                    return Ok(job_id.to_string());
+                }
+                Submission::Missing(missing) => missing,
+            };
+            for (path, named) in missing.iter().filter_map(|hash| self.files.get(hash)) {
+                uploader.send(path, *named)?;
+            }
+            progress.clear();
+        }
+        Err(Failure::message(format!(
+            "{} keeps evicting the files that this job needs; check its storage quota",
+            client.host()
+        )))
+    }
+}
+
+/// Generates the idempotency key of a submission.
+fn random_key() -> Result<String, Failure> {
+    let mut key = [0; 16];
+    getrandom::fill(&mut key).map_err(|error| {
+        Failure::message(format!("Cannot get random bytes from the system: {error}"))
+    })?;
+    Ok(to_base64url(&key))
+}
+
+/// Returns the default job name, which is the program's file name.
+fn name_of(path: &str) -> Option<String> {
+    let name = Path::new(path).file_name().filter(|_| path != "-")?;
+    Some(
+        name.to_string_lossy()
+            .chars()
+            .take(MAX_NAME_CHARS)
+            .collect(),
+    )
+}
+
+/// Returns the language for the file's extension; `None` for JavaScript.
+fn language_of(path: &str) -> Result<Option<Language>, Failure> {
+    let ending = Path::new(path)
+        .extension()
+        .and_then(|ending| ending.to_str());
+    let advice = match ending.map(str::to_lowercase).as_deref() {
+        Some("py") => return Ok(Some(Language::Python)),
+        Some("wasm") => return Ok(Some(Language::Wasm)),
+        Some("ipynb") => "save the notebook's code as a .py file first",
+        Some("c" | "cc" | "cpp" | "go" | "rs" | "zig") => {
+            "compile it to a .wasm file for WASI preview 1 first"
+        }
+        Some(_) | None => return Ok(None),
+    };
+    Err(Failure::usage(format!(
+        "{path}: devices run JavaScript, Python and WebAssembly; {advice}"
+    )))
+}

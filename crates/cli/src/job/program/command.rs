@@ -1,0 +1,69 @@
+//! The flags that run a WASI program as a command, and its arguments after `--`.
+
+use shared::api::{CommandFields, Language, RunRequest, Stdin};
+
+use crate::terminal::failure::Failure;
+
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct CommandArgs {
+    /// Give a .wasm command the item's file or text as standard input [default: empty]
+    #[arg(long, value_name = "item", value_parser = ["item"], hide_possible_values = true)]
+    stdin: Option<String>,
+    /// Set an environment variable of a .wasm program (repeatable)
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    env: Vec<(String, String)>,
+    /// Exit codes of a .wasm program that count as success, such as 10,20 [default: 0]
+    #[arg(long, value_name = "CODES", value_delimiter = ',')]
+    ok_exit: Vec<u8>,
+    /// Return the files that a .wasm program wrote and that match, such as 'out/*.png' (repeatable)
+    #[arg(long, value_name = "GLOB")]
+    collect: Vec<String>,
+    /// After --, the arguments of a .wasm command; {in}, {out}, {name}, {stem}, {index}, {} and {COLUMN} are filled in
+    #[arg(last = true, id = "arguments", value_name = "ARGUMENTS")]
+    // Starts with the `--` itself, which `command_line` repeats because clap does not report one without arguments.
+    separated: Vec<String>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, value) = parts.ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+impl CommandArgs {
+    /// Takes the program from `cluster run -- PROGRAM`, where `--` only ends the flags.
+    pub(crate) fn take_program(&mut self) -> Option<String> {
+        if self.separated.len() != 2 {
+            return None;
+        }
+        std::mem::take(&mut self.separated).pop()
+    }
+
+    /// Sets the command fields of a request that has its language and `args`.
+    pub(super) fn apply(&self, request: &mut RunRequest) -> Result<(), Failure> {
+        let is_wasm = request.language == Some(Language::Wasm);
+        let argv = self.separated.get(1..);
+        let argv = argv.filter(|argv| is_wasm || !argv.is_empty());
+        let command = CommandFields {
+            argv: argv.map(<[String]>::to_vec),
+            stdin: self.stdin.as_ref().map(|_| Stdin::Item),
+            env: self.env.iter().cloned().collect(),
+            ok_exit: self.ok_exit.clone(),
+            collect: self.collect.clone(),
+        };
+        if !is_wasm && command != CommandFields::default() {
+            return Err(Failure::usage(
+                "--stdin, --env, --ok-exit, --collect and arguments after -- need a .wasm program; \
+                 pass values to other programs with --arg",
+            ));
+        }
+        let has_args = request.args.as_ref().is_some_and(|it| it.text() != "{}");
+        if has_args && (command.argv.is_some() || command.stdin.is_some()) {
+            return Err(Failure::usage(
+                "A command does not receive --arg or --args-json; pass values after --, or with --env",
+            ));
+        }
+        request.command = command;
+        Ok(())
+    }
+}

@@ -1,0 +1,159 @@
+//! A program's files: `--file`, a project's bundle, and aliases for names that a job file cannot have.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use sdk::FileDigest;
+use shared::api::RunRequest;
+use tempfile::NamedTempFile;
+
+use super::{Program, ProgramArgs};
+use crate::job::input::{files_in, name_in};
+use crate::job::project::{GENERATED, Project};
+use crate::terminal::failure::Failure;
+
+/// The server's limit on a job file name.
+const MAX_NAME_BYTES: usize = 200;
+
+impl ProgramArgs {
+    /// Builds arguments from only the flags that decide which files a job has.
+    pub(crate) fn of(program: String, args_json: Option<String>, file: Vec<String>) -> Self {
+        Self {
+            program: Some(program),
+            args_json,
+            file,
+            ..Self::default()
+        }
+    }
+}
+
+impl Program {
+    /// Bundles a JavaScript program if it needs that. Returns the code to submit.
+    pub(super) fn bundled(&mut self, path: &str, code: String) -> Result<String, Failure> {
+        if self.request.language.is_some() {
+            return Ok(code);
+        }
+        let Some((project, files)) = Project::build(path, &code)? else {
+            return Ok(code);
+        };
+        for (name, text) in files {
+            let hash = self.named_text(&text)?;
+            self.request.files.insert(name, hash);
+        }
+        let code = format!("export default {};\n", project.main_function());
+        self.project = Some(project);
+        Ok(code)
+    }
+
+    /// Stores a text in a temporary file, and returns its hash.
+    pub(super) fn named_text(&mut self, text: &str) -> Result<String, Failure> {
+        let unkept = |error| {
+            Failure::message(format!(
+                "Cannot write the program to a temporary file: {error}"
+            ))
+        };
+        let mut file = NamedTempFile::new().map_err(unkept)?;
+        file.write_all(text.as_bytes()).map_err(unkept)?;
+        let hash = self.named_file(file.path())?;
+        self.temporary.push(file);
+        Ok(hash)
+    }
+
+    /// Adds a `--file`: `NAME=PATH`, or a path whose last part is the name. A directory's files are named
+    /// `NAME/RELATIVE_PATH`.
+    pub(super) fn read_file(&mut self, typed: &str) -> Result<(), Failure> {
+        let (name, path) = match typed.split_once('=') {
+            Some((name, path)) => (name.into(), Path::new(path)),
+            None => {
+                let path = Path::new(typed);
+                (path.file_name().unwrap_or_default().to_string_lossy(), path)
+            }
+        };
+        if !path.is_dir() {
+            if name.is_empty() {
+                return Err(Failure::usage(format!("--file {typed} has no file name")));
+            }
+            return self.add_file(name.into_owned(), path);
+        }
+        let mut unreadable = None;
+        let files = files_in(path, Path::new(""), |path, error| {
+            unreadable = Some(error.describe(path))
+        });
+        if let Some(error) = unreadable {
+            return Err(Failure::message(error));
+        }
+        if files.is_empty() {
+            return Err(Failure::usage(format!(
+                "--file {typed}: the directory has no files"
+            )));
+        }
+        for file in files {
+            let name = match name.trim_end_matches('/') {
+                "" | "." => name_in(path, &file),
+                prefix => format!("{prefix}/{}", name_in(path, &file)),
+            };
+            self.add_file(name, &file)?;
+        }
+        Ok(())
+    }
+
+    fn add_file(&mut self, name: String, path: &Path) -> Result<(), Failure> {
+        let hash = self.named_file(path)?;
+        let is_aliased = self.request.language.is_none() && needs_alias(&name);
+        let names = if is_aliased {
+            &mut self.aliased
+        } else {
+            &mut self.request.files
+        };
+        match names.insert(name.clone(), hash) {
+            None => Ok(()),
+            Some(_) => Err(Failure::usage(format!(
+                "Two files are called {name}; give one another name, like --file other.json=PATH"
+            ))),
+        }
+    }
+
+    /// Returns the request with the aliased files and the library files in `more`, which are keyed by address.
+    pub(crate) fn with_files(
+        &mut self,
+        more: &BTreeMap<String, (PathBuf, FileDigest)>,
+    ) -> Result<RunRequest, Failure> {
+        let mut request = self.request.clone();
+        let mut aliased = self.aliased.clone();
+        for (address, file) in more
+            .iter()
+            .filter(|(it, _)| !request.files.contains_key(*it))
+        {
+            let hash = file.1.hash.to_string();
+            self.files.insert(hash.clone(), file.clone());
+            aliased.entry(address.clone()).or_insert(hash);
+        }
+        if aliased.is_empty() {
+            return Ok(request);
+        }
+        let mut addresses = BTreeMap::new();
+        for (address, hash) in aliased {
+            let name = format!("{GENERATED}/{hash}");
+            request.files.insert(name.clone(), hash);
+            addresses.insert(address, name);
+        }
+        let hash = self.named_text(&serde_json::json!(addresses).to_string())?;
+        request
+            .files
+            .insert(format!("{GENERATED}/addresses.json"), hash);
+        Ok(request)
+    }
+
+    /// Returns the path of the file with this hash, and whether it is temporary.
+    pub(crate) fn local_file(&self, hash: &str) -> Option<(&Path, bool)> {
+        let (path, _) = self.files.get(hash)?;
+        Some((path, self.temporary.iter().any(|it| it.path() == path)))
+    }
+}
+
+/// Returns whether the server would reject the name for its length or characters. Names with `..` are not aliased.
+fn needs_alias(name: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte);
+    name.len() > MAX_NAME_BYTES || !name.bytes().all(is_plain)
+}

@@ -1,0 +1,86 @@
+//! Wheels from the user's package index, for declared dependencies that the server does not offer.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde::Deserialize;
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::script_metadata::PYTHON;
+use crate::local::engine;
+use crate::terminal::failure::Failure;
+
+const SCRIPT: &str = include_str!("pip_wheels.py");
+
+/// Declared dependencies, divided by where they come from.
+#[derive(Default, Deserialize)]
+pub(super) struct Resolved {
+    /// The requirements that the server provides and checks.
+    pub(super) requirements: Vec<String>,
+    pub(super) wheels: Vec<PathBuf>,
+    /// Holds the wheels.
+    #[serde(skip)]
+    pub(super) directory: Option<TempDir>,
+}
+
+/// Downloads what `available` lacks, with its dependencies. Needs no local Python if nothing is lacking.
+pub(super) fn resolve(
+    requirements: Vec<String>,
+    available: &BTreeSet<String>,
+) -> Result<Resolved, Failure> {
+    let Some(lacking) = requirements
+        .iter()
+        .find(|it| !available.contains(&name_in(it)))
+    else {
+        return Ok(Resolved {
+            requirements,
+            ..Resolved::default()
+        });
+    };
+    let failed = |cause: &dyn std::fmt::Display| {
+        Failure::message(format!(
+            "The server does not offer '{lacking}', and fetching wheels with pip failed: {cause}\n\
+             Note: send a wheel with --package FILE.whl, or remove the dependency"
+        ))
+    };
+    let directory = TempDir::new().map_err(|error| failed(&error))?;
+    let request = json!({"requirements": requirements, "available": available, "python": PYTHON});
+    let interpreter = match cfg!(windows) {
+        // Conda and the Microsoft Store install no launcher.
+        true if engine::on_path(&["py"]).is_empty() => "python",
+        true => "py",
+        false => "python3",
+    };
+    let mut python = Command::new(interpreter);
+    // The working directory is on the module path, so it must not be the user's.
+    python
+        .args(["-c", SCRIPT, &request.to_string()])
+        .current_dir(&directory);
+    let output = python.output();
+    let output =
+        output.map_err(|error| failed(&format_args!("cannot start {interpreter}: {error}")))?;
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        return Err(failed(&errors.trim().lines().last().unwrap_or_default()));
+    }
+    let resolved: Resolved =
+        serde_json::from_slice(&output.stdout).map_err(|error| failed(&error))?;
+    Ok(Resolved {
+        directory: Some(directory),
+        ..resolved
+    })
+}
+
+/// The normalised name that a requirement starts with.
+pub(super) fn name_in(requirement: &str) -> String {
+    let mut parts = requirement
+        .trim()
+        .split(|it: char| !it.is_ascii_alphanumeric() && !"-_.".contains(it));
+    parts
+        .next()
+        .unwrap_or_default()
+        .to_lowercase()
+        .replace(['_', '.'], "-")
+}

@@ -1,0 +1,247 @@
+//! The files that libraries load at run time, by address: files of installed packages, and models.
+//!
+//! Addresses come from job code, so nothing else on this machine may be reachable through them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use shared::ids::Digest32;
+
+use super::{download, esbuild};
+use crate::terminal::failure::Failure;
+
+const HUB: &str = "https://huggingface.co";
+/// Hosts that serve npm packages as `NAME@VERSION/PATH`.
+const CDNS: [&str; 2] = ["https://cdn.jsdelivr.net/npm/", "https://unpkg.com/"];
+const NODE_MODULES: &str = "node_modules";
+
+#[derive(Debug)]
+pub(crate) struct LibraryFiles {
+    /// The program's directory.
+    root: PathBuf,
+    /// The files of packages in the bundle.
+    sources: Vec<PathBuf>,
+}
+
+impl LibraryFiles {
+    pub(super) fn new(root: &Path, sources: &[String]) -> Self {
+        let sources = sources
+            .iter()
+            .filter(|source| source.contains(NODE_MODULES));
+        Self {
+            root: root.to_owned(),
+            sources: sources.map(|source| root.join(source)).collect(),
+        }
+    }
+
+    /// Returns whether the bundle could refer to a library file.
+    pub(super) fn may_serve(&self, bundle: &str) -> bool {
+        let mut marks = CDNS.iter().chain(&[HUB, NODE_MODULES]);
+        !self.sources.is_empty() || marks.any(|mark| bundle.contains(mark))
+    }
+
+    /// The local file for an address, which is relative unless it is on another host. A model's file is downloaded,
+    /// unless it is cached and not `refresh`ed.
+    pub(crate) fn locate(&self, address: &str, refresh: bool) -> Result<Option<PathBuf>, Failure> {
+        match model_path(address) {
+            Some(path) => model_file(path, refresh),
+            None => Ok(self.package_file(address)),
+        }
+    }
+
+    /// Returns advice for an address without a file; `None` for a model file, since those are often optional.
+    pub(crate) fn advice(address: &str) -> Option<String> {
+        match cdn_path(address) {
+            Some((package, ..)) => Some(format!("run `npm install {package}`")),
+            None if is_model(address) => None,
+            None => Some(format!(
+                "if the program needs it, add --file {address}=PATH"
+            )),
+        }
+    }
+
+    fn package_file(&self, address: &str) -> Option<PathBuf> {
+        let installed = |path: PathBuf| self.installed(&path);
+        let packages = self.package_directories();
+        if let Some((name, version, path)) = cdn_path(address) {
+            let mut copies: Vec<_> = packages.iter().map(|it| it.join(name)).collect();
+            copies.sort_by_key(|copy| esbuild::version_of(copy).as_deref() != Some(version));
+            return copies.iter().find_map(|copy| installed(copy.join(path)));
+        }
+        if !address.contains("://") {
+            // A URL drops the leading `..` of a path.
+            let by_path = self.root.ancestors().map(|it| it.join(address));
+            // `new URL('package/file', import.meta.url)`, from any directory of the project.
+            let ends = address.match_indices('/').map(|(at, _)| &address[at + 1..]);
+            let ends = [address].into_iter().chain(ends);
+            let by_package = ends.flat_map(|end| packages.iter().map(move |it| it.join(end)));
+            if let Some(path) = by_path.chain(by_package).find_map(installed) {
+                return Some(path);
+            }
+        }
+        // Emscripten looks for its files beside the page, or on the site that the library's README names.
+        let name = address
+            .rsplit('/')
+            .next()
+            .filter(|name| *name != "package.json")?;
+        self.sources.iter().find_map(|source| {
+            let path = installed(source.with_file_name(name))?;
+            let code = fs::read_to_string(source).ok()?;
+            code.contains(name).then_some(path)
+        })
+    }
+
+    /// The `node_modules` directories of the project, then those that hold its bundled packages.
+    fn package_directories(&self) -> Vec<PathBuf> {
+        let holders = self.sources.iter().flat_map(|source| source.ancestors());
+        let holders: BTreeSet<_> = holders.filter(|it| it.ends_with(NODE_MODULES)).collect();
+        let own = self.root.ancestors().map(|it| it.join(NODE_MODULES));
+        own.chain(holders.into_iter().map(Path::to_owned)).collect()
+    }
+
+    /// The real path, if that is a file of a package, not hidden, and not in the project itself. A linked package
+    /// lies outside `node_modules`, and so counts as the user's own files.
+    fn installed(&self, path: &Path) -> Option<PathBuf> {
+        let real = fs::canonicalize(path).ok().filter(|real| real.is_file())?;
+        let holder = real.ancestors().find(|it| it.ends_with(NODE_MODULES))?;
+        let parts: Vec<_> = real.strip_prefix(holder).ok()?.iter().collect();
+        let is_hidden = parts
+            .iter()
+            .any(|part| part.as_encoded_bytes().starts_with(b"."));
+        let is_scoped = parts.first()?.as_encoded_bytes().starts_with(b"@");
+        let package = holder.join(
+            parts
+                .iter()
+                .take(1 + usize::from(is_scoped))
+                .collect::<PathBuf>(),
+        );
+        (!is_hidden && package.is_dir() && !self.root.starts_with(&package)).then(|| real.clone())
+    }
+}
+
+pub(crate) fn is_model(address: &str) -> bool {
+    model_path(address).is_some()
+}
+
+/// `[OWNER/]NAME/resolve/REVISION/FILE` of an address on the hub.
+fn model_path(address: &str) -> Option<&str> {
+    let path = address.strip_prefix(HUB)?.strip_prefix('/')?;
+    let parts: Vec<&str> = path.split('/').collect();
+    let is_plain = |part: &&str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        let part = part.replace("%2F", "");
+        !part.is_empty() && !part.starts_with('.') && part.bytes().all(is_allowed)
+    };
+    let resolve = parts.iter().position(|part| *part == "resolve")?;
+    let is_file = matches!(resolve, 1 | 2) && parts.len() > resolve + 2;
+    (is_file && parts.iter().all(is_plain)).then_some(path)
+}
+
+/// Package, version and path of an address on a CDN.
+fn cdn_path(address: &str) -> Option<(&str, &str, &str)> {
+    let rest = CDNS.iter().find_map(|cdn| address.strip_prefix(cdn))?;
+    let (end, _) = rest
+        .match_indices('/')
+        .nth(usize::from(rest.starts_with('@')))?;
+    let (name, version) = match rest[..end].rsplit_once('@') {
+        Some((name, version)) if !name.is_empty() => (name, version),
+        Some(_) | None => (&rest[..end], ""),
+    };
+    Some((name, version.trim_start_matches('v'), &rest[end + 1..]))
+}
+
+fn model_file(path: &str, refresh: bool) -> Result<Option<PathBuf>, Failure> {
+    let url = format!("{}/{path}", download::base_url(&["HF_ENDPOINT"], HUB)?);
+    let directory = download::cache_directory("models")?;
+    let cached = directory.join(Digest32::of(url.as_bytes()).to_string());
+    if refresh || !cached.is_file() {
+        let Some(file) = download::get(&url, &directory)? else {
+            return Ok(None);
+        };
+        download::store(file, &cached, 0o644)?;
+    }
+    Ok(Some(cached))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_files_of_models_on_the_hub_are_models() {
+        for (path, expected) in [
+            (
+                "/Xenova/all-MiniLM-L6-v2/resolve/main/onnx/model.onnx",
+                true,
+            ),
+            ("/gpt2/resolve/refs%2Fpr%2F1/config.json", true),
+            ("/datasets/a/b/resolve/main/x.csv", false),
+            ("/a/b/resolve/main/../../../api/whoami", false),
+            ("/a/b/resolve/main/%2e%2e/x", false),
+            ("/a/b/resolve/main", false),
+            (".example/a/b/resolve/main/x", false),
+        ] {
+            assert_eq!(is_model(&format!("{HUB}{path}")), expected, "{path}");
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn addresses_reach_installed_packages_and_none_of_the_users_files() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = fs::canonicalize(directory.path()).unwrap();
+        for (name, text) in [
+            ("secret.txt", ""),
+            ("own/secret.txt", ""),
+            ("node_modules/.cache/secret.txt", ""),
+            ("node_modules/a/.env", ""),
+            ("node_modules/a/dist/a.js", "load('a.wasm')"),
+            ("node_modules/a/dist/a.wasm", "a"),
+            ("node_modules/a/dist/unnamed.json", ""),
+            ("node_modules/@s/b/package.json", r#"{"version":"1.0.0"}"#),
+            ("node_modules/@s/b/b.bin", "b1"),
+            (
+                "node_modules/a/node_modules/@s/b/package.json",
+                r#"{"version":"2.0.0"}"#,
+            ),
+            ("node_modules/a/node_modules/@s/b/b.bin", "b2"),
+        ] {
+            fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
+            fs::write(root.join(name), text).unwrap();
+        }
+        std::os::unix::fs::symlink(root.join("own"), root.join("node_modules/linked")).unwrap();
+        let sources = [
+            "node_modules/a/dist/a.js",
+            "node_modules/a/node_modules/@s/b/b.js",
+        ];
+        let files = LibraryFiles::new(&root, &sources.map(str::to_owned));
+        let text = |address: &str| {
+            files
+                .package_file(address)
+                .map(|it| fs::read_to_string(it).unwrap())
+        };
+        for (address, expected) in [
+            ("node_modules/a/dist/a.wasm", "a"),
+            ("src/a/dist/a.wasm", "a"),
+            ("a.wasm", "a"),
+            ("https://a.example/dist/a.wasm", "a"),
+            ("https://unpkg.com/@s/b/b.bin", "b1"),
+            ("https://cdn.jsdelivr.net/npm/@s/b@v2.0.0/b.bin", "b2"),
+        ] {
+            assert_eq!(text(address).as_deref(), Some(expected), "{address}");
+        }
+        for address in [
+            "secret.txt",
+            "unnamed.json",
+            root.join("secret.txt").to_str().unwrap(),
+            "node_modules/a/../../secret.txt",
+            "node_modules/a/.env",
+            "node_modules/.cache/secret.txt",
+            "node_modules/linked/secret.txt",
+            "https://unpkg.com/a@1/../../secret.txt",
+        ] {
+            assert_eq!(text(address), None, "{address}");
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! Job status polling for `submit`, `run-js` and `watch`, with the output lines of the first release.
+
+use std::time::Duration;
+
+use sdk::{CallError, Client, PollOptions};
+use serde_json::Value;
+
+use crate::connection::outage::{FOREVER, Outage};
+use crate::connection::settings;
+use crate::flags;
+use crate::job::blocked::{BlockedNotice, PAUSED};
+use crate::job::run_notes;
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::progress::Progress;
+use crate::terminal::{interrupt, output};
+
+const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
+
+/// The maximum pause between two polls of a job.
+const PAUSE: Duration = Duration::from_millis(700);
+
+/// Options for waiting for a job and printing its state.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Wait {
+    poll: PollOptions,
+    /// Whether the timeout is the default, which on a terminal does not expire while the job is blocked.
+    has_default_limit: bool,
+    /// Whether to print only the job's final state, as JSON.
+    is_json: bool,
+    /// Whether the server has responded before, in which case an outage is retried.
+    has_responded: bool,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(mut_args = flags::optional_value)]
+pub(crate) struct WaitArgs {
+    /// How long to wait for the result, in milliseconds; 0 for no limit [default: 30000]
+    #[arg(long, value_name = "N")]
+    timeout_ms: Option<String>,
+    /// Print only the job's final state, as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Wait {
+    /// Waits for at most `--timeout-ms`.
+    pub(crate) fn until_limit(args: &WaitArgs) -> Result<Self, Failure> {
+        let typed = args.timeout_ms.as_deref();
+        let limit = match typed.map(|text| flags::integer("timeout-ms", Some(text))) {
+            None => DEFAULT_LIMIT,
+            Some(limit) => match u64::try_from(limit?) {
+                Ok(0) => FOREVER,
+                Ok(millis) => Duration::from_millis(millis),
+                Err(_) => return Err(Failure::message("--timeout-ms must not be negative")),
+            },
+        };
+        Ok(Self {
+            poll: PollOptions {
+                limit,
+                pause: PAUSE,
+                listens: false,
+            },
+            has_default_limit: typed.is_none(),
+            is_json: args.json,
+            has_responded: true,
+        })
+    }
+
+    /// Waits without a timeout.
+    pub(crate) fn to_the_end(is_json: bool) -> Self {
+        Self {
+            poll: PollOptions {
+                limit: FOREVER,
+                pause: PAUSE,
+                listens: true,
+            },
+            has_default_limit: false,
+            is_json,
+            has_responded: false,
+        }
+    }
+
+    /// Prints a status line, unless the output is JSON.
+    pub(crate) fn say(&self, line: &str) {
+        if !self.is_json {
+            output::out(line);
+        }
+    }
+}
+
+/// Prints the job's id and each change of its status, then its result.
+pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result<(), Failure> {
+    let Some(job) = created["jobId"].as_str() else {
+        return Err(Failure::message(format!(
+            "{} responded without a job id",
+            client.host()
+        )));
+    };
+    wait.say(&format!("Job queued: {}", output::one_line(job)));
+    if let Some(note) = created["note"].as_str() {
+        output::err(&format!("Note: {}", output::one_line(note)));
+    }
+    follow(client, job, wait)
+}
+
+/// Prints each change of a job, then its result.
+pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), Failure> {
+    let is_watched = output::is_interactive();
+    if is_watched {
+        interrupt::end_with(format!("The job goes on. {}", next_steps(client, job)))?;
+    }
+    let progress = Progress::new();
+    let (mut seen, mut blocked) = (None, BlockedNotice::default());
+    let ended = loop {
+        let ended = watch(client, job, &mut wait, &progress, |state, wait| {
+            if has_ended(state) {
+                progress.clear();
+            }
+            progress.suspend(|| print_changes(state, &mut seen, wait));
+            if !has_ended(state) {
+                // Scripts expect no further lines, so they only get one where the wait might never end.
+                if is_watched || wait.poll.limit == FOREVER {
+                    let is_loading = !state["loading"].is_null();
+                    let paused = (state["controlState"] == "paused").then_some(PAUSED);
+                    blocked.report(state["waiting"].as_str().or(paused), is_loading, &progress);
+                }
+                progress.show(state);
+            }
+        });
+        let is_held_up = is_watched && wait.has_default_limit && blocked.is_blocked();
+        if !matches!(ended, Ok(None)) || !is_held_up {
+            break ended;
+        }
+    };
+    progress.clear();
+    let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
+    if wait.is_json {
+        output::json(&state);
+        return check_outcome(&state);
+    }
+    if state["status"] == "failed" {
+        return Err(Failure::message(failed(&state)));
+    }
+    output::out(&format!(
+        "Result: {}",
+        output::result_text(&state["result"])
+    ));
+    run_notes::report(client, job, &state);
+    Ok(())
+}
+
+/// Works like [`until_ended`], but fails if a server that has never responded is unreachable.
+fn watch(
+    client: &Client,
+    job: &str,
+    wait: &mut Wait,
+    progress: &Progress,
+    mut on_state: impl FnMut(&Value, Wait),
+) -> Result<Option<Value>, Failure> {
+    let mut outage = Outage::default();
+    client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
+        interrupt::check()?;
+        if let Err(error @ CallError::Unreachable(_)) = state
+            && !wait.has_responded
+        {
+            let text = output::one_line(&error.to_string());
+            return Err(Failure::WithReason(Reason::Unreachable, text));
+        }
+        let Some(state) = outage.observe(client, progress, state) else {
+            return Ok(false);
+        };
+        wait.has_responded = true;
+        on_state(state, *wait);
+        Ok(has_ended(state))
+    })
+}
+
+/// Waits for a job to end, passing each state to `on_state`. Returns the final state; `None` on timeout. Fails after
+/// Ctrl-C if [`interrupt::notice`] was called.
+pub(crate) fn until_ended(
+    client: &Client,
+    job: &str,
+    poll: PollOptions,
+    progress: &Progress,
+    mut on_state: impl FnMut(&Value),
+) -> Result<Option<Value>, Failure> {
+    let mut wait = Wait {
+        poll,
+        has_default_limit: false,
+        is_json: false,
+        has_responded: true,
+    };
+    watch(client, job, &mut wait, progress, |state, _| on_state(state))
+}
+
+fn has_ended(state: &Value) -> bool {
+    matches!(state["status"].as_str(), Some("done" | "failed"))
+}
+
+fn failed(state: &Value) -> String {
+    let why = output::one_line(state["error"].as_str().unwrap_or("unknown"));
+    format!("Job failed: {why}")
+}
+
+/// Converts a failed job or script into a failure with a detailed exit code.
+fn check_outcome(state: &Value) -> Result<(), Failure> {
+    if state["status"] == "failed" {
+        let reason = match state["controlState"].as_str() {
+            Some("cancelled") => Reason::Cancelled,
+            Some(_) | None => Reason::JobFailed,
+        };
+        return Err(Failure::WithReason(reason, failed(state)));
+    }
+    let run = &state["result"];
+    if run["ok"] != false {
+        return Ok(());
+    }
+    let reason = match run["exitCode"].as_u64() {
+        Some(124) => Reason::TimedOut,
+        Some(_) | None => Reason::JobFailed,
+    };
+    let message = run["error"]["message"].as_str().unwrap_or("unknown");
+    let text = format!("The script failed: {}", output::one_line(message));
+    Err(Failure::WithReason(reason, text))
+}
+
+fn timed_out(client: &Client, job: &str, limit: Duration) -> Failure {
+    let hint = output::hint(&format!(
+        "the job goes on. {}; --timeout-ms only says how long to wait",
+        next_steps(client, job)
+    ));
+    let limit = limit.as_millis();
+    Failure::message(format!(
+        "Timed out after {limit} ms waiting for job completion{hint}"
+    ))
+}
+
+/// Returns the commands that watch or cancel a job that keeps running.
+fn next_steps(client: &Client, job: &str) -> String {
+    let (job, server) = (output::one_line(job), settings::same_server(client.host()));
+    format!(
+        "`cluster watch {job}{server}` shows its result; `cluster cancel {job}{server}` ends it"
+    )
+}
+
+fn print_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
+    let text = |name: &str| state[name].as_str().unwrap_or("unknown").to_owned();
+    let current = (text("status"), text("executionModel"));
+    if seen.as_ref() != Some(&current) {
+        wait.say(&format!("Status: {}", output::one_line(&current.0)));
+        wait.say(&format!(
+            "Execution Model: {}",
+            output::one_line(&current.1)
+        ));
+        *seen = Some(current);
+    }
+}

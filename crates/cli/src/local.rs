@@ -1,0 +1,6 @@
+//! Processes on this machine: browsers, Node, the worker page, and the server of `cluster up`.
+
+mod children;
+pub(crate) mod engine;
+pub(crate) mod local_cluster;
+pub(crate) mod worker_page;

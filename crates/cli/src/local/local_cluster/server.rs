@@ -1,0 +1,183 @@
+//! The `cluster-server` child process of a local cluster.
+
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+use sdk::Host;
+use shared::secrets;
+
+use super::data_dir::DataDir;
+use crate::connection::settings;
+use crate::local::{children, engine};
+use crate::terminal::failure::Failure;
+
+const PROGRAM: &str = "cluster-server";
+const RECLAIM: &str = "RECLAIM_SEC";
+/// Lines of the log that are shown when the server has failed.
+const LOG_LINES: usize = 10;
+
+/// Prefixes of variables that the server would read, but that were set for another server or another program. A
+/// `DATABASE_URL` in the user's shell, for example, must not receive our tables.
+const FOREIGN: [&str; 14] = [
+    "ACME_",
+    "ALLOWED_ORIGINS",
+    "ASSETS_DIR",
+    "BASE_PATH",
+    "CLIENT_API_KEY",
+    "DATABASE_URL",
+    "HSTS",
+    "JOB_SIGNING_",
+    "LOG_",
+    "NODE_ENV",
+    "SERVER_NAME",
+    "TLS_",
+    "TRUST_PROXY",
+    "WORKER_INVITE_SECRET",
+];
+
+pub(crate) struct ServerOptions<'a> {
+    /// `None` reuses the previous run's port if it is free, and otherwise takes any.
+    pub(crate) port: Option<u16>,
+    pub(crate) is_local_only: bool,
+    /// Replaces the key in the data directory for this run.
+    pub(crate) key: Option<String>,
+    pub(crate) flags: &'a [String],
+}
+
+/// A running server. It stops when its input closes: when this is dropped, or when this process is killed.
+pub(crate) struct Server {
+    process: Process,
+    pub(crate) host: Host,
+    pub(crate) key: String,
+}
+
+impl Server {
+    /// Returns once the server accepts connections.
+    pub(crate) fn start(data: &DataDir, options: ServerOptions<'_>) -> Result<Self, Failure> {
+        let program = program()?;
+        let failed = |error: io::Error| {
+            Failure::message(format!("Cannot start {}: {error}", program.display()))
+        };
+        let mut command = Command::new(&program);
+        configure(&mut command, data, &options)?;
+        command.stderr(File::create(data.log()).map_err(failed)?);
+        children::adopt(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+        let mut process = Process {
+            child: command.spawn().map_err(failed)?,
+            log: data.log(),
+        };
+        let url = process.listening_url();
+        let url = url.ok_or_else(|| process.failure("The server did not start"))?;
+        // A server with a certificate also speaks plain HTTP on loopback.
+        let url = url.replacen("https://", "http://", 1);
+        let host = Host::typed(&url.replacen("://0.0.0.0:", "://127.0.0.1:", 1))?;
+        data.save_port(host.port()).map_err(failed)?;
+        let key = match options.key {
+            Some(key) => Some(key),
+            None => settings::key_of_env_file(&data.secrets().to_string_lossy())?,
+        };
+        let key = key.ok_or_else(|| {
+            Failure::message(
+                "The server did not generate a key: remove CLIENT_API_KEY from its settings",
+            )
+        })?;
+        Ok(Self { process, host, key })
+    }
+
+    /// Fails if the server has exited.
+    pub(crate) fn check(&mut self) -> Result<(), Failure> {
+        match self.process.child.try_wait() {
+            Ok(Some(status)) => Err(self
+                .process
+                .failure(&format!("The server ended ({status})"))),
+            Ok(None) | Err(_) => Ok(()),
+        }
+    }
+}
+
+struct Process {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Process {
+    /// Waits for the line that the server prints when it is ready; `None` if it exits instead.
+    fn listening_url(&mut self) -> Option<String> {
+        let mut lines = BufReader::new(self.child.stdout.as_mut()?).lines();
+        let url = |line: io::Result<String>| Some(line.ok()?.strip_prefix("Listening on ")?.into());
+        lines.find_map(url)
+    }
+
+    fn failure(&self, what: &str) -> Failure {
+        let log = fs::read_to_string(&self.log).unwrap_or_default();
+        let lines: Vec<&str> = log.lines().collect();
+        let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+        Failure::message(format!("{what}. From {}:\n{last}", self.log.display()))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // `wait` first closes the server's stdin, which makes it stop.
+        let _ = self.child.wait();
+    }
+}
+
+/// Finds the server next to this executable, where it has the same version, or else on the `PATH`.
+fn program() -> Result<PathBuf, Failure> {
+    let name = format!("{PROGRAM}{}", env::consts::EXE_SUFFIX);
+    let beside = env::current_exe().map(|own| own.with_file_name(name));
+    let beside = beside.ok().filter(|path| path.is_file());
+    let found = beside.or_else(|| engine::on_path(&[PROGRAM]).pop());
+    found.ok_or_else(|| {
+        Failure::message(format!(
+            "A local cluster needs the program {PROGRAM}: install it beside `cluster` or on the PATH"
+        ))
+    })
+}
+
+/// Configures the server through environment variables, so that the user's flags override them.
+fn configure(
+    command: &mut Command,
+    data: &DataDir,
+    options: &ServerOptions<'_>,
+) -> Result<(), Failure> {
+    for (name, _) in env::vars_os() {
+        let text = name.to_string_lossy();
+        if FOREIGN.iter().any(|prefix| text.starts_with(prefix)) {
+            command.env_remove(name);
+        }
+    }
+    let address = match options.is_local_only {
+        true => Ipv4Addr::LOCALHOST,
+        false => Ipv4Addr::UNSPECIFIED,
+    };
+    // macOS and Windows let both addresses be bound at once, and loopback then belongs to the other program.
+    let is_free = |port: &u16| {
+        let can_bind = |address| TcpListener::bind((address, *port)).is_ok();
+        can_bind(address) && can_bind(Ipv4Addr::LOCALHOST)
+    };
+    if let Some(port) = options.port.filter(|port| !is_free(port)) {
+        return Err(Failure::message(format!(
+            "Port {port} is in use or reserved. Choose another with --port, or omit it for a free one"
+        )));
+    }
+    let port = options.port.or_else(|| data.last_port().filter(is_free));
+    if env::var_os(RECLAIM).is_none() {
+        // The local worker is a new page after each start, so waiting long for its old shards only idles it.
+        command.env(RECLAIM, "3");
+    }
+    // In the data directory, the server reads the .env there and not that of the user's project.
+    command.current_dir(data.path()).args(options.flags);
+    command
+        .env("DATA_DIR", data.path())
+        .env("HOST", address.to_string())
+        .env("PORT", port.unwrap_or(0).to_string())
+        .env("STOP_WITH_STDIN", "true")
+        .envs(options.key.iter().map(|key| (secrets::CLIENT_KEY, key)));
+    Ok(())
+}
