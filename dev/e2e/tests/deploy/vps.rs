@@ -48,7 +48,14 @@ impl Vps {
             "only root can boot a machine with its own systemd"
         );
         require_packages(&["nginx"]);
-        Self::serving(BootedMachine::boot()?)
+        let machine = BootedMachine::boot()?;
+        // A development build reads its pages from the clone, which the service cannot see under /tmp or /home.
+        let pages = artifacts::root().canonicalize()?.join("dist");
+        machine.shell(&format!(
+            "mkdir /run/pages; mount --bind '{}' /run/pages; systemctl set-environment ASSETS_DIR=/run/pages",
+            pages.display()
+        ))?;
+        Self::serving(machine)
     }
 
     /// With nginx in front and its site.
