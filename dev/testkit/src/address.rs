@@ -1,10 +1,10 @@
 //! Discovery of a newly started browser's debugging address.
 
-/// Where a browser listens.
+/// A browser's debugging address, or how to learn it.
 #[derive(Debug)]
 pub(crate) enum Address {
-    /// It prints the address after this text.
+    /// The browser prints the address to standard error, after this prefix.
     Announced(&'static str),
-    /// Where it was told to.
+    /// The launcher chose this address.
     Chosen(String),
 }

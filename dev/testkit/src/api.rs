@@ -17,9 +17,8 @@ const POLL: Duration = Duration::from_millis(50);
 /// A raw HTTP response.
 #[derive(Debug)]
 pub struct Answer {
-    /// HTTP status.
     pub status: u16,
-    /// The body; null if it is not JSON.
+    /// The JSON body, or null if it is not JSON.
     pub body: Value,
 }
 
@@ -28,10 +27,7 @@ pub struct Answer {
 pub struct ApiClient(Client);
 
 impl ApiClient {
-    /// A client of the server at `base` (origin and base path).
-    ///
-    /// # Panics
-    /// `base` is no such address.
+    /// Creates a client of the server at `base` (origin and base path).
     pub fn new(base: impl AsRef<str>, key: impl AsRef<str>) -> Self {
         let host = base.as_ref().parse().expect("the address of a server");
         let http_options = HttpOptions {
@@ -41,59 +37,41 @@ impl ApiClient {
         Self(Client::with(Http::new(host, &http_options), key.as_ref()))
     }
 
-    /// Where the server is, without a trailing slash.
+    /// Returns the server's base URL, without a trailing slash.
     pub fn base(&self) -> &str {
         self.0.host().as_str()
     }
 
-    /// GET `path`, accepting any status.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Sends a GET request. An error status is not an `Err`.
     pub fn get(&self, path: &str) -> Result<Answer> {
         self.ask(Method::GET, path, None)
     }
 
-    /// GET `path` and return the body as text.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Sends a GET request and returns the body as text.
     pub fn text(&self, path: &str) -> Result<String> {
         Ok(String::from_utf8(
             self.0.ask(Method::GET, path, None)?.body,
         )?)
     }
 
-    /// POST `body` to `path`, accepting any status.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Sends a POST request. An error status is not an `Err`.
     pub fn post(&self, path: &str, body: &Value) -> Result<Answer> {
         self.ask(Method::POST, path, Some(body))
     }
 
-    /// POST `body` to `path` and return the bytes of the response.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Sends a POST request and returns the raw response body.
     pub fn post_bytes(&self, path: &str, body: &Value) -> Result<Vec<u8>> {
         let body = body.to_string().into_bytes();
         Ok(self.0.ask(Method::POST, path, Some(body))?.body)
     }
 
     /// Uploads a file, and returns its hash.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
     pub fn upload(&self, bytes: Vec<u8>) -> Result<Value> {
         let response = self.0.ask(Method::POST, "/api/files", Some(bytes))?;
         Ok(serde_json::from_slice::<Value>(&response.body)?["hash"].take())
     }
 
-    /// DELETE `path`, accepting any status.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Sends a DELETE request. An error status is not an `Err`.
     pub fn delete(&self, path: &str) -> Result<Answer> {
         self.ask(Method::DELETE, path, None)
     }
@@ -108,17 +86,11 @@ impl ApiClient {
     }
 
     /// Creates an invite and returns the response (see `docs/API.md`).
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
     pub fn invite(&self) -> Result<Value> {
         expect(201, self.post("/api/invites/worker", &json!({}))?)
     }
 
-    /// Makes an invite and returns its full link.
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
+    /// Creates an invite and returns its full link.
     pub fn invite_url(&self) -> Result<String> {
         let invite = self.invite()?;
         let url = invite["inviteUrl"].as_str();
@@ -126,34 +98,22 @@ impl ApiClient {
     }
 
     /// Submits a script and returns the job's id.
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
     pub fn run_js(&self, body: &Value) -> Result<String> {
         job_id(&expect(201, self.post("/api/jobs/run-js", body)?)?)
     }
 
     /// Submits a typed request and returns the job's id.
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
     pub fn submit(&self, request: &RunJsRequest) -> Result<String> {
         self.run_js(&serde_json::to_value(request)?)
     }
 
-    /// Cancels a job.
-    ///
-    /// # Errors
-    /// It has ended, or the server cannot be reached.
+    /// Cancels a job. Fails if the job has already ended.
     pub fn cancel(&self, id: &str) -> Result<()> {
         let answer = self.post(&format!("/api/jobs/{id}/cancel"), &json!({}))?;
         expect(200, answer).map(drop)
     }
 
     /// Submits an addition and returns the job's id.
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
     pub fn add(&self, a: i64, b: i64) -> Result<String> {
         job_id(&expect(
             201,
@@ -161,36 +121,24 @@ impl ApiClient {
         )?)
     }
 
-    /// The job's state (see `docs/API.md`).
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
+    /// Returns the job's state (see `docs/API.md`).
     pub fn job(&self, id: &str) -> Result<Value> {
         expect(200, self.get(&format!("/api/jobs/{id}"))?)
     }
 
-    /// The connected workers (see `docs/API.md`).
-    ///
-    /// # Errors
-    /// The request is rejected, or the server cannot be reached.
+    /// Lists the connected workers (see `docs/API.md`).
     pub fn workers(&self) -> Result<Value> {
         expect(200, self.get("/api/workers")?)
     }
 
-    /// Waits until the job is done and returns its result.
-    ///
-    /// # Errors
-    /// The job failed, or did not end within `limit`.
+    /// Waits until the job is done and returns its result. A failed job is an error.
     pub async fn result(&self, id: &str, limit: Duration) -> Result<Value> {
         let mut job = self.ended(id, limit).await?;
         ensure!(job["status"] == json!("done"), "the job failed: {job}");
         Ok(job["result"].take())
     }
 
-    /// Waits until the job has ended, well or not, and returns its state.
-    ///
-    /// # Errors
-    /// It did not end within `limit`.
+    /// Waits until the job is done or has failed, and returns its state.
     pub async fn ended(&self, id: &str, limit: Duration) -> Result<Value> {
         self.wait_for_job(id, limit, |job| {
             job["status"] == json!("done") || job["status"] == json!("failed")
@@ -199,9 +147,6 @@ impl ApiClient {
     }
 
     /// Waits until at least `count` of the job's shards are completed.
-    ///
-    /// # Errors
-    /// They were not within `limit`.
     pub async fn completed(&self, id: &str, count: u64, limit: Duration) -> Result<Value> {
         self.wait_for_job(id, limit, |job| {
             job["task"]["shards"]["completed"].as_u64() >= Some(count)
@@ -210,9 +155,6 @@ impl ApiClient {
     }
 
     /// Waits until at least `count` workers are connected.
-    ///
-    /// # Errors
-    /// They were not within `limit`.
     pub async fn joined(&self, count: u64, limit: Duration) -> Result<Value> {
         let mut pauses = poll_options(limit).pauses();
         loop {

@@ -16,11 +16,11 @@ use crate::console::{Console, ConsoleLine, address, as_text};
 const CONTEXT_CREATED: &str = "browsingContext.contextCreated";
 const ENTRY_ADDED: &str = "log.entryAdded";
 
-/// The key of that name among those that WebDriver gives to keys without a character.
+/// WebDriver's code point for the Delete key.
 const DELETE_KEY: &str = "\u{e017}";
 
-/// What belongs to which tab: the tab's own context and those of the frames in it. Workers print
-/// into the context that they belong to.
+/// The console of each browsing context. A frame shares its tab's console, and a Web Worker logs to the context that
+/// owns it.
 type Consoles = Arc<Mutex<HashMap<String, Console>>>;
 
 /// A connected Firefox. Clones share the connection.
@@ -47,14 +47,14 @@ impl BidiBrowser {
         Ok(browser)
     }
 
-    /// A profile that shares nothing with others.
+    /// Creates an isolated profile and returns its id.
     pub(crate) async fn new_profile(&self) -> Result<String> {
         let answer = self.call("browser.createUserContext", json!({})).await?;
         text(&answer, "userContext")
     }
 
-    /// An empty tab in `profile`, or in the browser's own; in a window of its own, so that it is in
-    /// view as the only tab of a device is.
+    /// Opens an empty tab in `profile`, or in the default profile. Each tab gets its own window, so that it is visible
+    /// like a device's only tab.
     pub(crate) async fn new_tab(&self, profile: Option<&str>) -> Result<(BidiTab, Console)> {
         let mut params = json!({"type": "window"});
         if let Some(profile) = profile {
@@ -71,7 +71,7 @@ impl BidiBrowser {
         Ok((tab, console))
     }
 
-    /// Asks the browser to end, without waiting for it.
+    /// Asks the browser to exit, without waiting.
     pub(crate) fn close(&self) {
         self.connection.notify(None, "browser.close", json!({}));
     }
@@ -171,7 +171,7 @@ impl BidiTab {
         Ok(())
     }
 
-    /// A screenshot of the viewport, as base64 PNG.
+    /// Takes a screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let answer = self
             .call("browsingContext.captureScreenshot", json!({}))
@@ -202,7 +202,7 @@ fn plain(remote: &Value) -> Value {
     let value = &remote["value"];
     match remote["type"].as_str() {
         Some("string" | "boolean") => value.clone(),
-        // `NaN` and its like come as texts.
+        // `NaN`, `Infinity` and `-0` arrive as strings.
         Some("number") if value.is_number() => value.clone(),
         Some("array") => items(value).iter().map(plain).collect(),
         Some("object") => Value::Object(items(value).iter().map(member).collect::<Map<_, _>>()),

@@ -17,7 +17,6 @@ use tempfile::TempDir;
 
 use crate::process::OwnedProcess;
 
-/// How long it may take to start.
 const START_LIMIT: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -62,11 +61,11 @@ rmdir /before
 exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system
 "#;
 
-/// A machine that runs. Dropping it ends everything in it.
+/// A running container. Dropping it kills all its processes.
 #[derive(Debug)]
 pub struct BootedMachine {
     process: OwnedProcess,
-    /// Its first process, seen from here.
+    /// The host's PID of the container's init process.
     init: u32,
     _folder: TempDir,
 }
@@ -74,27 +73,19 @@ pub struct BootedMachine {
 /// The output and status of a finished command.
 #[derive(Debug, Clone)]
 pub struct CommandOutput {
-    /// Exit status 0.
+    /// Whether the exit status was 0.
     pub is_ok: bool,
-    /// To standard output.
     pub stdout: String,
-    /// To standard error.
     pub stderr: String,
 }
 
 impl BootedMachine {
-    /// Boots one from the host's files.
-    ///
-    /// # Errors
-    /// We are not root, or this system does not allow it.
+    /// Boots a container from the host's files. Needs root.
     pub fn boot() -> Result<Self> {
         Self::boot_from(Path::new("/"))
     }
 
-    /// Boots one from the files under a directory, which stay unchanged.
-    ///
-    /// # Errors
-    /// As [`Self::boot`].
+    /// Boots a container from the files under `root`, which stay unchanged.
     pub fn boot_from(root: &Path) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let built = artifacts::target_dir()?;
@@ -143,7 +134,7 @@ impl BootedMachine {
         anyhow::bail!("no machine can be made on this one; root and systemd are needed: {said}")
     }
 
-    /// A command that will be run there, as root.
+    /// Builds a command that runs as root in the container.
     pub fn command(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new("nsenter");
         command
@@ -156,10 +147,7 @@ impl BootedMachine {
         command
     }
 
-    /// Runs a program there to its end.
-    ///
-    /// # Errors
-    /// It cannot be started.
+    /// Runs a program in the container and waits for it to exit.
     pub fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<CommandOutput> {
         let output = self.command(program).args(arguments).output()?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -170,10 +158,7 @@ impl BootedMachine {
         })
     }
 
-    /// Runs lines of a shell there, of which none may fail, and returns what they print.
-    ///
-    /// # Errors
-    /// One fails.
+    /// Runs a script with `sh -eu` in the container and returns its standard output. A non-zero exit is an error.
     pub fn shell(&self, script: &str) -> Result<String> {
         let said = self.run("sh", &["-euc", script])?;
         ensure!(
@@ -185,16 +170,13 @@ impl BootedMachine {
         Ok(said.stdout)
     }
 
-    /// The host path of one of its files.
+    /// Returns the host path of a file in the container.
     pub fn file(&self, path: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/root{path}", self.init))
     }
 
     /// Moves this thread and its future children into the machine's network namespace. The file system stays
     /// the host's.
-    ///
-    /// # Errors
-    /// Those of the system.
     pub fn enter_network(&self) -> Result<()> {
         let network = std::fs::File::open(format!("/proc/{}/ns/net", self.init))?;
         Ok(move_into_link_name_space(
@@ -206,7 +188,8 @@ impl BootedMachine {
 
 impl Drop for BootedMachine {
     fn drop(&mut self) {
-        // Its first process is not in our group: `--kill-child` has it end with this one, and all others with it.
+        // Init is not in our process group. `--kill-child` kills it when `unshare` dies, and the other processes die
+        // with it.
         let _ = self.process.kill();
     }
 }

@@ -27,7 +27,7 @@ const STOP_GRACE: Duration = Duration::from_secs(5);
 /// CPU sampling interval. Usage of processes that exit between samples is lost.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// The command that starts a browser, and how to discover its address.
+/// Builds the command that starts a browser, and says how to discover its debugging address.
 fn command(
     kind: BrowserKind,
     program: &Path,
@@ -62,7 +62,7 @@ enum Control {
     WebDriver(WebDriverBrowser),
 }
 
-/// A running browser. Dropping it ends every process of it and removes its profile.
+/// A running browser. Dropping it kills its processes and removes its profile.
 #[derive(Debug)]
 pub struct Browser {
     control: Control,
@@ -72,19 +72,12 @@ pub struct Browser {
 
 impl Browser {
     /// Starts the browser that [`BrowserKind::find`] finds, with a fresh profile.
-    ///
-    /// # Errors
-    /// No such browser is there, it does not start, or it does not open its debugging address within
-    /// a minute.
     pub async fn launch(kind: BrowserKind) -> Result<Self> {
         Self::launch_with(kind, &[], &[]).await
     }
 
     /// Like [`Browser::launch`], with extra flags and environment variables. For Firefox the flags are
     /// preferences, such as `"privacy.resistFingerprinting", true`.
-    ///
-    /// # Errors
-    /// As [`Browser::launch`].
     pub async fn launch_with(
         kind: BrowserKind,
         flags: &[&str],
@@ -120,12 +113,8 @@ impl Browser {
         })
     }
 
-    /// Opens `url` in a tab that shares nothing (cookies, storage, cache) with other tabs, as if on
-    /// another device. In WebKit tabs share what they store, so that they are two devices only for
-    /// servers at two addresses.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
+    /// Opens `url` in a tab that shares no cookies, storage or cache with other tabs, as if on another device. WebKit
+    /// tabs do share storage, so they count as separate devices only for different origins.
     pub async fn open_isolated(&self, url: &str) -> Result<Page> {
         let profile = match &self.control {
             Control::Cdp(browser) => Some(browser.new_profile().await?),
@@ -135,18 +124,12 @@ impl Browser {
         self.open_in(profile, url).await
     }
 
-    /// Opens `url` in a tab of the browser's own profile.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
+    /// Opens `url` in a tab of the default profile.
     pub async fn open(&self, url: &str) -> Result<Page> {
         self.open_in(None, url).await
     }
 
     /// Opens `url` in a tab of the same profile as `page`.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
     pub async fn open_beside(&self, page: &Page, url: &str) -> Result<Page> {
         self.open_in(page.profile().map(str::to_owned), url).await
     }
@@ -170,15 +153,12 @@ impl Browser {
         Ok(page)
     }
 
-    /// The process id of the browser, which is the id of its process group too.
+    /// Returns the browser's PID, which is also its process group id.
     pub fn id(&self) -> u32 {
         self.process.id()
     }
 
-    /// Average CPU usage of its live processes over `window`, as a share of one core.
-    ///
-    /// # Errors
-    /// The system does not tell.
+    /// Measures the average CPU usage of the browser's live processes over `window`, as a fraction of one core.
     pub async fn cpu_share(&self, window: Duration) -> Result<f64> {
         let (before, started) = (self.process.processor_time_of_group()?, Instant::now());
         tokio::time::sleep(window).await;
@@ -187,10 +167,7 @@ impl Browser {
         Ok(used.as_secs_f64() / started.elapsed().as_secs_f64())
     }
 
-    /// CPU time used within `window`, including by processes that exit meanwhile.
-    ///
-    /// # Errors
-    /// The system does not tell.
+    /// Measures the CPU time used within `window`, including by processes that exit meanwhile.
     pub async fn cpu_time(&self, window: Duration) -> Result<Duration> {
         let (mut before, started) = (self.process.processor_time_of_group()?, Instant::now());
         let mut used = Duration::ZERO;
@@ -203,25 +180,19 @@ impl Browser {
         Ok(used)
     }
 
-    /// Suspends all its processes for a while, like a sleeping device.
-    ///
-    /// # Errors
-    /// It has ended.
+    /// Suspends all browser processes for `time`, like a sleeping device.
     pub fn sleep(&self, time: Duration) -> Result<()> {
         Ok(self.process.freeze_group(time)?)
     }
 
-    /// Its profile directory.
+    /// Returns the profile directory.
     pub fn profile(&self) -> &Path {
         self.profile.path()
     }
 
-    /// Closes the browser in order: tabs unload, then every process of it ends.
-    ///
-    /// # Errors
-    /// Those of ending a process.
+    /// Closes the browser gracefully: tabs unload, then any remaining processes are killed.
     pub async fn close(mut self) -> Result<()> {
-        // An answer may not come any more; the process tells.
+        // The browser may exit without responding, so wait for the process instead.
         match &self.control {
             Control::Cdp(browser) => browser.close(),
             Control::Bidi(browser) => browser.close(),
@@ -241,24 +212,24 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // The profile can be removed for good only when nobody writes to it any more.
+        // Kill first: a running browser would recreate files in the profile while it is being removed.
         let _ = self.process.kill();
     }
 }
 
-/// What the browser prints. It is read to its end, so that its pipe never fills.
+/// Forwards the browser's standard error line by line. It is read to the end, so that the pipe never fills.
 fn lines_of(stderr: impl Read + Send + 'static) -> mpsc::Receiver<String> {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in BufReader::new(stderr).lines().map_while(Result::ok) {
-            // Once its address is known nobody listens any more.
+            // The receiver is dropped once the address is known.
             let _ = sender.send(line);
         }
     });
     lines
 }
 
-/// Waits until the browser names its debugging address.
+/// Waits until the browser prints its debugging address.
 fn announced(lines: &mpsc::Receiver<String>, announcement: &str) -> Result<String> {
     let mut seen = Vec::new();
     loop {

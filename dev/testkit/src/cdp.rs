@@ -23,16 +23,16 @@ const WATCH: &[(&str, Params)] = &[
     ("Log.enable", || json!({})),
 ];
 
-/// What is kept of a tab.
+/// The state recorded for one tab.
 #[derive(Debug, Clone, Default)]
 struct Records {
     console: Console,
     requests: Requests,
-    /// The sessions of the frame and of the worker that came last, by their kind.
+    /// The DevTools session of the most recently attached target of each type (`iframe`, `worker`).
     inside: Arc<Mutex<HashMap<String, String>>>,
 }
 
-/// What belongs to which tab: sessions of a tab and of the workers and frames in it.
+/// Each tab's records, keyed by the DevTools sessions of the tab and of its workers and frames.
 type Tabs = Arc<Mutex<HashMap<String, Records>>>;
 
 /// A connected Chromium. Clones share the connection.
@@ -54,13 +54,13 @@ impl CdpBrowser {
         Ok(browser)
     }
 
-    /// A profile that shares nothing with others.
+    /// Creates an isolated profile and returns its id.
     pub(crate) async fn new_profile(&self) -> Result<String> {
         let answer = self.call("Target.createBrowserContext", json!({})).await?;
         text(&answer, "browserContextId")
     }
 
-    /// An empty tab in `profile`, or in the browser's own.
+    /// Opens an empty tab in `profile`, or in the default profile.
     pub(crate) async fn new_tab(&self, profile: Option<&str>) -> Result<(CdpTab, Console)> {
         let mut params = json!({"url": "about:blank"});
         if let Some(profile) = profile {
@@ -83,7 +83,7 @@ impl CdpBrowser {
         Ok((tab, console))
     }
 
-    /// Asks the browser to end, without waiting for it.
+    /// Asks the browser to exit, without waiting.
     pub(crate) fn close(&self) {
         self.connection.notify(None, "Browser.close", json!({}));
     }
@@ -116,8 +116,8 @@ impl CdpBrowser {
         }
     }
 
-    /// Watches a worker or frame of a tab. Workers inside the sandbox frame are left alone: job code
-    /// runs there, undisturbed, as it does at home.
+    /// Enables events for a worker or frame of a tab. Workers inside the sandbox frame are not attached, so that job
+    /// code runs without a debugger, as it does in production.
     fn attach_inside(&self, session: &str, kind: &str, requests: &Requests) {
         let notify = |method: &str, params| self.connection.notify(Some(session), method, params);
         if requests.is_watched() {
@@ -149,7 +149,7 @@ impl CdpTab {
         Ok(())
     }
 
-    /// Calls a method in the worker that came last.
+    /// Calls a method in the most recently attached Web Worker.
     pub(crate) async fn call_worker(&self, method: &str, params: Value) -> Result<Value> {
         let worker = self.inside("worker")?;
         self.connection.call(Some(&worker), method, params).await
@@ -167,7 +167,7 @@ impl CdpTab {
         Ok(())
     }
 
-    /// The addresses so far.
+    /// Returns the URLs requested so far.
     pub(crate) fn requests(&self) -> Vec<String> {
         self.records.requests.addresses()
     }
@@ -236,7 +236,7 @@ impl CdpTab {
         Ok(())
     }
 
-    /// A screenshot of the viewport, as base64 PNG.
+    /// Takes a screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let params = json!({"format": "png", "captureBeyondViewport": false});
         text(&self.call("Page.captureScreenshot", params).await?, "data")
@@ -251,12 +251,12 @@ impl CdpTab {
     }
 }
 
-/// Parameters that make the browser report workers and frames before their first line runs.
+/// Returns parameters that make the browser report workers and frames before their first line runs.
 fn auto_attach() -> Value {
     json!({"autoAttach": true, "waitForDebuggerOnStart": true, "flatten": true})
 }
 
-/// The URL of a network request event.
+/// Returns the URL of a network request event.
 fn asked(event: &Event) -> Option<&str> {
     match event.method.as_str() {
         "Network.requestWillBeSent" => event.params["request"]["url"].as_str(),

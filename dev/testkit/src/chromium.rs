@@ -7,9 +7,9 @@ use devenv::is_root;
 
 use crate::address::Address;
 
-/// Without a first-run page, background traffic, or anything else that a test would have to expect.
+/// Flags that turn off the first-run page, background traffic and other sources of noise.
 const FLAGS: &[&str] = &[
-    // A name that is no secure context over plain http, as the loopback address is.
+    // A loopback alias that, unlike 127.0.0.1, is not a secure context over plain HTTP.
     "--host-resolver-rules=MAP lan.test 127.0.0.1",
     "--headless=new",
     "--disable-gpu",
@@ -28,7 +28,7 @@ const FLAGS: &[&str] = &[
     "--remote-debugging-port=0",
 ];
 
-/// Adds what makes it run for a test, with `profile` as its profile.
+/// Adds the arguments for a test run with `profile` as the profile directory.
 pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Address {
     command
         .args(FLAGS)

@@ -22,14 +22,13 @@ const CALL_LIMIT: Duration = Duration::from_secs(30);
 /// Screenshots and job results come in one message.
 const MAX_MESSAGE_BYTES: usize = 256 << 20;
 
-/// Something that happened in the browser.
+/// An event sent by the browser.
 #[derive(Debug, Clone)]
 pub(crate) struct Event {
-    /// The DevTools session it happened in; `None` for the browser itself, and in BiDi.
+    /// The event's DevTools session; `None` for browser-level events and in BiDi.
     pub(crate) session: Option<String>,
     /// `Domain.event` or `module.event`.
     pub(crate) method: String,
-    /// Its parameters.
     pub(crate) params: Value,
 }
 
@@ -46,9 +45,6 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Connects to a browser's debugging address (`ws://…`). Events go to `events`, in order.
-    ///
-    /// # Errors
-    /// Those of connecting.
     pub(crate) async fn connect(url: &str, events: mpsc::UnboundedSender<Event>) -> Result<Self> {
         let config = WebSocketConfig::default()
             .max_message_size(Some(MAX_MESSAGE_BYTES))
@@ -72,7 +68,7 @@ impl Connection {
                     receive(&text, &answers, &events);
                 }
             }
-            // Whoever still waits learns from the dropped sender that the browser is gone.
+            // Dropping the senders tells pending callers that the browser is gone.
             lock(&answers).clear();
         });
         Ok(Self {
@@ -83,9 +79,6 @@ impl Connection {
     }
 
     /// Calls `method` in `session` (`None`: the browser itself) and waits for the response.
-    ///
-    /// # Errors
-    /// The browser returns an error, exits, or does not respond within 30 s.
     pub(crate) async fn call(
         &self,
         session: Option<&str>,
@@ -103,7 +96,7 @@ impl Connection {
 
     /// Calls `method` without waiting for the response, for callers that must not block.
     pub(crate) fn notify(&self, session: Option<&str>, method: &str, params: Value) {
-        // A browser that is gone is noticed by the next call that waits.
+        // If the browser is gone, the next awaited call reports it.
         let _ = self.send(session, method, params);
     }
 
@@ -137,7 +130,7 @@ fn receive(text: &str, pending: &Pending, events: &mpsc::UnboundedSender<Event>)
             None => Ok(message["result"].take()),
         };
         if let Some(waiting) = lock(pending).remove(&id) {
-            // Nobody waits for the answers of `notify`.
+            // `notify` drops its receiver, so this may fail.
             let _ = waiting.send(answer);
         }
         return;
@@ -151,7 +144,7 @@ fn receive(text: &str, pending: &Pending, events: &mpsc::UnboundedSender<Event>)
     let _ = events.send(event);
 }
 
-/// The DevTools protocol has an object with a message, BiDi a code with a message beside it.
+/// Formats a protocol error. DevTools sends an object with a message; BiDi sends a code and a separate message.
 fn refusal(error: &Value, beside: &Value) -> String {
     let message = error["message"].as_str().or(beside.as_str());
     match (error.as_str(), message) {
@@ -160,7 +153,7 @@ fn refusal(error: &Value, beside: &Value) -> String {
     }
 }
 
-/// A required string field of a response.
+/// Returns a required string field of a response.
 pub(crate) fn text(answer: &Value, name: &str) -> Result<String> {
     let text = answer[name].as_str();
     Ok(text

@@ -4,13 +4,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use serde_json::Value;
 
-/// A line of a tab's console, of its workers' or frames', or an exception that nobody caught.
+/// A console line or uncaught exception from a tab, its workers or its frames.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsoleLine {
     /// `error`, `warning`, `log`, `info`, `debug`, …; `exception` for uncaught ones where the
     /// browser tells them apart from other errors.
     pub level: String,
-    /// What it says, with the address it came from where there is one.
+    /// The message, with its source URL if known.
     pub text: String,
 }
 
@@ -24,14 +24,13 @@ impl ConsoleLine {
     }
 }
 
-/// All that a tab has printed. Clones share it.
+/// A tab's console output. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub struct Console {
     lines: Arc<Mutex<Vec<ConsoleLine>>>,
 }
 
 impl Console {
-    /// The lines so far.
     pub fn lines(&self) -> Vec<ConsoleLine> {
         self.guard().clone()
     }
@@ -45,7 +44,7 @@ impl Console {
     }
 }
 
-/// An address as it is worth showing: the sandbox's workers have their whole script as address.
+/// Truncates a URL for display: the `data:` URL of a sandbox worker contains its whole script.
 pub(crate) fn address(value: &Value) -> String {
     const SHOWN: usize = 80;
     value
@@ -56,7 +55,7 @@ pub(crate) fn address(value: &Value) -> String {
         .collect()
 }
 
-/// The text of a member, or nothing.
+/// Returns a JSON string's content, or an empty string for other values.
 pub(crate) fn as_text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }

@@ -14,9 +14,8 @@ const FLAGS: &[&str] = &[
     "--remote-debugging-port=0",
 ];
 
-/// Settings of a fresh profile: nothing but the tests asks anything of any network, and no page or
-/// dialog of the browser's own comes between. The proxy does not exist; loopback is reached without
-/// it.
+/// Preferences that turn off Firefox's background traffic, start pages and dialogs. The proxy does not exist, so
+/// outside requests fail; loopback bypasses it.
 const SETTINGS: &str = r#"user_pref("network.proxy.type", 1);
 user_pref("network.proxy.http", "127.0.0.1");
 user_pref("network.proxy.http_port", 9);
@@ -69,8 +68,8 @@ user_pref("media.gmp-manager.updateEnabled", false);
 user_pref("signon.rememberSignons", false);
 "#;
 
-/// Adds what makes it run for a test, with `profile` as its profile and its home, and with more settings: a name in
-/// quotes, a comma and a value each.
+/// Configures a test run with `profile` as the profile and home directory. Each entry of `more` is an extra preference,
+/// written as `"name", value`.
 pub(crate) fn prepare(command: &mut Command, profile: &Path, more: &[&str]) -> io::Result<Address> {
     let more: String = more
         .iter()

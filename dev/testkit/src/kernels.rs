@@ -1,8 +1,7 @@
 //! Native, bit-exact equivalents of the example scripts, for checking a cluster's results.
 
-/// Hits of `units` Monte Carlo samples of the quarter circle, the first of which has the absolute
-/// index `offset`: the twin of `examples/pi-sharded.js`. A sample depends on its index alone, so the
-/// sum does not depend on the cut into shards.
+/// Counts the hits among `units` Monte Carlo samples of the quarter circle, starting at index `offset`, exactly as
+/// `examples/pi-sharded.js` does. A sample depends only on its index, so the sum is independent of the sharding.
 pub fn pi_hits(offset: u64, units: u64) -> u64 {
     (offset..offset + units)
         .filter(|&index| is_hit(index))

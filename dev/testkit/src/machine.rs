@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use devenv::{artifacts, is_root};
 
-/// Set on the machine.
+/// The environment variable that tells a test it is already running on the test machine.
 const MARK: &str = "CLUSTER_TEST_MACHINE";
 
 /// Creates the machine and runs the remaining arguments in it. The first argument is a directory for its
@@ -36,10 +36,7 @@ ip link set lo up
 exec chroot "$root" "$@"
 "#;
 
-/// Checks that these Debian packages have been downloaded for test machines.
-///
-/// # Panics
-/// If one is missing.
+/// Panics unless these Debian packages have been downloaded for test machines.
 pub fn require_packages(packages: &[&str]) {
     let target = artifacts::target_dir().expect("a test is built by cargo");
     for package in packages {
@@ -53,9 +50,6 @@ pub fn require_packages(packages: &[&str]) {
 
 /// Runs the body of a test on a machine with these Debian packages unpacked but not started. This must be the only
 /// statement of the test, because it starts the test again in a process on that machine.
-///
-/// # Panics
-/// If the body does, or there can be no machine.
 pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
     if std::env::var_os(MARK).is_some() {
         return body();
@@ -98,7 +92,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
     );
 }
 
-/// A package, if it has been fetched.
+/// Returns the path of a package's `.deb` file, if it has been downloaded.
 fn archive(target: &Path, package: &str) -> Option<PathBuf> {
     let folder = artifacts::packages_folder(target);
     let begin = format!("{package}_");
@@ -108,7 +102,7 @@ fn archive(target: &Path, package: &str) -> Option<PathBuf> {
     Some(folder.join(name))
 }
 
-/// The path of the test that a closure stands in, as the test runner knows it: without that of the crate.
+/// Returns the name of the test that defines the closure, without the crate prefix, as the test runner expects it.
 fn name_of<F>(_: &F) -> &'static str {
     let name = std::any::type_name::<F>();
     let path = name.split_once("::").map_or(name, |(_, path)| path);

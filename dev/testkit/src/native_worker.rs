@@ -34,41 +34,35 @@ pub type Kernel = Arc<dyn Fn(&Run, &ShardRun) -> ShardResult + Send + Sync>;
 pub struct WorkerOptions {
     /// `http://host:port` and the base path.
     pub base: String,
-    /// Invite token.
     pub invite: String,
     /// The server's signing key: SPKI DER, base64.
     pub signing_key: String,
-    /// Worker id.
     pub name: String,
-    /// Shards at the same time, as told to the server.
+    /// The slot count reported to the server.
     pub slots: u16,
-    /// Computes a shard of a script; `None` for a worker that takes shards and begins none.
+    /// The function that computes shards; `None` for a worker that accepts shards but never starts them.
     pub kernel: Option<Kernel>,
 }
 
 /// A worker's counters, readable while it runs.
 #[derive(Debug, Default)]
 pub struct WorkerCounters {
-    /// Shards computed.
     pub computed: AtomicU64,
     /// Results that the server has disposed of.
     pub disposed: AtomicU64,
-    /// Envelopes refused.
+    /// Envelopes that the worker rejected.
     pub refused: AtomicU64,
     /// Successful joins.
     pub joins: AtomicU64,
-    /// Frames sent, and their bytes.
     pub sent: Traffic,
-    /// Frames received, and their bytes.
     pub received: Traffic,
 }
 
 /// Traffic over a socket in one direction.
 #[derive(Debug, Default)]
 pub struct Traffic {
-    /// Binary messages.
+    /// Binary WebSocket messages.
     pub frames: AtomicU64,
-    /// Bytes in them.
     pub bytes: AtomicU64,
 }
 
@@ -79,7 +73,7 @@ impl Traffic {
     }
 }
 
-/// A result of a script that returned `value`.
+/// Builds the result of a script that returned `value`.
 pub fn returned(value: String, duration: Duration) -> ShardResult {
     ShardResult {
         status: ResultStatus::Returned,
@@ -89,7 +83,7 @@ pub fn returned(value: String, duration: Duration) -> ShardResult {
     }
 }
 
-/// A kernel that costs nothing and returns what `examples/pi-sharded.js` returns in size and shape.
+/// Returns a kernel that does no work, with results of the same size and shape as `examples/pi-sharded.js`.
 pub fn trivial_kernel() -> Kernel {
     Arc::new(|run, shard| {
         let units = run.brain(shard).map_or(0, |brain| brain.units);
@@ -100,7 +94,7 @@ pub fn trivial_kernel() -> Kernel {
     })
 }
 
-/// The kernel of `examples/pi-sharded.js`.
+/// Returns the native equivalent of `examples/pi-sharded.js`.
 pub fn pi_kernel() -> Kernel {
     Arc::new(|run, shard| {
         let started = Instant::now();
@@ -115,10 +109,7 @@ pub fn pi_kernel() -> Kernel {
     })
 }
 
-/// Runs a worker until `stop`; then it leaves. Reconnects by itself.
-///
-/// # Errors
-/// Options that are not valid. A server that is not there is no error.
+/// Runs a worker until `stop` is cancelled, then leaves. It reconnects by itself, so only invalid options are an error.
 pub async fn run_worker(
     options: WorkerOptions,
     counters: Arc<WorkerCounters>,
@@ -222,8 +213,8 @@ impl NativeWorker {
         self.counters.refused.store(refused, Ordering::Relaxed);
     }
 
-    /// Time until the next deadline. A native worker has no frame that could die, so it says that
-    /// it is alive whenever it looks at the clock.
+    /// Returns the time until the next deadline. A native worker has no sandbox frame that could die, so this also
+    /// reports the sandbox as alive.
     fn until_deadline(&mut self) -> Duration {
         self.handle(Input::SandboxAlive);
         let next = self
@@ -233,7 +224,7 @@ impl NativeWorker {
         Duration::from_millis(next.since(self.mono()))
     }
 
-    /// Computes what there is; whether there was anything.
+    /// Computes the next batch of shards. Returns whether there was one.
     fn compute(&mut self) -> bool {
         let Some(kernel) = self.options.kernel.clone() else {
             return false;
@@ -270,7 +261,7 @@ impl NativeWorker {
             },
             Action::Disconnect => {
                 if let Some(mut open) = socket.take() {
-                    // The peer may be gone already; there is nobody left to tell.
+                    // The server may have closed the socket already.
                     let _ = open.close(None).await;
                 }
                 Some(Input::Closed)
@@ -286,7 +277,7 @@ impl NativeWorker {
                 }
                 socket.take().map(|_| Input::Closed)
             }
-            // Its jobs read no files.
+            // Jobs for native workers use no files.
             Action::FetchFile(hash) => Some(Input::FetchedFile { hash, bytes: None }),
             Action::ForgetFile(_) => None,
             Action::Fetch(hash) => {
@@ -368,10 +359,7 @@ fn random() -> [u8; 16] {
     bytes
 }
 
-/// The signing key that a server publishes.
-///
-/// # Errors
-/// The server is not there, or answers something else.
+/// Fetches the server's public signing key.
 pub fn signing_key(base: &str) -> Result<String> {
     let http = Http::new(base.parse()?, &HttpOptions::default());
     let config: Option<PublicConfig> = http.get("/api/public-config", &[])?.json();

@@ -10,7 +10,8 @@ use anyhow::Result;
 
 use crate::{ServerSetup, artifacts};
 
-/// Serves the files of a directory until it is dropped. A file `NAME.redirect` redirects `NAME` to the URL in it.
+/// An HTTP server for the files of a directory, running until dropped. A file `NAME.redirect` redirects `NAME` to the
+/// URL in it.
 #[derive(Debug)]
 pub struct PackageMirror {
     address: SocketAddr,
@@ -19,18 +20,12 @@ pub struct PackageMirror {
 }
 
 impl PackageMirror {
-    /// A mirror with the real NumPy, SciPy, pandas, scikit-learn and Matplotlib.
-    ///
-    /// # Errors
-    /// The wheels have not been fetched, or no port is free.
+    /// Starts a mirror with the real NumPy, SciPy, pandas, scikit-learn and Matplotlib wheels.
     pub fn scientific() -> Result<Self> {
         Self::of(&artifacts::python_wheels()?)
     }
 
-    /// A mirror of `directory`, which has a `pyodide-lock.json`.
-    ///
-    /// # Errors
-    /// No port is free.
+    /// Starts a mirror of `directory`, which must contain a `pyodide-lock.json`.
     pub fn of(directory: &Path) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let mirror = Self {
@@ -43,24 +38,23 @@ impl PackageMirror {
         Ok(mirror)
     }
 
-    /// Its base URL.
     pub fn url(&self) -> String {
         format!("http://{}/", self.address)
     }
 
-    /// The path of its lock file.
+    /// Returns the path of the lock file.
     pub fn lock(&self) -> PathBuf {
         self.directory.join("pyodide-lock.json")
     }
 
-    /// Points a server at it.
+    /// Configures a server to use this mirror.
     pub fn used_by(&self, setup: ServerSetup) -> ServerSetup {
         setup
             .env("PYTHON_PACKAGES_URL", self.url())
             .env("PYTHON_PACKAGES_LOCK", self.lock())
     }
 
-    /// The file names that were requested, in order.
+    /// Returns the requested file names, in order.
     pub fn requests(&self) -> Vec<String> {
         self.requests
             .lock()
@@ -71,7 +65,7 @@ impl PackageMirror {
 
 impl Drop for PackageMirror {
     fn drop(&mut self) {
-        // The thread ends at its next connection, once the list is gone.
+        // The thread exits at its next connection, once its weak reference to the list is dead.
         self.requests = Arc::default();
         let _ = TcpStream::connect(self.address);
     }

@@ -25,7 +25,7 @@ pub(crate) enum Tab {
     WebDriver(WebDriverTab),
 }
 
-/// A tab. Dropping it leaves the tab open; it ends with its browser.
+/// A browser tab. Dropping it leaves the tab open until the browser exits.
 #[derive(Debug)]
 pub struct Page {
     tab: Tab,
@@ -33,8 +33,8 @@ pub struct Page {
     console: Console,
 }
 
-/// Brings an element into view, finds its middle, and from then on keeps a click that would reach
-/// another element from doing anything.
+/// A script that scrolls an element into view, returns its centre, and suppresses clicks that land on any other
+/// element.
 const AIM: &str = r"it => {
     it?.scrollIntoView({block: 'center', behavior: 'instant'});
     const r = it?.getBoundingClientRect();
@@ -75,10 +75,7 @@ impl Page {
         self.profile.as_deref()
     }
 
-    /// Calls a method of the DevTools protocol in this tab.
-    ///
-    /// # Errors
-    /// The browser refuses, is gone, or speaks another protocol.
+    /// Calls a DevTools protocol method in this tab. Chromium only.
     pub async fn call(&self, method: &str, params: Value) -> Result<Value> {
         match &self.tab {
             Tab::Cdp(tab) => tab.call(method, params).await,
@@ -88,10 +85,7 @@ impl Page {
         }
     }
 
-    /// As [`Page::call`], in the worker that the page has started last.
-    ///
-    /// # Errors
-    /// As those of [`Page::call`], or there is no worker.
+    /// Like [`Page::call`], in the page's most recently started Web Worker.
     pub async fn call_worker(&self, method: &str, params: Value) -> Result<Value> {
         match &self.tab {
             Tab::Cdp(tab) => tab.call_worker(method, params).await,
@@ -102,9 +96,6 @@ impl Page {
     }
 
     /// Runs `script` before any other in every page that this tab loads from now on. Chromium only.
-    ///
-    /// # Errors
-    /// As those of [`Page::call`].
     pub async fn run_before_load(&self, script: &str) -> Result<()> {
         let script = json!({"source": script});
         self.call("Page.addScriptToEvaluateOnNewDocument", script)
@@ -114,9 +105,6 @@ impl Page {
 
     /// Starts recording the network requests of this tab, its frames and its runtime. Call it before
     /// navigating. Chromium only.
-    ///
-    /// # Errors
-    /// As those of [`Page::call`].
     pub async fn watch_requests(&self) -> Result<()> {
         match &self.tab {
             Tab::Cdp(tab) => tab.watch_requests().await,
@@ -124,7 +112,7 @@ impl Page {
         }
     }
 
-    /// The addresses that were asked for since [`Page::watch_requests`].
+    /// Returns the URLs requested since [`Page::watch_requests`].
     pub fn requests(&self) -> Vec<String> {
         match &self.tab {
             Tab::Cdp(tab) => tab.requests(),
@@ -133,17 +121,11 @@ impl Page {
     }
 
     /// Kills the process of the most recent frame, as an out-of-memory killer would. Chromium only.
-    ///
-    /// # Errors
-    /// No frame has a process of its own.
     pub fn crash_frame(&self) -> Result<()> {
         self.notify_frame("Page.crash", json!({}))
     }
 
     /// Blocks the most recent frame for a while, as on a busy device. Chromium only.
-    ///
-    /// # Errors
-    /// No frame has a process of its own.
     pub async fn block_frame(&self, time: Duration) -> Result<()> {
         let spin = format!(
             "{{ const end = performance.now() + {}; while (performance.now() < end); }}",
@@ -161,10 +143,7 @@ impl Page {
         }
     }
 
-    /// Goes to `url` and waits until the page has been loaded.
-    ///
-    /// # Errors
-    /// The address cannot be reached.
+    /// Navigates to `url` and waits until the page has loaded.
     pub async fn goto(&self, url: &str) -> Result<()> {
         match &self.tab {
             Tab::Cdp(tab) => tab.navigate(url).await?,
@@ -174,10 +153,7 @@ impl Page {
         self.wait_until("document.readyState === 'complete'").await
     }
 
-    /// Reloads the page.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
+    /// Reloads the page and waits until it has loaded.
     pub async fn reload(&self) -> Result<()> {
         self.evaluate("globalThis.__beforeReload = true").await?;
         match &self.tab {
@@ -189,10 +165,7 @@ impl Page {
             .await
     }
 
-    /// The value of a JavaScript expression in the page; promises are awaited.
-    ///
-    /// # Errors
-    /// What it threw, or a page that is gone.
+    /// Evaluates a JavaScript expression in the page. Promises are awaited, and exceptions become errors.
     pub async fn evaluate(&self, expression: &str) -> Result<Value> {
         match &self.tab {
             Tab::Cdp(tab) => tab.evaluate(expression).await,
@@ -202,17 +175,11 @@ impl Page {
     }
 
     /// Waits until `condition` is true, 30 s at most. A page that is being loaded counts as false.
-    ///
-    /// # Errors
-    /// It did not become true; the text shows the page as it was.
     pub async fn wait_until(&self, condition: &str) -> Result<()> {
         self.wait_until_within(LIMIT, condition).await
     }
 
-    /// As [`Page::wait_until`], with a limit of one's own.
-    ///
-    /// # Errors
-    /// It did not become true; the text shows the page as it was.
+    /// Like [`Page::wait_until`], with a custom timeout.
     pub async fn wait_until_within(&self, limit: Duration, condition: &str) -> Result<()> {
         let deadline = Instant::now() + limit;
         let expression = format!("Boolean({condition})");
@@ -244,10 +211,7 @@ impl Page {
         )
     }
 
-    /// The text that a person sees in the first element that `selector` matches.
-    ///
-    /// # Errors
-    /// There is no such element.
+    /// Returns the visible text of the first element that matches `selector`.
     pub async fn text(&self, selector: &str) -> Result<String> {
         let selector = json!(selector);
         let text = self
@@ -261,9 +225,6 @@ impl Page {
 
     /// Waits until the element exists and is enabled and visible, then clicks it with the mouse. If the
     /// layout shifts under the pointer, the click is suppressed and aimed again.
-    ///
-    /// # Errors
-    /// It does not become clickable, or something else lies over it.
     pub async fn click(&self, selector: &str) -> Result<()> {
         let quoted = json!(selector);
         let deadline = Instant::now() + LIMIT;
@@ -282,7 +243,7 @@ impl Page {
             );
             let [x, y] = ["x", "y"].map(|axis| place[axis].as_f64().unwrap_or_default());
             self.click_at(x, y).await?;
-            // A page that the click has left knows nothing of it.
+            // If the click navigated away, the new page has no `__aim`; that counts as a hit.
             let landed = self
                 .evaluate("globalThis.__aim ? globalThis.__aim.end() : true")
                 .await;
@@ -296,10 +257,7 @@ impl Page {
         }
     }
 
-    /// Clicks with the mouse, whatever is there. From the left and the top of the view, in CSS pixels.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
+    /// Clicks at viewport coordinates, in CSS pixels.
     pub async fn click_at(&self, x: f64, y: f64) -> Result<()> {
         match &self.tab {
             Tab::Cdp(tab) => tab.click_at(x, y).await,
@@ -309,9 +267,6 @@ impl Page {
     }
 
     /// Replaces the content of a text field, as typing would.
-    ///
-    /// # Errors
-    /// There is no such field.
     pub async fn fill(&self, selector: &str, text: &str) -> Result<()> {
         self.click(selector).await?;
         self.evaluate(&format!(
@@ -329,15 +284,11 @@ impl Page {
         }
     }
 
-    /// What the tab has printed so far.
     pub fn console(&self) -> &Console {
         &self.console
     }
 
-    /// Waits until a line with this text has been printed, 30 s at most.
-    ///
-    /// # Errors
-    /// None was; the text shows what was.
+    /// Waits up to 30 s for a console line that contains `text`.
     pub async fn printed(&self, text: &str) -> Result<()> {
         let deadline = Instant::now() + LIMIT;
         let is_it = |line: &ConsoleLine| line.text.contains(text);
@@ -349,11 +300,8 @@ impl Page {
         Ok(())
     }
 
-    /// Fails if the tab, its workers or its frames printed an error or a warning or threw, but for
-    /// lines that hold one of the `expected` texts.
-    ///
-    /// # Errors
-    /// The lines that were not expected.
+    /// Fails if the tab, its workers or its frames logged an error, warning or exception. Lines that contain one of the
+    /// `expected` strings are ignored.
     pub fn check_console(&self, expected: &[&str]) -> Result<()> {
         let is_expected = |line: &ConsoleLine| expected.iter().any(|text| line.text.contains(text));
         let mut problems = self.console.lines();
@@ -362,10 +310,7 @@ impl Page {
         Ok(())
     }
 
-    /// A screenshot of the viewport, as PNG.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
+    /// Takes a screenshot of the viewport, as PNG.
     pub async fn screenshot(&self) -> Result<Vec<u8>> {
         let data = match &self.tab {
             Tab::Cdp(tab) => tab.screenshot().await?,
@@ -378,10 +323,6 @@ impl Page {
         )?)
     }
 
-    /// Closes the tab, as a person would.
-    ///
-    /// # Errors
-    /// The browser refuses, or is gone.
     pub async fn close(self) -> Result<()> {
         match self.tab {
             Tab::Cdp(tab) => tab.close().await,

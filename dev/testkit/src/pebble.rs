@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// A running CA. Dropping it ends its processes.
 #[derive(Debug)]
 pub struct Pebble {
-    /// The port that it validates instead of 443.
+    /// The port on which the CA validates challenges, instead of 443.
     pub https_port: u16,
     port: u16,
     management_port: u16,
@@ -30,9 +30,6 @@ pub struct Pebble {
 
 impl Pebble {
     /// Starts a CA whose certificates are valid for `lifetime`.
-    ///
-    /// # Errors
-    /// It is not installed, or does not listen.
     pub fn start(lifetime: Duration) -> Result<Self> {
         let directory = TempDir::with_prefix("cluster-pebble-")?;
         let (port, management_port, https_port) = (free_port()?, free_port()?, free_port()?);
@@ -76,16 +73,13 @@ impl Pebble {
     }
 
     /// Restarts the CA, which forgets all accounts and gets a new root.
-    ///
-    /// # Errors
-    /// It does not listen.
     pub fn restart(&mut self) -> Result<()> {
         self.stop();
         let mut command = Command::new("pebble");
         command
             .args(["-config", "config.json", "-dnsserver", &self.dns_address])
             .current_dir(self.directory.path())
-            // These turn off its random delays, rejections and skipped validations.
+            // These turn off Pebble's random delays, nonce rejections and skipped validations.
             .env("PEBBLE_VA_NOSLEEP", "1")
             .env("PEBBLE_WFE_NONCEREJECT", "0")
             .env("PEBBLE_AUTHZREUSE", "0");
@@ -106,10 +100,7 @@ impl Pebble {
             .arg(domains)
     }
 
-    /// The root of the certificates that it issues, as PEM.
-    ///
-    /// # Errors
-    /// It does not respond.
+    /// Fetches the CA's root certificate, as PEM.
     pub fn root(&self) -> Result<String> {
         let tls = TlsConfig::builder().disable_verification(true).build();
         let config = ureq::Agent::config_builder().proxy(None).tls_config(tls);

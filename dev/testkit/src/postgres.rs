@@ -1,4 +1,4 @@
-//! A PostgreSQL server of a test's own, reached over a socket in its folder, and gone with it.
+//! A private PostgreSQL server for one test, reached over a Unix socket in its temporary directory.
 
 use std::io;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -16,17 +16,17 @@ use tempfile::TempDir;
 use crate::process::OwnedProcess;
 
 const START_LIMIT: Duration = Duration::from_secs(60);
-/// It does not run as root. Nobody has this id.
+/// The uid and gid of the user `nobody`. PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65534;
 const DEFAULT_PORT: u16 = 5432;
-/// The folder of a standby.
+/// The subdirectory that [`Postgres::make_standby`] writes.
 const STANDBY: &str = "standby";
-/// Whom it lets in.
+/// The database superuser.
 pub const USER: &str = "cluster";
 
 const ADMIN: &str = "user=cluster dbname=postgres";
 
-/// A server with databases of its own.
+/// A PostgreSQL instance. Dropping it kills the server and deletes its data.
 #[derive(Debug)]
 pub struct Postgres {
     programs: PathBuf,
@@ -34,25 +34,19 @@ pub struct Postgres {
     process: Option<OwnedProcess>,
     databases: AtomicU32,
     port: u16,
-    /// What it has written outlives a power cut, which takes time.
+    /// Whether `fsync` is on, which is slower.
     is_durable: bool,
 }
 
 impl Postgres {
-    /// Starts a server.
-    ///
-    /// # Panics
-    /// PostgreSQL is not installed, or does not start.
+    /// Starts a server with `fsync` off. Panics if PostgreSQL is not installed.
     pub fn start() -> Self {
         let programs =
             postgres_programs().expect("this test needs PostgreSQL: install `postgresql`");
         Self::start_with(programs, false).expect("PostgreSQL starts")
     }
 
-    /// As [`Self::start`], but each commit is on the disk, as in production. `None` if PostgreSQL is not installed.
-    ///
-    /// # Panics
-    /// It does not start.
+    /// Like [`Self::start`], with `fsync` on as in production. Returns `None` if PostgreSQL is not installed.
     pub fn start_durable() -> Option<Self> {
         let programs = postgres_programs()?;
         Some(Self::start_with(programs, true).expect("PostgreSQL starts"))
@@ -82,23 +76,17 @@ impl Postgres {
         Ok(postgres)
     }
 
-    /// Starts it where it was.
-    ///
-    /// # Errors
-    /// It does not listen.
+    /// Starts the stopped server on its existing data.
     pub fn start_again(&mut self) -> Result<()> {
         self.start_again_with(&[])
     }
 
-    /// The same with further arguments.
-    ///
-    /// # Errors
-    /// As [`Self::start_again`].
+    /// Like [`Self::start_again`], with extra `postgres` arguments.
     pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
         let mut command = self.program("postgres");
         command.arg("-D").arg(self.data());
         command.arg("-k").arg(self.folder.path());
-        // Whoever kills it leaves the system with what it has written.
+        // Killing the process loses no data even without `fsync`: the writes are in the kernel's page cache.
         let fsync = format!("fsync={}", if self.is_durable { "on" } else { "off" });
         command.args(["-c", "listen_addresses=", "-c", &fsync]);
         command.args(arguments);
@@ -108,7 +96,7 @@ impl Postgres {
         while self.run("pg_isready", |command| command).is_err() {
             ensure!(since.elapsed() < START_LIMIT, "PostgreSQL does not listen");
             std::thread::sleep(Duration::from_millis(50));
-            // Processes of a killed one take a moment to notice, and keep the next one out.
+            // After a kill, leftover backends block a new start for a moment, so retry.
             if process.try_wait()?.is_some() {
                 process = OwnedProcess::spawn(&mut command)?;
             }
@@ -117,10 +105,7 @@ impl Postgres {
         Ok(())
     }
 
-    /// `kill -9` of all its processes.
-    ///
-    /// # Errors
-    /// Those of ending a process.
+    /// Kills all server processes with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         if let Some(mut process) = self.process.take() {
             process.kill()?;
@@ -128,10 +113,7 @@ impl Postgres {
         Ok(())
     }
 
-    /// Makes a standby that has all until now, and gets nothing more.
-    ///
-    /// # Errors
-    /// It cannot be made.
+    /// Takes a base backup for [`Self::fail_over`]. It receives no later writes, like a lagging standby.
     pub fn make_standby(&self) -> Result<()> {
         self.run("pg_basebackup", |command| {
             command.args(["-U", USER, "--checkpoint=fast", "--no-sync", "--pgdata"]);
@@ -140,10 +122,7 @@ impl Postgres {
         .map(drop)
     }
 
-    /// Kills it, and has that one take its place.
-    ///
-    /// # Errors
-    /// There is none, or it does not start.
+    /// Kills the server and restarts it from the backup of [`Self::make_standby`].
     pub fn fail_over(&mut self) -> Result<()> {
         self.kill()?;
         std::fs::rename(self.data(), self.folder.path().join("lost"))?;
@@ -151,10 +130,7 @@ impl Postgres {
         self.start_again()
     }
 
-    /// Restarts it on a free loopback port with further arguments, and returns the port.
-    ///
-    /// # Errors
-    /// It does not start.
+    /// Restarts the server on a free loopback port with extra arguments, and returns the port.
     pub fn restart_on_loopback(&mut self, arguments: &[&str]) -> Result<u16> {
         self.kill()?;
         self.port = crate::server::free_port()?;
@@ -163,9 +139,6 @@ impl Postgres {
     }
 
     /// Starts a synchronous streaming standby.
-    ///
-    /// # Errors
-    /// It does not start.
     pub fn start_standby(&self) -> Result<Self> {
         let mut standby = Self::new(self.programs.clone(), self.is_durable)?;
         self.run("pg_basebackup", |command| {
@@ -188,40 +161,28 @@ impl Postgres {
     }
 
     /// Turns this standby into a primary.
-    ///
-    /// # Errors
-    /// It is not a standby.
     pub fn promote(&self) -> Result<()> {
         self.sql(ADMIN, "SELECT pg_promote()").map(drop)
     }
 
     /// Changes a setting of the running server.
-    ///
-    /// # Errors
-    /// The setting is invalid.
     pub fn set(&self, name: &str, value: &str) -> Result<()> {
         self.sql(ADMIN, &format!("ALTER SYSTEM SET {name} = '{value}'"))?;
         self.sql(ADMIN, "SELECT pg_reload_conf()").map(drop)
     }
 
-    /// The directory of its socket and data.
+    /// Returns the directory that holds the socket and the data.
     pub fn dir(&self) -> &Path {
         self.folder.path()
     }
 
     /// Makes a file private to the server's user, as PostgreSQL demands of keys.
-    ///
-    /// # Errors
-    /// The file does not exist.
     pub fn take_over(&self, file: &Path) -> io::Result<()> {
         std::fs::set_permissions(file, std::fs::Permissions::from_mode(0o600))?;
         give_away(file)
     }
 
-    /// Makes a database, and gives its address.
-    ///
-    /// # Errors
-    /// It cannot be made.
+    /// Creates a database and returns its URL.
     pub fn create_database(&self) -> Result<String> {
         let number = self.databases.fetch_add(1, Ordering::Relaxed);
         let name = format!("cluster{number}");
@@ -230,10 +191,7 @@ impl Postgres {
         Ok(format!("postgresql:///{name}?host={folder}&user={USER}"))
     }
 
-    /// Ends all connections of servers, as a broken network does.
-    ///
-    /// # Errors
-    /// It does not answer.
+    /// Terminates all connections from `cluster-server`, as a network failure would.
     pub fn end_connections(&self) -> Result<()> {
         let sql = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity \
                    WHERE application_name LIKE 'cluster-server%'";
@@ -243,7 +201,7 @@ impl Postgres {
         .map(drop)
     }
 
-    /// Where it listens.
+    /// Returns the path of the Unix socket.
     pub fn socket(&self) -> PathBuf {
         self.folder.path().join(format!(".s.PGSQL.{}", self.port))
     }
@@ -260,19 +218,13 @@ impl Postgres {
         command
     }
 
-    /// How many transactions a database has committed.
-    ///
-    /// # Errors
-    /// It does not answer.
+    /// Returns the number of transactions that a database has committed.
     pub fn transactions(&self, url: &str) -> Result<u64> {
         let sql = "SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()";
         Ok(self.sql(url, sql)?.parse()?)
     }
 
     /// Runs SQL with `psql` and returns the rows of the last statement.
-    ///
-    /// # Errors
-    /// A statement fails.
     pub fn sql(&self, url: &str, sql: &str) -> Result<String> {
         let rows = self.run("psql", |command| {
             command.args(["-At", "-d", url, "-c", sql])
@@ -307,10 +259,7 @@ pub struct PgBouncer {
 }
 
 impl PgBouncer {
-    /// Starts one with further lines of `pgbouncer.ini`.
-    ///
-    /// # Errors
-    /// It is not installed, or does not start.
+    /// Starts PgBouncer with extra lines for `pgbouncer.ini`.
     pub fn start(postgres: &Postgres, settings: &str) -> Result<Self> {
         let dir = unprivileged_dir()?;
         let (upstream, own) = (postgres.dir().display(), dir.path().display());
@@ -336,7 +285,7 @@ impl PgBouncer {
         })
     }
 
-    /// The pooled address of the database `postgres`.
+    /// Returns the pooled URL of the database `postgres`.
     pub fn url(&self) -> String {
         format!(
             "postgresql:///postgres?host={}&user={USER}",

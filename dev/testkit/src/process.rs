@@ -14,13 +14,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 const POLL: Duration = Duration::from_millis(10);
 
-/// The unit of `/proc`, whatever the kernel's own is.
+/// The length of a clock tick in `/proc` (`USER_HZ`), whatever the kernel's internal tick rate.
 const TICK_MS: u64 = 10;
 
 /// Resolves when the user or the system asks this process to stop.
-///
-/// # Errors
-/// Signals cannot be listened for.
 pub async fn stop_signal() -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hang_up = signal(SignalKind::hangup())?;
@@ -41,9 +38,6 @@ pub struct OwnedProcess {
 
 impl OwnedProcess {
     /// Starts `command` as leader of a new process group.
-    ///
-    /// # Errors
-    /// Those of starting a process.
     pub fn spawn(command: &mut Command) -> io::Result<Self> {
         let child = command.process_group(0).spawn()?;
         Ok(Self {
@@ -52,20 +46,17 @@ impl OwnedProcess {
         })
     }
 
-    /// The process id, which is the id of its group too.
+    /// Returns the PID, which is also the process group id.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// The child, for taking its pipes.
+    /// Returns the child, for taking its pipes.
     pub fn child_mut(&mut self) -> &mut Child {
         &mut self.child
     }
 
-    /// How it ended, if it has.
-    ///
-    /// # Errors
-    /// A system call fails.
+    /// Returns the exit status if the process has exited.
     pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         if self.status.is_none() {
             self.status = self.child.try_wait()?;
@@ -73,10 +64,7 @@ impl OwnedProcess {
         Ok(self.status)
     }
 
-    /// Waits until it ends; `None` if it has not within `limit`.
-    ///
-    /// # Errors
-    /// A system call fails.
+    /// Waits for the process to exit. Returns `None` if it is still running after `limit`.
     pub fn wait_for(&mut self, limit: Duration) -> io::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + limit;
         loop {
@@ -87,24 +75,17 @@ impl OwnedProcess {
         }
     }
 
-    /// Asks it to end (SIGTERM), waits for `grace`, then kills what is left of the group.
-    /// Returns how the leader ended.
-    ///
-    /// # Errors
-    /// A system call fails.
+    /// Sends SIGTERM, waits up to `grace`, then kills the rest of the group. Returns the leader's exit status.
     pub fn stop(&mut self, grace: Duration) -> io::Result<ExitStatus> {
         if self.try_wait()?.is_none() {
-            // It may end by itself in this instant; then there is nothing to signal.
+            // The process may have exited just now.
             let _ = kill_process(self.pid(), Signal::TERM);
             self.wait_for(grace)?;
         }
         self.kill()
     }
 
-    /// Suspends it (SIGSTOP) for a while.
-    ///
-    /// # Errors
-    /// It has ended.
+    /// Suspends the leader (SIGSTOP) for `time`.
     pub fn freeze(&self, time: Duration) -> io::Result<()> {
         kill_process(self.pid(), Signal::STOP)?;
         std::thread::sleep(time);
@@ -112,23 +93,17 @@ impl OwnedProcess {
     }
 
     /// Suspends the whole group for a while, like a sleeping device.
-    ///
-    /// # Errors
-    /// It has ended.
     pub fn freeze_group(&self, time: Duration) -> io::Result<()> {
         kill_process_group(self.pid(), Signal::STOP)?;
         std::thread::sleep(time);
         Ok(kill_process_group(self.pid(), Signal::CONT)?)
     }
 
-    /// CPU time used by the group's live processes, according to Linux.
-    ///
-    /// # Errors
-    /// A system call fails.
+    /// Returns the CPU time used by the group's live processes, from `/proc`.
     pub fn processor_time_of_group(&self) -> io::Result<Duration> {
         let mut ticks = 0;
         for entry in std::fs::read_dir("/proc")?.flatten() {
-            // What is no process has none, and a process may end while it is looked at.
+            // Not every entry is a process, and a process may exit during the scan.
             let stat = std::fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
             ticks += ticks_in_group(&stat, self.id()).unwrap_or_default();
         }
@@ -136,11 +111,8 @@ impl OwnedProcess {
     }
 
     /// Kills the whole group (SIGKILL) and reaps the leader.
-    ///
-    /// # Errors
-    /// A system call fails.
     pub fn kill(&mut self) -> io::Result<ExitStatus> {
-        // Fails only if no process of the group is left, which is what is wanted.
+        // This fails only if the whole group has already exited.
         let _ = kill_process_group(self.pid(), Signal::KILL);
         if let Some(status) = self.status {
             return Ok(status);
@@ -155,9 +127,9 @@ impl OwnedProcess {
     }
 }
 
-/// Ticks that a process has used, by its line of `/proc/<pid>/stat`, if it is of this group.
+/// Returns the user and system ticks in a `/proc/<pid>/stat` line, if the process belongs to `group`.
 fn ticks_in_group(stat: &str, group: u32) -> Option<u64> {
-    // The name stands in parentheses and may hold anything; the state comes after it.
+    // The command name is in parentheses and may contain any character; the state follows it.
     let (_, fields) = stat.rsplit_once(") ")?;
     let fields: Vec<&str> = fields.split(' ').collect();
     let number = |index: usize| fields.get(index)?.parse::<u64>().ok();
@@ -166,7 +138,7 @@ fn ticks_in_group(stat: &str, group: u32) -> Option<u64> {
 
 impl Drop for OwnedProcess {
     fn drop(&mut self) {
-        // Nothing can be done about a failure here, and nothing needs to: the child is gone then.
+        // A failure means that the child is already gone.
         let _ = self.kill();
     }
 }

@@ -6,20 +6,17 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
-/// Time that each thread of a process has run, in nanoseconds.
+/// CPU time of each thread of a process, in nanoseconds.
 #[derive(Debug)]
 pub struct CpuTime(BTreeMap<OsString, u64>);
 
 impl CpuTime {
-    /// CPU time used so far by the threads of process `pid`.
-    ///
-    /// # Errors
-    /// The process is gone, or this is no Linux that counts it.
+    /// Reads the CPU time used so far by the threads of process `pid`.
     pub fn of(pid: u32) -> Result<Self> {
         let mut threads = BTreeMap::new();
         for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
             let thread = thread?;
-            // It may have ended since.
+            // The thread may have exited since the listing.
             if let Ok(stat) = fs::read_to_string(thread.path().join("schedstat")) {
                 let ran = stat.split(' ').next().context("schedstat is empty")?;
                 threads.insert(thread.file_name(), ran.parse()?);
@@ -29,7 +26,7 @@ impl CpuTime {
         Ok(Self(threads))
     }
 
-    /// Seconds used since `before`, without those of threads that have ended.
+    /// Returns the seconds used since `before`, excluding threads that have exited.
     pub fn seconds_since(&self, before: &Self) -> f64 {
         let ran = self.0.iter().map(|(thread, ran)| {
             let before = before.0.get(thread).copied().unwrap_or_default();
@@ -39,26 +36,17 @@ impl CpuTime {
     }
 }
 
-/// Resident memory of process `pid`, in bytes.
-///
-/// # Errors
-/// The process is gone, or this is no Linux.
+/// Returns the resident memory of process `pid`.
 pub fn resident_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmRSS:")
 }
 
-/// Peak resident memory of process `pid` since [`forget_peak`], in bytes.
-///
-/// # Errors
-/// As [`resident_bytes`].
+/// Returns the peak resident memory of process `pid` since [`forget_peak`].
 pub fn peak_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmHWM:")
 }
 
 /// Resets the peak resident memory of process `pid` to its current value.
-///
-/// # Errors
-/// The process is gone or somebody else's, or this is no Linux.
 pub fn forget_peak(pid: u32) -> Result<()> {
     Ok(fs::write(format!("/proc/{pid}/clear_refs"), "5")?)
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use crate::connection::lock;
 
-/// The addresses that a tab has asked for since it is watched. Clones share them.
+/// The URLs that a tab has requested since [`Requests::watch`]. Clones share the list.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Requests {
     is_watched: Arc<AtomicBool>,
@@ -13,7 +13,7 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Has what appears inside the tab watched, too.
+    /// Turns on recording for frames and workers that attach from now on.
     pub(crate) fn watch(&self) {
         self.is_watched.store(true, Ordering::Relaxed);
     }

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use regex::RegexSet;
 use shared::mnemonic;
 
-/// Settings that are secrets.
+/// Names of the settings that hold secrets.
 pub const SETTINGS: [&str; 5] = [
     "CLIENT_API_KEY",
     "CLIENT_API_KEY_MNEMONIC",
@@ -19,7 +19,7 @@ pub const SETTINGS: [&str; 5] = [
 ];
 /// Length of the substring by which a long secret is detected.
 const PART_CHARS: usize = 40;
-/// Invites and session tokens: as they are, in hex digits, and as a list of bytes.
+/// Patterns for invite and session tokens: verbatim, hex-encoded, and as a `Debug` list of bytes.
 const TOKENS: [&str; 4] = [
     r"v1\.[A-Za-z0-9_-]{20,}\.[A-Za-z0-9_-]{20,}",
     r"s1\.[A-Za-z0-9_-]{20,}\.[A-Za-z0-9_-]{20,}",
@@ -29,7 +29,7 @@ const TOKENS: [&str; 4] = [
 /// Additional patterns forbidden in logs: invite link suffixes and query strings.
 const OF_LOGS: [&str; 2] = [r"/[jJpP]/[A-Za-z0-9]", r"\?[A-Za-z_%]+="];
 
-/// Secrets in all their forms.
+/// A set of secrets to search for, each in all its encodings.
 #[derive(Debug, Clone)]
 pub struct Secrets {
     /// Each secret's name with one of its encodings.
@@ -91,7 +91,7 @@ impl Secrets {
     }
 }
 
-/// The encodings of a secret.
+/// Returns the encodings of a secret.
 fn forms(value: &str) -> Vec<String> {
     let escaped = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
@@ -125,25 +125,25 @@ fn forms_of_bytes(bytes: &[u8]) -> Vec<String> {
         part(&STANDARD.encode(bytes)),
         part(&URL_SAFE_NO_PAD.encode(bytes)),
         list.trim_matches(['[', ']']).to_owned(),
-        // As `find_in_bytes` reads them.
+        // Raw bytes, decoded as Latin-1 as in `find_in_bytes`.
         middle.iter().copied().map(char::from).collect(),
     ]
 }
 
-/// The middle of a text that is long.
+/// Returns at most [`PART_CHARS`] characters from the middle of `text`.
 fn part(text: &str) -> String {
     let chars = text.chars();
     let surplus = text.chars().count().saturating_sub(PART_CHARS);
     chars.skip(surplus / 2).take(PART_CHARS).collect()
 }
 
-/// Scans all output of one server.
+/// A leak scanner for the output of one server.
 #[derive(Debug)]
 pub(crate) struct Guard {
     secrets: Secrets,
-    /// The file of secrets that the server generates itself, until it has been read.
+    /// The path of the server's generated `secrets.env`; `None` once it has been read.
     kept_in: Option<PathBuf>,
-    /// Lines from before that.
+    /// Lines seen before that file was read, to be scanned again for its secrets.
     early: Vec<String>,
     leaks: Vec<String>,
 }
@@ -183,7 +183,7 @@ impl Guard {
         }
     }
 
-    /// Lines that leaked a secret.
+    /// Returns the lines that leaked a secret.
     pub(crate) fn leaks(&self) -> &[String] {
         &self.leaks
     }

@@ -16,11 +16,10 @@ use crate::api::ApiClient;
 use crate::process::OwnedProcess;
 use crate::secrets::{Guard, SETTINGS, Secrets};
 
-/// How long a server may take to listen.
 const START_LIMIT: Duration = Duration::from_secs(60);
-/// How long it may take to stop in order.
+/// The time between SIGTERM and SIGKILL.
 const STOP_GRACE: Duration = Duration::from_secs(15);
-/// Lines of its output that are kept for a report.
+/// The number of output lines kept for failure reports.
 const KEPT_LINES: usize = 200;
 
 /// The configuration for starting a server.
@@ -35,10 +34,7 @@ pub struct ServerSetup {
 }
 
 impl ServerSetup {
-    /// `binary` on a free port of the loopback address, with `data_dir` and the client key `key`.
-    ///
-    /// # Errors
-    /// No port is free.
+    /// Configures `binary` to run on a free loopback port, with `data_dir` and the client key `key`.
     pub fn new(binary: PathBuf, data_dir: &Path, key: &str) -> Result<Self> {
         Ok(Self {
             binary,
@@ -50,35 +46,31 @@ impl ServerSetup {
         })
     }
 
-    /// On this port instead.
     #[must_use]
     pub fn port(mut self, port: u16) -> Self {
         self.port = port;
         self
     }
 
-    /// With another program instead.
     #[must_use]
     pub fn binary(mut self, binary: PathBuf) -> Self {
         self.binary = binary;
         self
     }
 
-    /// Adds an environment variable.
     #[must_use]
     pub fn env(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
         self.variables.push((name.into(), value.into()));
         self
     }
 
-    /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, argument: impl Into<OsString>) -> Self {
         self.arguments.push(argument.into());
         self
     }
 
-    /// The secrets that it gives to the server.
+    /// Returns the secrets in this configuration.
     pub fn secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
         secrets.add("CLIENT_API_KEY", &self.key);
@@ -111,10 +103,7 @@ impl ServerSetup {
         command
     }
 
-    /// Starts it and waits until it says where it listens.
-    ///
-    /// # Errors
-    /// It ended, or did not listen within a minute; the text holds what it printed.
+    /// Starts the server and waits until it prints its address. On failure, the error includes its output.
     pub fn start(self) -> Result<ServerProcess> {
         let (process, base, log) = start(&self)?;
         Ok(ServerProcess {
@@ -125,10 +114,8 @@ impl ServerSetup {
         })
     }
 
-    /// Runs a command that should exit by itself, such as `--help` or an invalid setting.
-    ///
-    /// # Errors
-    /// It cannot be started, still runs after a minute, or complains with a secret in its words.
+    /// Runs a command that should exit by itself, such as `--help` or an invalid setting. Fails if it runs for over a
+    /// minute or leaks a secret to standard error.
     pub fn run_to_end(&self) -> Result<Ended> {
         let mut process = OwnedProcess::spawn(&mut self.command())?;
         let stdout = drain(process.child_mut().stdout.take());
@@ -147,18 +134,15 @@ impl ServerSetup {
     }
 }
 
-/// A program that ran to its end.
+/// The exit status and output of a finished process.
 #[derive(Debug)]
 pub struct Ended {
-    /// How it ended.
     pub status: ExitStatus,
-    /// All of its standard output.
     pub stdout: String,
-    /// All of its standard error.
     pub stderr: String,
 }
 
-/// A running server. Dropping it kills it, and fails if anything that it wrote held a secret.
+/// A running server. Dropping it kills the process, and panics if its output contained a secret.
 #[derive(Debug)]
 pub struct ServerProcess {
     setup: ServerSetup,
@@ -168,64 +152,48 @@ pub struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// Origin and base path, without a trailing slash.
+    /// Returns the origin and base path, without a trailing slash.
     pub fn base(&self) -> &str {
         &self.base
     }
 
-    /// Where it listens.
-    ///
-    /// # Errors
-    /// It listens on no address.
+    /// Returns the listening address.
     pub fn address(&self) -> Result<SocketAddr> {
         let authority = self.base.split('/').nth(2);
         Ok(authority.context("an http address")?.parse()?)
     }
 
-    /// A client with the server's key.
+    /// Returns an API client with the server's key.
     pub fn api(&self) -> ApiClient {
         ApiClient::new(&self.base, &self.setup.key)
     }
 
-    /// The process id.
+    /// Returns the PID.
     pub fn id(&self) -> u32 {
         self.process.id()
     }
 
-    /// The last lines of its output, both streams.
+    /// Returns the last lines of standard output and standard error.
     pub fn log(&self) -> String {
         self.log.text()
     }
 
-    /// Whether it has not ended.
-    ///
-    /// # Errors
-    /// A system call fails.
     pub fn is_running(&mut self) -> Result<bool> {
         Ok(self.process.try_wait()?.is_none())
     }
 
-    /// `kill -9`: no chance to finish anything.
-    ///
-    /// # Errors
-    /// Those of ending a process.
+    /// Kills the server with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         self.process.kill()?;
         Ok(())
     }
 
-    /// Suspends it for a while, like a sleeping machine.
-    ///
-    /// # Errors
-    /// It has ended.
+    /// Suspends the server for `time`, like a sleeping machine.
     pub fn freeze(&self, time: Duration) -> Result<()> {
         Ok(self.process.freeze(time)?)
     }
 
-    /// Starts it again on the same port and data.
-    ///
-    /// # Errors
-    /// As [`ServerSetup::start`].
+    /// Kills the server if it is running, and restarts it on the same port and data.
     pub fn start_again(&mut self) -> Result<()> {
         self.process.kill()?;
         self.log.check();
@@ -236,15 +204,12 @@ impl ServerProcess {
         Ok(())
     }
 
-    /// Changes how it is started from here on.
+    /// Changes the configuration for later restarts.
     pub fn set_up(&mut self, change: impl FnOnce(ServerSetup) -> ServerSetup) {
         self.setup = change(self.setup.clone());
     }
 
-    /// Asks it to stop (SIGTERM) and returns how it ended.
-    ///
-    /// # Errors
-    /// Those of ending a process.
+    /// Stops the server with SIGTERM and returns its exit status.
     pub fn stop(&mut self) -> Result<ExitStatus> {
         Ok(self.process.stop(STOP_GRACE)?)
     }
@@ -256,7 +221,8 @@ impl Drop for ServerProcess {
         reason = "a failed test shows what its server said"
     )]
     fn drop(&mut self) {
-        // A test that returns an error does not panic; of those that pass nobody is shown what they print.
+        // A test that returns `Err` does not panic, so always print under nextest, which hides the output of passing
+        // tests.
         let is_panicking = std::thread::panicking();
         if is_panicking || std::env::var_os("NEXTEST").is_some() {
             eprintln!("--- the server said:\n{}", self.log());
@@ -275,7 +241,7 @@ fn start(setup: &ServerSetup) -> Result<(OwnedProcess, String, Log)> {
     let log = Log::new(Guard::new(setup.secrets(), &setup.data_dir));
     let (sender, addresses) = mpsc::channel();
     let child = process.child_mut();
-    // Both hold a sender, so a failed start is reported only after its last line has been read.
+    // Both readers hold a sender, so a failed start is reported only after its last line has been read.
     log.follow(child.stdout.take(), sender.clone());
     log.follow(child.stderr.take(), sender);
     let base = listening_address(&addresses)
@@ -289,7 +255,7 @@ fn listening_address(addresses: &Receiver<String>) -> Result<String> {
         .map_err(|_| anyhow!("the server ended or did not listen within {START_LIMIT:?}"))
 }
 
-/// The last lines that a process printed, and whether any held a secret.
+/// The last output lines of a process, and the leak scanner that saw all of them.
 #[derive(Debug, Clone)]
 struct Log {
     lines: Arc<Mutex<VecDeque<String>>>,
@@ -304,7 +270,7 @@ impl Log {
         }
     }
 
-    /// Fails if a line held a secret.
+    /// Panics if a line contained a secret.
     fn check(&self) {
         let guard = self.guard.lock().unwrap_or_else(PoisonError::into_inner);
         let leaks = guard.leaks();
@@ -321,7 +287,7 @@ impl Log {
             for line in BufReader::new(pipe).lines().map_while(Result::ok) {
                 let address = line.strip_prefix("Listening on ");
                 if let Some(address) = address {
-                    // Only the first is waited for. One that listens everywhere is on loopback, too.
+                    // Only the first address is awaited. A server on 0.0.0.0 is reached through loopback.
                     let address = address.trim().replacen("//0.0.0.0:", "//127.0.0.1:", 1);
                     let _ = addresses.send(address.trim_end_matches('/').to_owned());
                 }
@@ -365,19 +331,16 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> std::thread::JoinHandle<St
     let mut pipe = pipe.expect("output is piped in command()");
     std::thread::spawn(move || {
         let mut text = String::new();
-        // What could not be read is missed by the test that looks for it.
+        // A read error leaves the text incomplete, which fails the test that checks it.
         let _ = pipe.read_to_string(&mut text);
         text
     })
 }
 
-/// A loopback port that was free a moment ago.
+/// Returns a loopback port that was free a moment ago.
 ///
 /// It is below the range that the kernel gives to outgoing connections, one of which could otherwise take the port of a
 /// server that a test has killed and is about to restart.
-///
-/// # Errors
-/// No port is free.
 pub fn free_port() -> Result<u16> {
     const PORTS: std::ops::Range<u16> = 20_000..32_000;
     let first = getrandom::u32()? as usize % PORTS.len();

@@ -7,15 +7,12 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-/// Unmounted when dropped.
+/// A mounted tmpfs, unmounted when dropped.
 #[derive(Debug)]
 pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
     /// Creates the directory `at` and mounts it with tmpfs `options`, such as `size=16m`.
-    ///
-    /// # Errors
-    /// The user is not root, or the kernel lacks an option.
     pub fn mount(at: &Path, options: &str) -> Result<Self> {
         fs::create_dir_all(at)?;
         let output = Command::new("mount")
@@ -28,9 +25,6 @@ impl SmallDisk {
     }
 
     /// Uses up the free space, and returns the file that holds it.
-    ///
-    /// # Errors
-    /// The file cannot be created.
     pub fn fill(&self) -> Result<PathBuf> {
         let path = self.0.join("filler");
         let mut file = File::create(&path)?;

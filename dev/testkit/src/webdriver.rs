@@ -16,10 +16,10 @@ use crate::console::as_text;
 const CALL_LIMIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(25);
 
-/// The key of that name among those that WebDriver gives to keys without a character.
+/// WebDriver's code point for the Delete key.
 const DELETE_KEY: &str = "\u{e017}";
 
-/// Hands over the value of an expression, once it has one, or what it threw.
+/// A script that awaits `EXPRESSION` and passes its value or exception to WebDriver's callback.
 const EVALUATE: &str = "const answer = arguments[0]; \
     (async () => (EXPRESSION))().then((value) => answer({value}), (thrown) => answer({thrown: String(thrown)}))";
 
@@ -33,7 +33,7 @@ struct Session {
 }
 
 impl Session {
-    /// Begins one with the driver at `driver`, as soon as that listens.
+    /// Waits up to `limit` for the driver at `driver` to listen, then creates a session.
     fn begin(driver: &str, limit: Duration) -> Result<Self> {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
@@ -85,7 +85,7 @@ pub(crate) struct WebDriverBrowser {
 }
 
 impl WebDriverBrowser {
-    /// Begins a session with the driver at `url`, which has `limit` to come up.
+    /// Creates a session, waiting up to `limit` for the driver at `url` to start.
     pub(crate) async fn connect(url: String, limit: Duration) -> Result<Self> {
         let session = tokio::task::spawn_blocking(move || Session::begin(&url, limit)).await??;
         Ok(Self {
@@ -93,7 +93,7 @@ impl WebDriverBrowser {
         })
     }
 
-    /// An empty window.
+    /// Opens an empty window.
     pub(crate) async fn new_tab(&self) -> Result<WebDriverTab> {
         let wishes = json!({"type": "window"});
         let opened =
@@ -104,7 +104,7 @@ impl WebDriverBrowser {
         })
     }
 
-    /// Ends the browser, but not its driver.
+    /// Closes the browser, but not its driver.
     pub(crate) async fn close(&self) -> Result<()> {
         self.with(|session| session.ask(&Method::DELETE, "", None))
             .await?;
@@ -195,7 +195,7 @@ impl WebDriverTab {
         Ok(())
     }
 
-    /// A screenshot of the viewport, as base64 PNG.
+    /// Takes a screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
         let picture = self.call(Method::GET, "/screenshot", None).await?;
         Ok(as_text(&picture))

@@ -8,8 +8,8 @@ use anyhow::Result;
 use crate::address::Address;
 use crate::server::free_port;
 
-/// Adds what makes it run for a test, with `profile` as its home. The driver starts the browser itself,
-/// and every time with nothing stored.
+/// Configures the WebDriver process with `profile` as its home directory. The driver launches the browser itself,
+/// always with empty storage.
 pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Result<Address> {
     let port = free_port()?;
     command

@@ -23,26 +23,17 @@ pub struct WorkerTab {
 }
 
 impl WorkerTab {
-    /// Opens an invite as a new device and waits until the page offers to start.
-    ///
-    /// # Errors
-    /// The page does not offer it.
+    /// Opens an invite as a new device and waits until Start is enabled.
     pub async fn open(browser: &Browser, invite_url: &str) -> Result<Self> {
         Self::new(browser.open_isolated(invite_url).await?).await
     }
 
     /// Opens an invite in a second tab of the device that `other` is on.
-    ///
-    /// # Errors
-    /// The page does not offer to start.
     pub async fn open_beside(browser: &Browser, other: &Self, invite_url: &str) -> Result<Self> {
         Self::new(browser.open_beside(&other.page, invite_url).await?).await
     }
 
-    /// Follows an invite in a tab that is open already, and waits until the page offers to start.
-    ///
-    /// # Errors
-    /// The page does not offer it.
+    /// Opens an invite in an existing tab and waits until Start is enabled.
     pub async fn follow(page: Page, invite_url: &str) -> Result<Self> {
         page.goto(invite_url).await?;
         Self::new(page).await
@@ -55,19 +46,13 @@ impl WorkerTab {
     }
 
     /// Opens an invite as a new device, presses Start, and waits until it has joined.
-    ///
-    /// # Errors
-    /// It does not join.
     pub async fn join(browser: &Browser, invite_url: &str) -> Result<Self> {
         let tab = Self::open(browser, invite_url).await?;
         tab.start().await?;
         Ok(tab)
     }
 
-    /// Waits until the page has tested its sandbox and offers to start.
-    ///
-    /// # Errors
-    /// It does not.
+    /// Waits until the sandbox self-test has passed and Start is enabled.
     pub async fn wait_for_start(&self) -> Result<()> {
         self.page
             .wait_until(
@@ -76,19 +61,13 @@ impl WorkerTab {
             .await
     }
 
-    /// Presses Start and waits until the server has let it in.
-    ///
-    /// # Errors
-    /// It does not get in.
+    /// Presses Start and waits until the worker has joined.
     pub async fn start(&self) -> Result<()> {
         self.page.click("#start").await?;
         self.wait_for_state(&["idle", "running"], LIMIT).await
     }
 
-    /// Waits until the page says one of `states`.
-    ///
-    /// # Errors
-    /// It did not within `limit`.
+    /// Waits until the page's `data-state` is one of `states`.
     pub async fn wait_for_state(&self, states: &[&str], limit: Duration) -> Result<()> {
         let states = serde_json::json!(states);
         let condition =
@@ -96,27 +75,18 @@ impl WorkerTab {
         self.page.wait_until_within(limit, &condition).await
     }
 
-    /// The state that the page reports.
-    ///
-    /// # Errors
-    /// The page is gone.
+    /// Returns the page's `data-state`.
     pub async fn state(&self) -> Result<Option<String>> {
         let state = "document.querySelector('[data-state]')?.dataset.state";
         Ok(self.page.evaluate(state).await?.as_str().map(str::to_owned))
     }
 
-    /// The refused assignments as the volunteer reads them.
-    ///
-    /// # Errors
-    /// The page has no such list.
+    /// Returns the text of the page's list of rejected assignments.
     pub async fn refusals(&self) -> Result<String> {
         self.page.text("#refusals").await
     }
 
-    /// How many shards the page says that it has done.
-    ///
-    /// # Errors
-    /// The page shows no such number.
+    /// Returns the count of completed shards that the page shows.
     pub async fn done_count(&self) -> Result<u64> {
         let text = self.page.text("#done-count").await?;
         let digits: String = text.chars().filter(char::is_ascii_digit).collect();
@@ -124,24 +94,16 @@ impl WorkerTab {
     }
 
     /// Like [`Page::check_console`], ignoring the browser's reports of blocked sandbox probes.
-    ///
-    /// # Errors
-    /// The lines that were not expected.
     pub fn check_console(&self, expected: &[&str]) -> Result<()> {
         let mut expected = expected.to_vec();
         expected.extend(BLOCKED_PROBES);
         self.page.check_console(&expected)
     }
 
-    /// Closes the tab.
-    ///
-    /// # Errors
-    /// The browser is gone.
     pub async fn close(self) -> Result<()> {
         self.page.close().await
     }
 
-    /// The tab itself.
     pub fn page(&self) -> &Page {
         &self.page
     }
