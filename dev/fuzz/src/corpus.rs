@@ -10,19 +10,16 @@ use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 
 use crate::Target;
 
-/// Lines of a file at most: all of them are put to the target in each test run.
+/// The line limit of a corpus file, because every test run replays all of it.
 const MOST_KEPT: usize = 150;
 
-/// Where the inputs of a target are kept.
+/// Returns the path of a target's corpus file.
 pub fn file(target: &Target) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("corpus");
     folder.join(target.name).with_extension("txt")
 }
 
-/// All inputs that are known to be worth trying: seeds, then kept ones.
-///
-/// # Panics
-/// If the file is damaged.
+/// Returns a target's seeds, followed by the inputs in its corpus file.
 pub fn of(target: &Target) -> Vec<Vec<u8>> {
     let kept = fs::read_to_string(file(target)).unwrap_or_default();
     let lines = kept.lines().filter(|line| !line.starts_with('#'));
@@ -30,15 +27,12 @@ pub fn of(target: &Target) -> Vec<Vec<u8>> {
     (target.seeds)().into_iter().chain(kept).collect()
 }
 
-/// An input as a line of the file.
+/// Encodes an input as a line of a corpus file.
 pub fn line(input: &[u8]) -> String {
     BASE64.encode(input)
 }
 
-/// Writes the inputs into `folder`, a file each, as the fuzzer wants them.
-///
-/// # Errors
-/// The folder cannot be written.
+/// Writes each input to its own file in `folder`, as libFuzzer expects.
 pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     for (place, input) in of(target).iter().enumerate() {
@@ -47,10 +41,7 @@ pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Adds the inputs in `folder` that are not known to those that are kept, the shortest first, up to [`MOST_KEPT`].
-///
-/// # Errors
-/// The folder cannot be read, or the file cannot be written.
+/// Appends the new inputs in `folder` to the corpus file, shortest first, up to [`MOST_KEPT`] lines.
 pub fn keep(target: &Target, folder: &Path) -> io::Result<()> {
     let known: HashSet<Vec<u8>> = of(target).into_iter().collect();
     let mut found = Vec::new();

@@ -5,7 +5,7 @@ use peak_alloc::PeakAlloc;
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
-/// Peak bytes allocated during `work`. Other threads must not allocate meanwhile.
+/// Returns the peak bytes allocated during `work`. Other threads must not allocate meanwhile.
 pub fn peak_bytes(work: impl FnOnce()) -> usize {
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();
@@ -13,19 +13,20 @@ pub fn peak_bytes(work: impl FnOnce()) -> usize {
     MEMORY.peak_usage().saturating_sub(before)
 }
 
-/// The memory that an input of `length` bytes may take. The constant part covers short inputs that stand for a lot of
+/// Returns the memory limit for an input of `length` bytes. The constant part covers short inputs that cause a lot of
 /// work, such as a misspelt word that is compared with a word list.
 pub const fn max_bytes(length: usize) -> usize {
     (16 << 20) + 400 * length
 }
 
-/// The CPU time that it may take, in microseconds. Only the fuzzer checks this; tests count instructions instead.
+/// Returns the CPU time limit for an input of `length` bytes. Only the fuzzer checks it; tests count instructions
+/// instead.
 #[cfg(feature = "engine")]
 pub const fn max_micros(length: usize) -> u64 {
     50_000 + 20 * length as u64
 }
 
-/// CPU time that this thread spends in `work`, in microseconds.
+/// Returns the CPU time that this thread spends in `work`, in microseconds.
 #[cfg(feature = "engine")]
 pub fn micros(work: impl FnOnce()) -> u64 {
     use rustix::time::{ClockId, clock_gettime};

@@ -14,31 +14,27 @@ mod targets;
 
 pub use targets::TARGETS;
 
-/// Something that reads bytes.
+/// A parser under test, with generators for its inputs.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// Names its file in `targets/` and in `corpus/`.
+    /// The stem of the target's files in `targets/` and `corpus/`.
     pub name: &'static str,
-    /// Reads an input.
+    /// Parses one input.
     pub run: fn(&[u8]),
-    /// Inputs as honest programs make them, from which others are made.
+    /// Returns realistic inputs, which mutations start from.
     pub seeds: fn() -> Vec<Vec<u8>>,
-    /// Inputs that are hard and about so many bytes long. Ten times the bytes may take ten times the effort.
+    /// Returns worst-case inputs of about the given size in bytes. Parsing effort must grow at most linearly with it.
     pub hard: fn(usize) -> Vec<Vec<u8>>,
-    /// Bytes of the largest input that is made up.
+    /// The size limit for generated inputs.
     pub max_bytes: usize,
 }
 
 impl Target {
-    /// The target of this name.
     pub fn named(name: &str) -> Option<&'static Self> {
         TARGETS.iter().find(|target| target.name == name)
     }
 
-    /// Parses an input and returns the peak memory that this took, in bytes.
-    ///
-    /// # Panics
-    /// If the target panics, or takes more memory than the input's length explains.
+    /// Parses an input and returns the peak memory used, in bytes. Panics if that exceeds [`effort::max_bytes`].
     pub fn check(&self, input: &[u8]) -> usize {
         let (name, length) = (self.name, input.len());
         let bytes = effort::peak_bytes(|| (self.run)(input));

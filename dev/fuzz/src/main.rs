@@ -7,7 +7,7 @@ use fuzz::{Target, corpus, effort};
 
 static TARGET: OnceLock<&'static Target> = OnceLock::new();
 
-/// Knows the target, and has its inputs in the folder that the fuzzer works in.
+/// Selects the target and unpacks its corpus into `FUZZ_FOLDER`. With `FUZZ_KEEP`, saves new inputs and exits instead.
 fn begin() {
     let name = std::env::var("FUZZ_TARGET").unwrap_or_default();
     let target = Target::named(&name).expect("FUZZ_TARGET names a target");

@@ -3,7 +3,7 @@
 
 use shared::rng::{ShardRandom, shard_state};
 
-/// Numbers and signs that mean something to one parser or another.
+/// Boundary numbers and special characters to splice into inputs.
 const TOKENS: [&[u8]; 24] = [
     b"0",
     b"-1",
@@ -32,7 +32,7 @@ const TOKENS: [&[u8]; 24] = [
 ];
 const MOST_CHANGES: usize = 6;
 
-/// Makes changed inputs of known ones.
+/// A seeded generator of mutated inputs.
 #[derive(Debug)]
 pub struct Mutator {
     random: ShardRandom,
@@ -40,7 +40,7 @@ pub struct Mutator {
 }
 
 impl Mutator {
-    /// Of inputs with up to `most` bytes.
+    /// Creates a mutator whose outputs have at most `most` bytes.
     pub fn new(seed: u64, most: usize) -> Self {
         Self {
             random: ShardRandom::new(shard_state(seed, 0)),
@@ -48,10 +48,7 @@ impl Mutator {
         }
     }
 
-    /// One more input.
-    ///
-    /// # Panics
-    /// If nothing is known.
+    /// Returns a mutation of one of the `known` inputs, which must not be empty.
     pub fn next(&mut self, known: &[Vec<u8>]) -> Vec<u8> {
         let mut input = known[self.below(known.len())].clone();
         for _ in 0..=self.below(MOST_CHANGES) {
@@ -66,7 +63,7 @@ impl Mutator {
         self.random.next_u32() as usize % end.max(1)
     }
 
-    /// A part of something that has so many bytes; mostly a short one.
+    /// Picks a random range within `length` bytes, usually a short one.
     fn part(&mut self, length: usize) -> std::ops::Range<usize> {
         let from = self.below(length + 1);
         let most = if self.below(4) == 0 { length } else { 8 };

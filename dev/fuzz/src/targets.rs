@@ -13,7 +13,7 @@ mod workbooks;
 
 use crate::Target;
 
-/// Everything that reads bytes of strangers.
+/// All parsers of untrusted input.
 pub static TARGETS: [Target; 10] = [
     assignments::TARGET,
     credentials::TARGET,
@@ -27,14 +27,14 @@ pub static TARGETS: [Target; 10] = [
     workbooks::TARGET,
 ];
 
-/// Whether an input also gets what takes a millisecond and hardly depends on it: each one in the tests, and one in 256
-/// under the fuzzer.
+/// Whether to also run the slow checks (about a millisecond) that hardly depend on the input: always in the tests, and
+/// for one input in 256 under the fuzzer.
 fn gets_everything(input: &[u8]) -> bool {
     let sum = || input.iter().copied().fold(0, u8::wrapping_add);
     !cfg!(feature = "engine") || sum() == 0
 }
 
-/// `piece`, numbered, until there are about so many bytes: what a parser keeps a list of.
+/// Concatenates `piece(0)`, `piece(1)`, … until the string has at least `bytes` bytes.
 fn numbered(bytes: usize, piece: impl Fn(usize) -> String) -> String {
     let mut all = String::with_capacity(bytes + 64);
     let mut number = 0;

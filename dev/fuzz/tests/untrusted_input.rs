@@ -15,14 +15,14 @@ use fuzz::{TARGETS, Target, corpus};
 const MUTATIONS: usize = 1_000;
 /// Size of the smaller worst-case input.
 const BYTES: usize = 20_000;
-/// Instructions that any input may take, and further ones for each of its bytes. Test builds are barely optimised.
+/// The instruction limit, as a constant and a per-byte part. Test builds are barely optimised.
 const MAX_INSTRUCTIONS: (u64, u64) = (200_000_000, 80_000);
-/// Below this many instructions, growth says nothing.
+/// The noise allowance when instruction counts are compared.
 const NEGLIGIBLE_INSTRUCTIONS: u64 = 8_000_000;
-/// Set in the process that runs under Valgrind.
+/// The environment variable that marks the process running under Valgrind.
 const COUNTING: &str = "COUNTING_INSTRUCTIONS";
 
-/// Memory is measured for the whole process.
+/// A lock that serialises the tests, because memory is measured for the whole process.
 static ALONE: Mutex<()> = Mutex::new(());
 
 #[test]
@@ -60,7 +60,7 @@ fn ten_times_the_input_takes_ten_times_the_memory() {
     }
 }
 
-/// Each target's worst-case inputs with their index, at [`BYTES`] and at ten times that.
+/// Returns each target's worst-case inputs with their index, at [`BYTES`] and at ten times that.
 fn worst_cases() -> impl Iterator<Item = (&'static Target, usize, [Vec<u8>; 2])> {
     TARGETS.iter().flat_map(|target| {
         let pairs = (target.hard)(BYTES)

@@ -20,7 +20,7 @@ use shared::wire::{
 use super::numbered;
 use crate::Target;
 
-/// Frames, each with its length in front as two bytes, the lowest first.
+/// Input: a sequence of frames, each prefixed with its length as a little-endian `u16`.
 pub(super) const TARGET: Target = Target {
     name: "assignments",
     run,
@@ -29,7 +29,7 @@ pub(super) const TARGET: Target = Target {
     max_bytes: 4 * 1024,
 };
 
-/// Leaves that were signed for the worker and the session below, and others.
+/// The golden envelope vectors. The valid ones are signed for the worker and session below.
 static SIGNED: LazyLock<Value> = LazyLock::new(|| {
     let vectors = include_str!("../../../../shared/testdata/envelope.json");
     serde_json::from_str(vectors).expect("golden vectors")
@@ -43,7 +43,7 @@ static LEAVES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     cases.map(|case| bytes(&case["leaf"])).collect()
 });
 const SESSION: SessionId = SessionId::from_bytes([0x5e; 16]);
-/// Every random value, and so the challenge that the signed time answers.
+/// The fixed output of the random source, which matches the challenge in the signed time vector.
 const DRAWN: [u8; 16] = [7; 16];
 
 fn now() -> Reading {
@@ -134,7 +134,7 @@ fn joined(messages: &[ToWorker]) -> Vec<u8> {
     framed.collect()
 }
 
-/// What comes before any work: the session, and the time.
+/// Returns the messages that precede any assignment: the welcome and the signed time.
 fn welcome() -> Vec<ToWorker> {
     let welcome = Welcome {
         session: SESSION,
@@ -186,7 +186,7 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 fn hard(bytes: usize) -> Vec<Vec<u8>> {
-    // Frames of more than 64 KiB are cut here, and refused.
+    // A frame over 64 KiB would overflow the length prefix, and be truncated and rejected.
     let bytes = bytes.min(60_000);
     let root = |root: String| SignedLeaf {
         leaf: vec![0; 9],

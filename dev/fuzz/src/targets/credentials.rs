@@ -5,7 +5,7 @@ use server::fuzzing;
 use super::owned;
 use crate::Target;
 
-/// Read as each of them, and as the claims of an invite that was signed.
+/// Input: parsed as each kind of credential, and as the claims of a validly signed invite.
 pub(super) const TARGET: Target = Target {
     name: "credentials",
     run,

@@ -5,7 +5,7 @@ use shared::sse::Parser;
 use super::owned;
 use crate::Target;
 
-/// The first byte says where the rest is cut.
+/// Input: one byte that gives the split position, then the stream.
 pub(super) const TARGET: Target = Target {
     name: "events",
     run,

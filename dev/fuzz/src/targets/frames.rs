@@ -136,7 +136,7 @@ fn hard(bytes: usize) -> Vec<Vec<u8>> {
         object(numbered(bytes, |_| "\"x\":1,".into())),
     ];
     let mut frames: Vec<_> = values.map(|value| results([returned(&value)])).into();
-    // A few bytes each in a frame, and many in memory.
+    // Empty rows take a few bytes each on the wire, but many in memory.
     let row = ShardResult {
         value: None,
         ..returned("")

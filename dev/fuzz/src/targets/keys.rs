@@ -18,7 +18,7 @@ pub(super) const TARGET: Target = Target {
 };
 
 const KEY: &str = "000102030405060708090a0b0c0d0e0f";
-/// A public key of 96 bits: it is read to its end like any other, without the arithmetic of a long one.
+/// A 96-bit RSA public key, which exercises the whole parser without the cost of big-number arithmetic.
 const SHORT_KEY: &str = "MCgwDQYJKoZIhvcNAQEBBQADFwAwFAINALwKKN8HYuWc5ayTLwIDAQAB";
 
 fn run(input: &[u8]) {
@@ -34,7 +34,7 @@ fn run(input: &[u8]) {
     }
     if let Some(bytes) = &bytes {
         let words = mnemonic::to_words(&mnemonic::to_base64url(bytes));
-        // A text of hex digits alone is hex, so some keys in base64url are not what they were.
+        // Base64url that happens to contain only hex digits is parsed as hex, so the bytes need not round-trip.
         if let Ok(words) = words {
             assert!(mnemonic::from_words(&words).is_ok());
         }
@@ -45,7 +45,7 @@ fn run(input: &[u8]) {
     assert_eq!(ClientKey::new(KEY).accepts(text), is_key, "{text:?}");
 }
 
-/// Whether a text is refused for a word, which is then compared with each of the list.
+/// Whether the mnemonic has an unknown word, which triggers the slow search for a spelling suggestion.
 fn has_suggestion(text: &str) -> bool {
     let is_unknown = |word: &str| {
         let word = word.to_lowercase();

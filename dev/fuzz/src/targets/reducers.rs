@@ -11,7 +11,7 @@ use shared::wire::{ResultStatus, ShardResult};
 use super::{numbered, owned};
 use crate::Target;
 
-/// The first line is what a request says, each other one a result.
+/// Input: a reducer specification on the first line, then one result per line.
 pub(super) const TARGET: Target = Target {
     name: "reducers",
     run,
@@ -20,7 +20,7 @@ pub(super) const TARGET: Target = Target {
     max_bytes: 4 * 1024,
 };
 
-/// One of each kind, as it is without parameters.
+/// Returns one reducer of each type, with typical parameters.
 pub(super) fn usual() -> &'static [Reducer] {
     static USUAL: LazyLock<Vec<Reducer>> = LazyLock::new(|| {
         let asked = names().into_iter().map(|name| {
@@ -33,7 +33,7 @@ pub(super) fn usual() -> &'static [Reducer] {
     &USUAL
 }
 
-/// Folds results, whose order must not matter; what one reducer refuses leaves its state as it was.
+/// Folds results, and asserts that their order does not matter and that a rejected result leaves the state unchanged.
 pub(super) fn fold(reducer: &Reducer, results: &[ShardResult]) {
     let is_short = results.len() < 16;
     let folded = |results: &mut dyn Iterator<Item = &ShardResult>| {
@@ -54,7 +54,7 @@ pub(super) fn fold(reducer: &Reducer, results: &[ShardResult]) {
     let _ = reducer.aggregate(&state);
     let stored = postcard::to_stdvec(&state).expect("states can be written");
     assert!(stored.len() <= reducer.max_bytes().max(MAX_REDUCER_STATE_BYTES));
-    // A sum with no digit may be equal to itself in other words, but never read as another.
+    // Compare states rather than bytes: a zero sum may have several encodings.
     let read: ReducerState = postcard::from_bytes(&stored).expect("states can be read");
     assert_eq!(read, state);
 }

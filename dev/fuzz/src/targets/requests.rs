@@ -5,7 +5,7 @@ use server::fuzzing;
 use super::{numbered, owned};
 use crate::Target;
 
-/// Headers, an empty line, and the body.
+/// Input: headers, an empty line, and the body.
 pub(super) const TARGET: Target = Target {
     name: "requests",
     run,

@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use super::{numbered, owned};
 use crate::Target;
 
-/// The first line is the query of the request.
+/// Input: the request's query string on the first line, then the file.
 pub(super) const TARGET: Target = Target {
     name: "tables",
     run,
@@ -21,11 +21,11 @@ pub(super) const TARGET: Target = Target {
 };
 
 thread_local! {
-    /// Has one input after the other.
+    /// An in-memory file, reused for every input.
     static FILE: File = memfd_create("input", MemfdFlags::CLOEXEC).expect("memory is a file").into();
 }
 
-/// Looks at each item, and keeps none.
+/// A sink that checks and counts items without storing them.
 struct Checked(u64);
 
 impl Sink for Checked {
@@ -38,7 +38,7 @@ impl Sink for Checked {
     }
 }
 
-/// Reads a file with the options of a query.
+/// Parses a file with the options in a query string.
 pub(super) fn read(query: &str, bytes: &[u8]) {
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let Ok(options) = Options::from_query(pairs, 64 * 1024) else {

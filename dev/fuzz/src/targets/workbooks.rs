@@ -8,8 +8,8 @@ use zip::write::SimpleFileOptions;
 use super::{numbered, owned, tables};
 use crate::Target;
 
-/// Rows of a sheet, texts that cells share, and formats, as XML with a zero byte between. What is no such thing is taken
-/// for the file itself.
+/// Input: the XML of sheet rows, shared strings and styles, separated by NUL bytes. An input that does not start with
+/// `<` is used as the whole file.
 pub(super) const TARGET: Target = Target {
     name: "workbooks",
     run,

@@ -13,7 +13,7 @@ use super::SIGNED;
 pub(super) static KEYS: LazyLock<KeyRing> =
     LazyLock::new(|| KeyRing::new(VerifyingKey::insecure_for_tests()));
 
-/// The header of a token that names the real key, and the one that names this key.
+/// The encoded token headers for the real key and for the insecure test key.
 static HEADERS: LazyLock<[String; 2]> = LazyLock::new(|| {
     let root = SIGNED["cases"][0]["root"].as_str().expect("a token");
     let (real, _) = root.split_once('.').expect("a token");
@@ -27,7 +27,7 @@ static HEADERS: LazyLock<[String; 2]> = LazyLock::new(|| {
     ]
 });
 
-/// A frame in which what names the real key is signed with this one.
+/// Re-signs a frame's token with the insecure test key, if its header names the real key.
 pub(super) fn frame(frame: &[u8]) -> Vec<u8> {
     let Ok(mut message) = wire::decode(frame, usize::MAX) else {
         return frame.to_vec();
