@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::pattern::{self, Faults, Known};
 
-/// Headers that every answer has (`docs/API.md`).
+/// Headers that every response has (`docs/API.md`).
 const ALWAYS: [(&str, &str); 10] = [
     ("x-content-type-options", "nosniff"),
     ("x-frame-options", "SAMEORIGIN"),
@@ -23,7 +23,7 @@ const ALWAYS: [(&str, &str); 10] = [
     ("x-xss-protection", "0"),
 ];
 
-/// Headers that an answer has or has not by what it is.
+/// Headers that only some responses may have.
 const SOMETIMES: [&str; 12] = [
     "content-type",
     "location",
@@ -39,34 +39,34 @@ const SOMETIMES: [&str; 12] = [
     "access-control-allow-credentials",
 ];
 
-/// Whether the contract speaks of a header.
+/// Whether the contract covers this header.
 pub(crate) fn is_of_the_contract(header: &str) -> bool {
     SOMETIMES.contains(&header) || ALWAYS.iter().any(|(name, _)| *name == header)
 }
 
-/// What came: an HTTP answer, or what a program printed or a picture shows (status 0).
+/// An HTTP response, or (with status 0) program output or decoded data.
 #[derive(Debug, Clone)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) headers: BTreeMap<String, String>,
-    /// A text where it is not JSON.
+    /// The JSON body, or a string if it is not JSON.
     pub(crate) body: Value,
 }
 
-/// What it must be.
+/// The expected response.
 #[derive(Debug, Clone)]
 pub(crate) struct Expect {
     pub(crate) status: u16,
     /// Pattern of the body.
     pub(crate) body: Value,
-    /// Patterns of headers beside those that every answer has.
+    /// Patterns of headers in addition to [`ALWAYS`].
     pub(crate) headers: BTreeMap<String, String>,
-    /// It came over HTTP.
+    /// Whether this is an HTTP response, whose headers are checked.
     pub(crate) is_http: bool,
 }
 
 impl Expect {
-    /// Whether a member, named like `body/workers/0/draining`, is there only at times.
+    /// Whether the field at a path such as `body/workers/0/draining` is optional.
     pub(crate) fn may_lack(&self, member: &str) -> bool {
         let place = member.strip_prefix("body");
         let Some((parent, name)) = place.and_then(|place| place.rsplit_once('/')) else {
@@ -85,34 +85,33 @@ impl Expect {
         }
     }
 
-    /// JSON.
     pub(crate) fn json(status: u16, body: Value) -> Self {
         Self::with_type(status, body, "application/json")
     }
 
-    /// A refusal with this text: `error`, and beside it the members of a problem document.
+    /// Expects an error response with this message in `error`, plus the problem document fields.
     pub(crate) fn error(status: u16, text: &str) -> Self {
         Self::json(status, problem(status, text))
     }
 
-    /// What a person can do about a refusal.
+    /// Adds the `hint` field to an expected error.
     pub(crate) fn hint(mut self, text: &str) -> Self {
         self.body["hint"] = text.into();
         self
     }
 
-    /// A page.
+    /// Expects an HTML page.
     pub(crate) fn page() -> Self {
         let body = json!("<like (?s)<!(?:doctype|DOCTYPE) html>.*</html>\\s*>");
         Self::with_type(200, body, "text/html; charset=utf-8")
     }
 
-    /// A plain text.
+    /// Expects a plain-text response.
     pub(crate) fn text(status: u16, body: &str) -> Self {
         Self::with_type(status, json!(body), "text/plain; charset=utf-8")
     }
 
-    /// A redirect.
+    /// Expects a 302 redirect.
     pub(crate) fn found(location: &str) -> Self {
         Self {
             status: 302,
@@ -122,7 +121,7 @@ impl Expect {
         }
     }
 
-    /// What did not come over HTTP.
+    /// Expects a value that is not an HTTP response, such as program output.
     pub(crate) fn seen(body: Value) -> Self {
         Self {
             status: 0,
@@ -132,19 +131,18 @@ impl Expect {
         }
     }
 
-    /// With a header more.
     pub(crate) fn header(mut self, name: &str, pattern: &str) -> Self {
         self.headers.insert(name.into(), pattern.into());
         self
     }
 
-    /// Without the body, as for HEAD.
+    /// Expects an empty body, as for HEAD.
     pub(crate) fn bodiless(mut self) -> Self {
         self.body = json!("");
         self
     }
 
-    /// What is wrong with an answer.
+    /// Returns the differences between a response and this expectation.
     pub(crate) fn judge(&self, answer: &Answer, known: &Known) -> Faults {
         let mut known = known.clone();
         pattern::remember(&self.body, &answer.body, &mut known);
@@ -171,7 +169,7 @@ impl Expect {
     }
 }
 
-/// A refusal's body.
+/// Returns the pattern of an error body.
 fn problem(status: u16, text: &str) -> Value {
     json!({
         "error": text, "+type": "<like urn:cluster:problem:[a-z-]+>", "+title": "<like [A-Z][A-Za-z ]+>",

@@ -12,25 +12,25 @@ use crate::record::Recorded;
 
 const DROPPED: &str = "is dropped";
 
-/// What came of it.
+/// Statistics of a mutation run.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
     pub(crate) answers: usize,
     pub(crate) fields: usize,
     pub(crate) mutations: usize,
-    /// Fields whose every small change is noticed.
+    /// The number of fields for which every mutation was detected.
     pub(crate) pinned: usize,
-    /// Fields and changes that nobody noticed.
+    /// Descriptions of the undetected kinds of mutation.
     pub(crate) survivors: Vec<String>,
 }
 
-/// A kind of change, and the changes of that kind: one of them must be noticed.
+/// A kind of mutation with its variants, of which at least one must be detected.
 struct Change {
     what: &'static str,
     answers: Vec<Answer>,
 }
 
-/// Mutates all of them.
+/// Mutates every field of every recorded response.
 pub(crate) fn every_field(recorded: &[Recorded]) -> Figures {
     let mut figures = Figures {
         answers: recorded.len(),
@@ -136,7 +136,7 @@ fn changed(what: &'static str, answers: Vec<Answer>) -> Change {
     Change { what, answers }
 }
 
-/// Names of members, or positions of elements, as a JSON pointer has them.
+/// Returns an object's keys or an array's indices, escaped as JSON pointer segments.
 fn inner(value: &Value) -> Box<dyn Iterator<Item = String> + '_> {
     match value {
         Value::Object(members) => {
@@ -150,7 +150,7 @@ fn inner(value: &Value) -> Box<dyn Iterator<Item = String> + '_> {
     }
 }
 
-/// The body without what is at `place`; `None` for the body itself.
+/// Returns the body without the value at the JSON pointer `place`; `None` for the root.
 fn without(body: &Value, place: &str) -> Option<Value> {
     let (parent, name) = place.rsplit_once('/')?;
     let mut body = body.clone();
@@ -166,7 +166,7 @@ fn without(body: &Value, place: &str) -> Option<Value> {
     Some(body)
 }
 
-/// Values in place of one, by how they differ.
+/// Returns replacements for a value, grouped by kind of mutation.
 fn other_values(value: &Value) -> Vec<(&'static str, Vec<Value>)> {
     let mut values = match value {
         Value::Null => vec![("is no longer null", vec![json!(0)])],
@@ -209,7 +209,7 @@ fn other_values(value: &Value) -> Vec<(&'static str, Vec<Value>)> {
     values
 }
 
-/// The text with one character more, and none.
+/// Returns two different strings: `text` with a character appended, and an empty one (`~~` if `text` is empty).
 fn other_texts(text: &str) -> [String; 2] {
     let none = if text.is_empty() { "~~" } else { "" };
     [format!("{text}~"), none.into()]

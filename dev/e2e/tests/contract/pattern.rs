@@ -26,18 +26,18 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde_json::{Map, Value};
 
-/// Values that were seen in earlier answers, by name.
+/// Values captured from earlier responses, by name.
 pub(crate) type Known = BTreeMap<String, Value>;
 
 thread_local! {
-    /// Compiled once: mutation asks for each of them a thousand times.
+    /// A cache of compiled regexes: mutation testing uses each about a thousand times.
     static EXPRESSIONS: RefCell<BTreeMap<String, Regex>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// Where a value differs from its pattern, and how.
+/// Messages that say where and how a value differs from its pattern.
 pub(crate) type Faults = Vec<String>;
 
-/// Adds to `known` what the pattern wants remembered of `value`, as far as it is there.
+/// Adds the pattern's `<NAME := KIND>` captures to `known`, for the parts that `value` has.
 pub(crate) fn remember(pattern: &Value, value: &Value, known: &mut Known) {
     match (pattern, value) {
         (Value::String(text), _) => {
@@ -61,7 +61,7 @@ pub(crate) fn remember(pattern: &Value, value: &Value, known: &mut Known) {
     }
 }
 
-/// Compares; every difference is a fault at `path`.
+/// Compares `value` with `pattern`, and appends a message prefixed with `path` for each difference.
 pub(crate) fn compare(
     path: &str,
     pattern: &Value,
@@ -148,12 +148,12 @@ fn compare_array(
     }
 }
 
-/// The name of a member without what the table says of it.
+/// Strips the `+` and `?` markers from a field name.
 fn bare(name: &str) -> &str {
     name.trim_start_matches('+').trim_end_matches('?')
 }
 
-/// What stands between the brackets.
+/// Returns the text between the angle brackets.
 fn kind_of(text: &str) -> Option<&str> {
     text.strip_prefix('<')?.strip_suffix('>')
 }
@@ -210,7 +210,7 @@ fn matches(expression: &str, value: &Value) -> bool {
     })
 }
 
-/// The value that a text with names stands for: the value itself where the text is a name alone.
+/// Substitutes captured values. A string that is just `{name}` yields the value itself, with its JSON type.
 fn filled_in(text: &str, known: &Known) -> Value {
     let alone = text
         .strip_prefix('{')
@@ -221,7 +221,7 @@ fn filled_in(text: &str, known: &Known) -> Value {
     }
 }
 
-/// The text with every `{name}` that is known replaced.
+/// Replaces each known `{name}` in `text`.
 pub(crate) fn text_filled_in(text: &str, known: &Known) -> String {
     let mut text = text.to_owned();
     for (name, value) in known {

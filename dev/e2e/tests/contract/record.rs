@@ -15,11 +15,11 @@ use crate::pattern::{Known, remember, text_filled_in};
 use crate::row::{Act, Ask, Row, Stage};
 use crate::worker::{Device, Worker};
 
-/// How long an answer may take to become what is waited for.
+/// The polling timeout of a row that waits for a value.
 const UNTIL_LIMIT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
 
-/// An answer with what it must be, and with what was known when it came.
+/// A response, its expectation, and the values captured before it.
 #[derive(Debug)]
 pub(crate) struct Recorded {
     pub(crate) place: String,
@@ -28,7 +28,7 @@ pub(crate) struct Recorded {
     pub(crate) known: Known,
 }
 
-/// Plays one stage.
+/// Runs a stage's rows against a new server.
 pub(crate) async fn stage(stage: Stage) -> Result<Vec<Recorded>> {
     let mut player = Player::start(&stage).await?;
     let mut recorded = Vec::new();
@@ -150,7 +150,7 @@ impl Player {
         self.workers.remove(name).context("it has joined")
     }
 
-    /// The reason is recorded where it is not let in.
+    /// Joins a worker, and returns `"welcome"` or the reason for its rejection.
     async fn join(&mut self, name: &'static str, invite: &str, device: &Device) -> Result<Answer> {
         let invite = text_filled_in(invite, &self.known);
         let base = self.server.base();
@@ -197,7 +197,7 @@ impl Player {
                 return Ok(answer);
             };
             let is_there = answer.body.pointer(pointer) == Some(value);
-            // An answer that never becomes what it must be is judged as it is.
+            // On timeout, return the last response so that the comparison reports the mismatch.
             if is_there || Instant::now() > deadline {
                 return Ok(answer);
             }
@@ -245,8 +245,8 @@ fn shown(body: Value) -> Answer {
     }
 }
 
-/// Whether a job is seen while it waits or runs is a matter of time: of several states that are
-/// shown, two lines each, the last is kept.
+/// Keeps only the last of consecutive two-line status blocks, because which intermediate states appear depends on
+/// timing.
 fn without_passing_states(mut lines: Vec<&str>) -> Vec<&str> {
     let is_state = |line: &&str| line.starts_with("Status: ");
     while let Some(first) = lines.iter().position(is_state)
@@ -257,7 +257,7 @@ fn without_passing_states(mut lines: Vec<&str>) -> Vec<&str> {
     lines
 }
 
-/// What a server says that is started with this setting; it must end.
+/// Starts a server with an invalid setting, and returns its exit code and standard error.
 fn refused(name: &str, value: &str) -> Result<Answer> {
     let data = TempDir::with_prefix("cluster-contract-")?;
     let setup = ServerSetup::new(
@@ -272,7 +272,7 @@ fn refused(name: &str, value: &str) -> Result<Answer> {
     })))
 }
 
-/// The brackets of a setting in `--help`, in one line.
+/// Returns a setting's bracketed description from `--help`, on one line.
 fn help(name: &str) -> Result<Answer> {
     let output = Command::new(artifacts::program("cluster-server")?)
         .env_clear()

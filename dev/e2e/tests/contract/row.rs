@@ -8,17 +8,17 @@ use crate::answer::Expect;
 use crate::pattern::Known;
 use crate::worker::Device;
 
-/// A request.
+/// An HTTP request.
 #[derive(Debug, Clone)]
 pub(crate) struct Ask {
     pub(crate) method: &'static str,
-    /// Below the server's base path.
+    /// The path, relative to the server's base path.
     pub(crate) path: String,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
-    /// Sends the client key as a bearer.
+    /// Whether to send the client key as a bearer token.
     pub(crate) has_key: bool,
-    /// From the root of the server instead of its base path.
+    /// Whether `path` is relative to the server's root instead.
     pub(crate) at_root: bool,
 }
 
@@ -34,72 +34,69 @@ impl Ask {
         }
     }
 
-    /// With another method.
     pub(crate) fn method(mut self, method: &'static str) -> Self {
         self.method = method;
         self
     }
 
-    /// Without the client key.
+    /// Omits the client key.
     pub(crate) fn anonymous(mut self) -> Self {
         self.has_key = false;
         self
     }
 
-    /// From the root of the server.
+    /// Makes the path relative to the server's root.
     pub(crate) fn at_root(mut self) -> Self {
         self.at_root = true;
         self
     }
 
-    /// With a header.
     pub(crate) fn header(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.into(), value.into()));
         self
     }
 
-    /// With these bytes as body.
     pub(crate) fn body(mut self, body: impl Into<Vec<u8>>) -> Self {
         self.body = body.into();
         self
     }
 }
 
-/// `GET path` with the client key.
+/// Builds `GET path` with the client key.
 pub(crate) fn get(path: &str) -> Ask {
     Ask::new("GET", path)
 }
 
-/// `POST path` with the client key and a JSON body.
+/// Builds `POST path` with the client key and a JSON body.
 pub(crate) fn post(path: &str, body: &Value) -> Ask {
     Ask::new("POST", path)
         .header("content-type", "application/json")
         .body(body.to_string())
 }
 
-/// What a row does.
+/// The action of a row.
 #[derive(Debug, Clone)]
 pub(crate) enum Act {
-    /// Asks once, or until the answer has this value at this place (a JSON pointer).
+    /// Sends a request once, or repeats it until the body has the value at the JSON pointer.
     Ask {
         ask: Box<Ask>,
         until: Option<(&'static str, Value)>,
     },
-    /// Asks this often and records nothing.
+    /// Sends a request this many times and records nothing.
     Repeat(Box<Ask>, usize),
-    /// Decodes what is remembered; what it shows is recorded.
+    /// Computes a value from earlier captures and records it.
     Decode(fn(&Known) -> Value),
     /// Runs `cluster` with these arguments.
     Run(Vec<String>),
-    /// Starts another server with a setting that it must refuse.
+    /// Starts another server with a setting that it must reject.
     Refuse(&'static str, String),
-    /// Reads of `cluster-server --help` what is said of a setting.
+    /// Reads a setting's description from `cluster-server --help`.
     Help(&'static str),
-    /// Opens a worker's socket and says hello as this worker, with this invite.
+    /// Connects a worker with this name, invite and device.
     Join(&'static str, &'static str, Device),
-    /// The worker leaves.
+    /// Makes the named worker leave.
     Leave(&'static str),
-    /// The worker sends the results that it has held back.
+    /// Makes the named worker send the results that it has held back.
     Release(&'static str),
     /// Moves the expiry of every invite into the past, in the server's database.
     ExpireInvites,
@@ -107,16 +104,16 @@ pub(crate) enum Act {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Row {
-    /// Chapter and section of the contract, by which the files of the table are ordered.
+    /// The section number in the contract.
     pub(crate) section: &'static str,
-    /// The sentence.
+    /// The behaviour that the row checks.
     pub(crate) claim: String,
     pub(crate) act: Act,
-    /// `None` for what only prepares the next rows.
+    /// `None` for a setup step.
     pub(crate) expect: Option<Expect>,
 }
 
-/// A request and its answer.
+/// Builds a row from a request and its expected response.
 pub(crate) fn row(section: &'static str, claim: &str, ask: Ask, expect: Expect) -> Row {
     Row {
         section,
@@ -129,7 +126,7 @@ pub(crate) fn row(section: &'static str, claim: &str, ask: Ask, expect: Expect) 
     }
 }
 
-/// Something that happens, and what is seen of it.
+/// Builds a row from any action and its expected outcome.
 pub(crate) fn seen(section: &'static str, claim: &str, act: Act, expect: Expect) -> Row {
     Row {
         section,
@@ -139,7 +136,7 @@ pub(crate) fn seen(section: &'static str, claim: &str, act: Act, expect: Expect)
     }
 }
 
-/// Something that happens between two questions.
+/// Builds a setup row that checks nothing.
 pub(crate) fn step(claim: &str, act: Act) -> Row {
     Row {
         section: "",
@@ -150,7 +147,7 @@ pub(crate) fn step(claim: &str, act: Act) -> Row {
 }
 
 impl Row {
-    /// Asks again until the answer has `value` at `pointer`.
+    /// Repeats the request until the response has `value` at `pointer`.
     pub(crate) fn until(mut self, pointer: &'static str, value: impl Into<Value>) -> Self {
         if let Act::Ask { until, .. } = &mut self.act {
             *until = Some((pointer, value.into()));
@@ -159,11 +156,11 @@ impl Row {
     }
 }
 
-/// Rows that are put to one server, in order.
+/// Rows that run in order against one server.
 #[derive(Debug)]
 pub(crate) struct Stage {
     pub(crate) name: &'static str,
-    /// Its settings.
+    /// The server's environment variables.
     pub(crate) settings: Vec<(&'static str, String)>,
     pub(crate) rows: Vec<Row>,
 }

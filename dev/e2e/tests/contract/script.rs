@@ -2,15 +2,15 @@
 
 /// Returns its args.
 pub(crate) const ECHO: &str = "return args";
-/// Returns what `sum` adds up.
+/// Returns fields for the `sum` reducer.
 pub(crate) const HITS: &str = "return {hits: __BRAIN__.shardId, samples: __BRAIN__.units}";
-/// As [`HITS`], but only the first two shards end before they are told to.
+/// Like [`HITS`], but shards after the first two are held until released.
 pub(crate) const HALF: &str = "if (__BRAIN__.shardId > 1) await word(); return {hits: __BRAIN__.shardId, samples: __BRAIN__.units}";
-/// Does not end before it is told to.
+/// Is held until released.
 pub(crate) const HELD: &str = "await word()";
-/// Returns a falling value.
+/// Returns a value that decreases with the shard index.
 pub(crate) const VALUES: &str = "return {value: 7 - (globalThis.__BRAIN__?.shardId ?? 0)}";
-/// Returns no number.
+/// Returns a string where a number is expected.
 pub(crate) const TEXTS: &str = "return {hits: '5'}";
 /// Prints and returns.
 pub(crate) const LOGS: &str =
@@ -19,7 +19,7 @@ pub(crate) const LOGS: &str =
 pub(crate) const NOTHING: &str = "args.seen = true";
 /// Throws.
 pub(crate) const THROWS: &str = "throw new Error('boom')";
-/// Runs into its limit.
+/// Times out.
 pub(crate) const ENDLESS: &str = "for (;;);";
-/// Takes its executor with it.
+/// Terminates its own executor.
 pub(crate) const BREAKS: &str = "close(); await new Promise(() => {})";

@@ -22,10 +22,9 @@ mod tokens;
 
 use crate::row::{Act, Stage};
 
-/// Key of the clients: 32 hexadecimal digits, so that it has other forms too.
+/// The client key. It is hex, so it also has base64url and mnemonic forms.
 pub(crate) const KEY: &str = "0123456789abcdef0123456789abcdef";
 
-/// All of it.
 pub(crate) fn stages() -> Vec<Stage> {
     let mut stages = vec![
         paths::stage(),
@@ -57,7 +56,7 @@ pub(crate) fn stages() -> Vec<Stage> {
     stages
 }
 
-/// Section 3: all answers of the API tell how the caller stands.
+/// Section 3: expects the rate limit headers on every API response.
 fn expect_rate_headers(stage: &mut Stage) {
     for row in &mut stage.rows {
         let (Act::Ask { ask, .. }, Some(expect)) = (&row.act, &mut row.expect) else {

@@ -31,7 +31,7 @@ type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
 const MAX_FRAME_BYTES: usize = 4 * 1024 * 1024;
 
-/// What a worker says of its device.
+/// The device details in a worker's hello.
 #[derive(Debug, Clone)]
 pub(crate) struct Device {
     pub(crate) slots: u16,
@@ -39,7 +39,7 @@ pub(crate) struct Device {
 }
 
 impl Device {
-    /// A device that tells nothing but its slots.
+    /// Returns a device that reports only its slots.
     pub(crate) fn of_slots(slots: u16) -> Self {
         Self {
             slots,
@@ -54,7 +54,7 @@ enum Order {
     Leave,
 }
 
-/// A worker that has joined; it works until it is told to leave.
+/// A joined worker, which runs until told to leave.
 #[derive(Debug)]
 pub(crate) struct Worker {
     orders: mpsc::Sender<Order>,
@@ -62,7 +62,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Joins; why it is not let in, otherwise.
+    /// Connects and sends a hello. The inner error is the server's reason for rejecting it.
     pub(crate) async fn join(
         base: &str,
         signing_key: &str,
@@ -96,7 +96,7 @@ impl Worker {
         }))
     }
 
-    /// Sends what it has held back.
+    /// Sends the held results.
     pub(crate) async fn release(&self) -> Result<()> {
         Ok(self.orders.send(Order::Release).await?)
     }
@@ -138,7 +138,7 @@ fn hello(invite: &str, name: &str, device: &Device) -> Result<Hello> {
 struct Link {
     socket: Socket,
     keys: KeyRing,
-    /// Code and args; each comes once.
+    /// Job code and args by hash. The server sends each only once.
     contents: Contents,
     held: Vec<ResultBatch>,
 }
@@ -212,7 +212,7 @@ impl Link {
     }
 }
 
-/// The results of a leaf: those to be sent at once, and those to be held back.
+/// Returns the results of an assignment batch: those to send now, and those to hold.
 fn results(leaf: &AssignLeaf, contents: &Contents) -> (Vec<ResultRow>, Vec<ResultRow>) {
     let (mut ready, mut held) = (Vec::new(), Vec::new());
     let mut index = 0;
@@ -243,7 +243,7 @@ fn outcome(job: &LeafJob, shard: ShardIndex, contents: &Contents) -> (ShardResul
     (ran(code, text_of(task.args), shard.0, units), is_held)
 }
 
-/// What a script of the table comes to.
+/// Returns the canned result of one of the table's scripts.
 fn ran(code: &str, args: &str, shard: u64, units: u64) -> ShardResult {
     match code {
         script::ECHO => returned(args.into()),

@@ -41,7 +41,7 @@ fn a_clean_debian_builds_from_a_clone() -> Result<()> {
     Ok(())
 }
 
-/// The compiler, and the crates that it needs.
+/// Copies the host's Rust toolchain and crate registry to the machine.
 fn bring_toolchain(vps: &Vps) -> Result<()> {
     let sysroot = said(Command::new("rustc").args(["--print", "sysroot"]))?;
     let cargo_home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
@@ -57,9 +57,9 @@ fn bring_toolchain(vps: &Vps) -> Result<()> {
     Ok(())
 }
 
-/// This commit, which the operator has cloned from elsewhere.
+/// Clones the current commit on the machine.
 fn bring_clone(vps: &Vps) -> Result<()> {
-    // git does not find its way into the machine.
+    // git cannot work through the machine's `/proc/<pid>/root` path, so clone on the host and copy.
     let origin = tempfile::tempdir()?;
     let mut clone = Command::new("git");
     clone.args(["clone", "--quiet", "--bare"]);
@@ -76,7 +76,7 @@ fn copy(vps: &Vps, from: &Path, to: &str) -> Result<()> {
     said(copy.arg("--recursive").arg(from).arg(vps.machine.file(to))).map(|_| ())
 }
 
-/// What a program of this machine prints.
+/// Runs a command on the host and returns its standard output.
 fn said(command: &mut Command) -> Result<String> {
     let output = command.output()?;
     ensure!(output.status.success(), "{command:?}: {output:?}");

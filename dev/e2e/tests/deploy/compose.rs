@@ -10,10 +10,10 @@ use testkit::process::OwnedProcess;
 use testkit::{ServerSetup, artifacts};
 
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
-/// Over plain http, as nobody gives this machine a certificate.
+/// Plain HTTP, because the test machine cannot get a certificate.
 const DOMAIN: &str = "http://grid.test";
 
-/// The command of the service `caddy`, its variable filled in.
+/// Returns the command of the `caddy` service, with `DOMAIN` substituted.
 fn command() -> Vec<String> {
     let text = fs::read_to_string(artifacts::root().join("deploy/compose.yaml")).unwrap();
     let (_, caddy) = text.split_once("\n  caddy:\n").expect("the service");
@@ -38,7 +38,7 @@ fn what_compose_starts_needs_no_file_system_that_it_may_not_write() {
         let setup = ServerSetup::new(program, data.path(), KEY).unwrap();
         let _server = setup.port(8080).env("TRUST_PROXY", "1").start().unwrap();
 
-        // As `read_only`, with `tmpfs` and the volume of certificates.
+        // Imitate `read_only`, with the `tmpfs` mount and the certificate volume.
         fs::create_dir_all("/config").unwrap();
         fs::create_dir_all("/data").unwrap();
         let start = "mount -t tmpfs tmpfs /config; mount -t tmpfs tmpfs /data; mount -t tmpfs -o ro tmpfs /tmp; \

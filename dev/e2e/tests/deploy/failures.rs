@@ -5,22 +5,22 @@ use serde_json::{Value, json};
 
 use crate::vps::{SERVICE, Vps};
 
-/// Something that goes wrong, and is mended again.
+/// An injected failure, and how to undo it.
 struct Fault {
-    /// Lines of a shell that bring it about.
+    /// The shell script that causes the failure.
     cause: &'static str,
     cure: &'static str,
-    /// Beside the usual ones.
+    /// Extra arguments for `deploy`.
     arguments: &'static [&'static str],
-    /// Which step says so, and a part of what it says.
+    /// The step that must fail, and a substring of its message.
     told: (&'static str, &'static str),
 }
 
-/// Where a fault can put a server of its own, in place of the one that was built.
+/// If a failure's script creates this file, it is deployed instead of the real server.
 const SERVER: &str = "/usr/local/lib/faulty-server";
 
 const FAULTS: [Fault; 10] = [
-    // The whole site asks for a password.
+    // The whole site requires a password.
     Fault {
         cause: "echo 'auth_basic closed; auth_basic_user_file /dev/null;' > /etc/nginx/conf.d/closed.conf
                 systemctl reload nginx",
@@ -28,7 +28,7 @@ const FAULTS: [Fault; 10] = [
         arguments: &[],
         told: ("web server", "401"),
     },
-    // A fault that nginx has not met yet, as it was not reloaded since.
+    // A configuration error that nginx has not loaded yet.
     Fault {
         cause: "echo 'nonsense on;' > /etc/nginx/conf.d/nonsense.conf",
         cure: "rm /etc/nginx/conf.d/nonsense.conf",
@@ -53,7 +53,7 @@ const FAULTS: [Fault; 10] = [
         arguments: &[],
         told: ("programs", "No space left on device"),
     },
-    // Ctrl-C, at a moment that is always the same.
+    // Ctrl-C, at a reproducible moment.
     Fault {
         cause: "printf '#!/bin/sh\\nkill -INT $PPID; echo cluster-server 9' > /usr/local/lib/faulty-server
                 chmod 755 /usr/local/lib/faulty-server",
@@ -69,7 +69,7 @@ const FAULTS: [Fault; 10] = [
         told: ("service", "does not start"),
     },
     Fault {
-        // Packages are to be fetched, and there is no way to them.
+        // Packages must be downloaded, but there is no network.
         cause: "mkdir -p /run/empty/partial
                 echo 'Dir::Cache::archives \"/run/empty\";' > /etc/apt/apt.conf.d/zz-empty",
         cure: "rm /etc/apt/apt.conf.d/zz-empty",

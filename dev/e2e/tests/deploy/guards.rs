@@ -6,9 +6,9 @@ use anyhow::{Result, ensure};
 
 use crate::vps::{SERVICE, Vps};
 
-/// Somebody who tries one key after the other (RFC 5737).
+/// The address of a client that guesses keys, from a documentation range (RFC 5737).
 const GUESSER: &str = "203.0.113.9";
-/// One more than the jail lets pass.
+/// One more than the fail2ban jail allows.
 const GUESSES: u32 = 21;
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -18,7 +18,7 @@ fn who_tries_client_keys_is_shut_out() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.install(&["--install-fail2ban", "1"])?;
     for _ in 0..GUESSES {
-        // As nginx would pass it on.
+        // Forward the address as nginx would.
         let answer = ureq::get("http://127.0.0.1:18080/cluster/api/auth/check")
             .header("x-forwarded-for", GUESSER)
             .header("authorization", "Bearer guessed")
@@ -46,11 +46,11 @@ fn who_tries_client_keys_is_shut_out() -> Result<()> {
 fn ufw_keeps_ssh_and_the_rules_that_are_there() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let rules = || vps.machine.shell("ufw status verbose");
-    // Nobody listens for SSH: who is in by other means must not be shut out.
+    // No SSH daemon is listening, so enabling ufw could lock out an operator who connects another way.
     let report = vps.install(&["--enable-ufw", "1"])?;
     ensure!(report.to_string().contains("ufw stays off"), "{report:#}");
 
-    // SSH where the usual settings do not say it, and a site that only a CDN may reach.
+    // SSH on a port that its configuration does not mention, and a site that only a CDN may reach.
     vps.machine.shell(
         "cp /usr/bin/systemd-socket-activate /usr/local/lib/sshd
          /usr/local/lib/sshd -l 0.0.0.0:2222 true > /dev/null 2>&1 &
@@ -79,7 +79,7 @@ fn ufw_keeps_ssh_and_the_rules_that_are_there() -> Result<()> {
     ensure!(cdn.contains("192.0.2.0/24"), "{cdn}");
     ensure!(report.to_string().contains("stays as it is"), "{report:#}");
 
-    // Another run adds nothing; the last one takes away what was added.
+    // A second run adds no rules, and uninstalling removes those that were added.
     vps.install(&["--rotate-client-key", "0"])?;
     assert_eq!(rules()?, found);
     vps.deploy(&["--uninstall", "--yes"])?;

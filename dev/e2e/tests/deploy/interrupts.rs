@@ -7,7 +7,7 @@ use crate::vps::{APP_DIR, SERVICE, Vps, other_version};
 
 const SYSTEMCTL: &str = "/usr/bin/systemctl";
 
-/// A clone that is built by a program which needs a terminal, and hangs up first.
+/// A script that creates a clone and a mock `cargo`, which hangs up the terminal and then writes to it.
 const CLONE: &str = r"
 mkdir -p /srv/clone/xtask /srv/clone/deploy /root/.cargo/bin
 touch /srv/clone/xtask/Cargo.toml /srv/clone/deploy/Cargo.toml
@@ -24,7 +24,7 @@ END
 chmod 755 /root/.cargo/bin/cargo
 ";
 
-/// Has somebody press Ctrl-C, once, just before the installer runs this program with these arguments.
+/// Sends SIGINT to the installer once, just before it runs `program` with these arguments.
 fn interrupt_before(vps: &Vps, program: &str, arguments: &str) -> Result<()> {
     let (_, name) = program.rsplit_once('/').unwrap();
     let first = format!("/usr/local/sbin/{name}");
@@ -113,7 +113,7 @@ fn who_loses_the_line_finds_the_work_done() -> Result<()> {
     vps.machine.shell(&format!(
         "apt-get install -y -q --no-install-recommends sudo; cp {server} /usr/local/lib/real\n{CLONE}"
     ))?;
-    // sudo gives what it runs a terminal of its own, which stays.
+    // sudo runs its command in a separate pseudo-terminal, which survives the hangup.
     for sudo in ["", "sudo"] {
         let deploy = format!(
             "{sudo} {server} deploy --yes --domain localhost --source-dir /srv/clone --pull-local-source 0"

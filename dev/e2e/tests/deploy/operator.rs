@@ -11,7 +11,7 @@ async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() 
     let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
 
-    // One command.
+    // Install with one command.
     let report = vps.install(&[])?;
     vps.check_site()?;
     assert_eq!(report["url"], URL);
@@ -23,11 +23,11 @@ async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() 
     let sum = api.add(2, 40)?;
     assert_eq!(api.result(&sum, JOB_LIMIT).await?, json!(42));
 
-    // Again: nothing to do, and nobody is disturbed.
+    // A second run changes nothing.
     let again = vps.install(&["--rotate-client-key", "0"])?;
     assert_eq!(again["changes"], json!([]), "{again:#}");
 
-    // A new key; the old one goes on for a while.
+    // Rotate the key; the old one stays valid for now.
     let old_key = vps.key()?;
     let rotated = vps.install(&[])?;
     assert_ne!(vps.key()?, old_key);
@@ -39,7 +39,7 @@ async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() 
     let text = format!("{report}{again}{rotated}");
     ensure!(!text.contains(&vps.key()?), "a key is in a report");
 
-    // An update, with the volunteer still there.
+    // Upgrade while the volunteer is connected.
     let newer = "/root/cluster-server";
     other_version(&vps, newer)?;
     let updated = vps.deploy(&["--binary", newer, "--rotate-client-key", "0"])?;
@@ -53,7 +53,7 @@ async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() 
     assert_eq!(api.result(&job, JOB_LIMIT).await?, json!(23));
     assert_eq!(api.job(&sum)?["result"], 42, "jobs of before are there");
 
-    // And back.
+    // Roll back.
     let rolled_back = vps.deploy(&["--rollback"])?;
     assert_eq!(rolled_back["ok"], true, "{rolled_back:#}");
     let mut swapped: Vec<&str> = after_update.lines().collect();
@@ -64,12 +64,12 @@ async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() 
     tab.wait_for_state(&["idle"], JOB_LIMIT).await?;
     browser.close().await?;
 
-    // A folder of somebody else's is not an installation.
+    // Uninstalling from an unrelated directory is rejected.
     let wrong = vps.deploy(&["--uninstall", "--yes", "--app-dir", "/srv/shop"])?;
     assert_eq!(wrong["ok"], false, "{wrong:#}");
     vps.check_site()?;
 
-    // Nothing is left.
+    // Uninstalling leaves nothing behind.
     let removed = vps.deploy(&["--uninstall", "--yes"])?;
     assert_eq!(removed["ok"], true, "{removed:#}");
     vps.check_site()?;

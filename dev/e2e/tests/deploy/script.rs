@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use crate::vps::{APP_DIR, Vps};
 
 const SCRIPT: &str = include_str!("../../../../deploy/setup_vps.sh");
-/// A clone of somebody who has no Rust.
+/// The script's path in a clone whose owner has no Rust toolchain.
 const PLACE: &str = "/srv/clone/deploy/setup_vps.sh";
 
 #[test]
@@ -36,7 +36,7 @@ fn the_script_says_what_is_missing_or_takes_a_binary() -> Result<()> {
     ensure!(installed.is_ok, "{installed:?}");
     ensure!(installed.stdout.contains("http://localhost/cluster"));
 
-    // The program that is installed knows the rest.
+    // Once the server is installed, the script shows its full help.
     ensure!(run(&["--help"])?.stdout.contains("--uninstall"));
     let removed = run(&["--uninstall", "--yes"])?;
     ensure!(removed.is_ok, "{removed:?}");

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::vps::{APP_DIR, Vps};
 
-/// Somebody's repository, and the clone of somebody else, who has a toolchain and a change of his own later.
+/// A script that creates a mock `cargo`, an origin repository, and a clone owned by a non-root user.
 const REPOSITORY: &str = r#"
 cat > /usr/local/bin/cargo <<'END'
 #!/bin/sh
@@ -26,8 +26,8 @@ git clone -q /srv/origin /srv/clone; chown -R daemon /srv/clone; chown -R daemon
 
 const TOKEN: &str = "token-of-somebody";
 
-/// A server of repositories as there are many: HTTPS, a name and a token. What runs on the machine while it is asked
-/// is written down.
+/// A script that starts a Git server with HTTPS and basic authentication. On each request, it appends the command lines
+/// of all processes to `/run/seen`.
 const GIT_SERVER: &str = r#"
 apt-get install -y -q --no-install-recommends fcgiwrap
 cp -r /srv/origin /srv/published; chown -R root /srv/published
@@ -62,7 +62,7 @@ sleep 1; chmod 666 /run/git.socket
 systemctl reload nginx
 "#;
 
-/// What a step said, if there was one of this name.
+/// Returns the message of a report's step, or an empty string if there is no such step.
 fn told(report: &Value, step: &str) -> String {
     let steps = report["steps"].as_array().unwrap();
     let found = steps.iter().find(|it| it["name"] == step);
@@ -96,7 +96,7 @@ fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
     ensure!(vps.machine.file("/tmp/builder-daemon").exists());
     let second = current()?;
 
-    // Changes of one's own are never touched.
+    // A clone with local changes is not updated.
     commit("third")?;
     vps.machine
         .shell("echo mine > /srv/clone/xtask/Cargo.toml")?;
@@ -107,7 +107,7 @@ fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
     );
     assert_eq!(current()?, second);
 
-    // A repository, which root clones.
+    // Build from a remote repository, which root clones.
     vps.machine
         .shell("cp -r /srv/origin /srv/published; chown -R root /srv/published")?;
     let url = "file:///srv/published";
@@ -135,7 +135,7 @@ fn a_token_in_the_address_of_a_repository_is_seen_nowhere() -> Result<()> {
     let typed = deploy(&[&address("published/.git")])?;
     ensure!(typed["ok"] == true, "{typed:#}");
 
-    // It is remembered, and was not typed: nobody sees it among the arguments of programs.
+    // This run uses the stored URL, so the token must not appear in any process's arguments.
     vps.machine.shell("rm /run/seen")?;
     let remembered = deploy(&[])?;
     ensure!(

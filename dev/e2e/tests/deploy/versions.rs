@@ -5,13 +5,13 @@ use rusqlite::Connection;
 
 use crate::vps::{APP_DIR, SERVICE, Vps, other_version};
 
-/// Calls itself a server, and is the real one below another path, where nobody finds it.
+/// A fake release that runs the real server under the wrong base path, so that its health check fails.
 const ELSEWHERE: &str = r#"#!/bin/sh
 if [ "$1" = --version ]; then echo cluster-server 9; exit; fi
 exec /usr/local/lib/real --base-path /elsewhere "$@"
 "#;
 
-/// Cannot read the jobs of the version that runs, and is not well with those of before either.
+/// A fake old release that cannot read the current database, and fails its health check after a restore.
 const TOO_OLD: &str = r#"#!/bin/sh
 case $1 in
     backup) echo "it has schema 99" >&2; exit 1 ;;
@@ -20,7 +20,7 @@ esac
 ls data/cluster-replaced-* && exec /usr/local/lib/real --base-path /elsewhere "$@"
 "#;
 
-/// A machine with an installation, and the real server at a place that its service can see.
+/// Returns an installed machine, with a copy of the real server where the service can read it.
 fn installed() -> Result<Vps> {
     let vps = Vps::installed()?;
     let copy = format!("cp {} /usr/local/lib/real", vps.binary());
@@ -75,10 +75,10 @@ fn a_version_that_cannot_read_the_jobs_gets_those_of_before_the_update() -> Resu
     ensure!(updated["ok"] == true, "{updated:#}");
     let late = api.add(3, 4)?;
 
-    // As if the newer version had changed its tables.
+    // Simulate a schema change by the newer version.
     vps.machine.shell(&format!("systemctl stop {SERVICE}"))?;
     let database = vps.machine.file(&format!("{APP_DIR}/data/cluster.db"));
-    // SQLite itself does not find its way into the machine.
+    // SQLite cannot work through the machine's `/proc/<pid>/root` path, so edit a copy.
     let copy = tempfile::NamedTempFile::new()?;
     std::fs::copy(&database, copy.path())?;
     Connection::open(copy.path())?.pragma_update(None, "user_version", 9_999)?;

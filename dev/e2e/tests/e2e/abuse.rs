@@ -18,16 +18,15 @@ use tokio::time::timeout;
 
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
-/// No abuser keeps a connection for longer.
+/// The server must close an abusive connection within this time.
 const GONE_WITHIN: Duration = Duration::from_secs(15);
-/// What calls of the API may take meanwhile at the 95th percentile, on a machine that is busy with
-/// two browsers and the abuse itself. At rest it is about a millisecond.
+/// The limit on p95 API latency during abuse, on a machine that also runs browsers. Idle latency is about 1 ms.
 const PATIENCE: Duration = Duration::from_millis(500);
-/// What the server may grow by from one wave of abuse to the next. If it kept what a wave takes, it
-/// would be 25 MiB; the allocator needs some waves until it has all that it wants to keep.
+/// The limit on memory growth between two waves of abuse. A leak would add 25 MiB per wave; the allocator needs a few
+/// waves to reach a steady state.
 const GROWTH_BYTES: u64 = 12 * 1024 * 1024;
 
-/// Calls the API all the time; how long each call took.
+/// A thread that calls the API continuously and records each latency.
 struct Probe {
     stop: Arc<AtomicBool>,
     thread: std::thread::JoinHandle<Result<Vec<Duration>>>,
@@ -70,7 +69,7 @@ impl Probe {
     }
 }
 
-/// Says nothing, or one byte of a head a second, until the server closes; how long that took.
+/// Sends `head` at one byte per second (nothing if it is empty), and returns the time until the server closes.
 async fn held(address: SocketAddr, head: &'static [u8]) -> Result<Duration> {
     let mut socket = TcpStream::connect(address).await?;
     let began = Instant::now();
@@ -91,7 +90,7 @@ async fn held(address: SocketAddr, head: &'static [u8]) -> Result<Duration> {
     Ok(began.elapsed())
 }
 
-/// 500 slow heads and 2,000 silent connections at the same time; none is kept for long.
+/// Opens 500 slowloris and 2,000 idle connections at once, and checks that all are closed in time.
 async fn wave_of_slow_connections(address: SocketAddr) -> Result<()> {
     let mut waiting = JoinSet::new();
     for number in 0..2_500 {
@@ -136,8 +135,7 @@ async fn slow_heads_and_silent_connections_are_ended_and_disturb_nobody() -> Res
     cluster.close().await
 }
 
-/// Opens a worker socket and says nothing; the status of the answer, and how long the socket was
-/// kept.
+/// Opens a worker socket and sends no hello. Returns the HTTP status and how long the socket stayed open.
 async fn silent_worker(address: SocketAddr) -> Result<(String, Duration)> {
     let mut socket = TcpStream::connect(address).await?;
     let head = format!(
@@ -161,7 +159,7 @@ async fn silent_worker(address: SocketAddr) -> Result<(String, Duration)> {
     Ok((status, began.elapsed()))
 }
 
-/// Asks whether the key is good, as a proxy would pass it on; the status.
+/// Checks a key through a simulated proxy, with a spoofed client address. Returns the HTTP status.
 fn passed_on(cluster: &Cluster, invented: &str, key: &str) -> Result<u16> {
     let request = ureq::get(format!("{}/api/auth/check", cluster.server.base()))
         .header("x-forwarded-for", format!("{invented}, 192.0.2.1"))
@@ -220,7 +218,7 @@ async fn a_flood_of_handshakes_gets_few_seats_and_disturbs_nobody() -> Result<()
         }
     }
     assert_eq!(seated + refused, 1_000);
-    // Twenty at a time; on a busy machine the last come when the first are gone.
+    // The limit is 20 at a time; on a busy machine, late handshakes arrive after the first have been closed.
     assert!((20..=60).contains(&seated), "{seated} had a seat");
     probe.check().await?;
     let other = cluster.join().await?;
@@ -230,7 +228,7 @@ async fn a_flood_of_handshakes_gets_few_seats_and_disturbs_nobody() -> Result<()
     cluster.close().await
 }
 
-/// Asks for the largest file again and again, and never reads.
+/// Pipelines 100 requests for a large asset, and never reads the responses.
 async fn slow_reader(address: SocketAddr, asset: &str) -> Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.set_recv_buffer_size(4096)?;
@@ -280,7 +278,7 @@ async fn who_does_not_read_is_given_up() -> Result<()> {
     cluster.close().await
 }
 
-/// Asks once over a connection that stays open; the status.
+/// Sends one request on a keep-alive connection and returns the HTTP status.
 async fn ask(socket: &mut TcpStream, path: &str) -> Result<String> {
     let head = format!("GET {path} HTTP/1.1\r\nhost: h\r\nx-client-token: {KEY}\r\n\r\n");
     socket.write_all(head.as_bytes()).await?;
@@ -290,7 +288,7 @@ async fn ask(socket: &mut TcpStream, path: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&answer[9..12]).into_owned())
 }
 
-/// Whether the server has taken and answered it, or lets it wait.
+/// Whether the server responds on this connection within a second.
 async fn is_answered(socket: &mut TcpStream) -> bool {
     matches!(
         timeout(Duration::from_secs(1), ask(socket, "/health")).await,
@@ -330,7 +328,7 @@ async fn at_the_file_limit_newcomers_wait_and_all_else_goes_on() -> Result<()> {
         "the store is read"
     );
     inside[1].shutdown().await?;
-    // What it asked while it waited is answered by itself.
+    // The request that was sent while waiting is now served.
     let mut answer = [0; 4096];
     let length = timeout(GONE_WITHIN, waiting[0].read(&mut answer)).await??;
     assert!(answer[..length].starts_with(b"HTTP/1.1 200"));

@@ -11,24 +11,22 @@ use testkit::{Page, WorkerTab, artifacts};
 use crate::client_page::go;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, single};
 
-/// The sandbox frame shows nothing and answers nobody else, so it is not looked into.
+/// A script that runs axe-core. It skips the sandbox frame, which shows nothing and would not respond to axe.
 const RUN: &str = "axe.run(document, {iframes: false, runOnly: \
     ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa']}).then(it => ({\
         kept: it.passes.map(rule => rule.id), \
         broken: it.violations.flatMap(rule => rule.nodes.map(node => \
             `${rule.id}: ${node.target.join(' ')}: ${node.failureSummary}`))}))";
-/// Fields that no label is for. The checker takes any label around a field for its own; browsers take it for
-/// that of the first field in it.
+/// A script that lists fields without a label. axe-core credits a wrapping label to every field inside it, but browsers
+/// only to the first.
 const NAMELESS: &str = "\
     [...document.querySelectorAll('input, select, textarea')]\
     .filter(it => it.ariaHidden !== 'true')\
     .filter(it => !it.labels?.length && !it.ariaLabel && !it.hasAttribute('aria-labelledby'))\
     .map(it => it.outerHTML)";
-/// Everything that can be unfolded is.
 const UNFOLD: &str = "document.querySelectorAll('details').forEach(it => { it.open = true })";
 
-/// Loads the checker, once a page. It is evaluated by the debugger, which the page's policy does not
-/// concern.
+/// Loads axe-core once per page. The debugger evaluates it, so the page's CSP does not apply.
 async fn load_checker(page: &Page) -> Result<()> {
     if page.evaluate("typeof axe").await? == "object" {
         return Ok(());
@@ -38,7 +36,7 @@ async fn load_checker(page: &Page) -> Result<()> {
     Ok(())
 }
 
-/// What is wrong with the page as it is.
+/// Returns the page's current violations.
 async fn broken_rules(page: &Page) -> Result<Vec<String>> {
     let mut found = page.evaluate(RUN).await?;
     let kept: Vec<String> = serde_json::from_value(found["kept"].take())?;
@@ -49,7 +47,7 @@ async fn broken_rules(page: &Page) -> Result<Vec<String>> {
     Ok(serde_json::from_value(found["broken"].take())?)
 }
 
-/// Fails unless every rule is kept in light and in dark.
+/// Fails if the page has a violation in light or dark mode.
 pub(crate) async fn check(page: &Page, state: &str) -> Result<()> {
     load_checker(page).await?;
     page.evaluate(UNFOLD).await?;

@@ -9,10 +9,10 @@ use testkit::{ApiClient, Page, WorkerTab};
 
 use crate::cluster::{Cluster, single};
 
-/// The locks that pages of this browser profile hold.
+/// A script that counts the Web Locks held in this browser profile.
 const LOCKS: &str = "navigator.locks.query().then(it => it.held.length)";
 
-/// Says to the page what a browser says when its tab goes out of view or comes back.
+/// Simulates the tab becoming `hidden` or `visible`.
 async fn look(page: &Page, visibility: &str) -> Result<()> {
     let change = format!(
         "Object.defineProperty(document, 'visibilityState', \
@@ -23,15 +23,15 @@ async fn look(page: &Page, visibility: &str) -> Result<()> {
     Ok(())
 }
 
-/// Says to the page what a browser says before it puts its tab to sleep, or when it wakes it: `freeze` or `resume`. A
-/// browser that really does so may stop the page before its word is out, where a machine has much to do.
+/// Dispatches a `freeze` or `resume` lifecycle event. A real freeze would be flaky: on a busy machine it can stop the
+/// page before its message is sent.
 async fn set_life(page: &Page, event: &str) -> Result<()> {
     let change = format!("document.dispatchEvent(new Event('{event}')); 0");
     page.evaluate(&change).await?;
     Ok(())
 }
 
-/// Waits until what the server knows of the only worker is as `is_so` says.
+/// Waits until the only worker's metrics satisfy `is_so`.
 async fn known(api: &ApiClient, is_so: impl Fn(&Value) -> bool) -> Result<()> {
     let deadline = Instant::now() + LIMIT;
     loop {

@@ -18,9 +18,9 @@ use tokio::time::timeout;
 
 use crate::cluster::{Cluster, JOB_LIMIT};
 
-/// No socket that breaks a rule, or stops in the middle of a frame, is kept for longer.
+/// The server must close a socket that stalls in mid-frame within this time.
 const GONE_WITHIN: Duration = Duration::from_secs(15);
-/// Close codes: a rule was broken, come again later.
+/// WebSocket close codes: policy violation, and try again later.
 pub(crate) const POLICY: u16 = 1008;
 const AGAIN: u16 = 1013;
 
@@ -30,7 +30,7 @@ const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const FINAL: u8 = 0x80;
 
-/// A worker's end of a socket, in bytes.
+/// A worker's WebSocket with no framing library, for sending arbitrary bytes.
 pub(crate) struct RawSocket {
     stream: TcpStream,
     answer: String,
@@ -56,7 +56,7 @@ impl RawSocket {
         Ok(Self { stream, answer })
     }
 
-    /// A socket whose worker is let in.
+    /// Opens a socket and completes a valid hello.
     async fn joined(address: SocketAddr, api: &ApiClient) -> Result<Self> {
         let mut socket = Self::open(address).await?;
         let invite = api.invite()?;
@@ -71,7 +71,7 @@ impl RawSocket {
         Ok(socket)
     }
 
-    /// Says hello under a name that no program of ours would send; the code that the server closes with.
+    /// Sends a hello with an invalid worker name, and returns the server's close code.
     pub(crate) async fn refused_as(mut self, name: &str, token: &str) -> Result<Option<u16>> {
         let stand_in = "n".repeat(name.len());
         let mut hello = hello(token);
@@ -83,15 +83,15 @@ impl RawSocket {
         bytes[at..at + name.len()].copy_from_slice(name.as_bytes());
         let frame = masked(FINAL | BINARY, &bytes);
         self.stream.write_all(&frame).await?;
-        // Or the server would wait for our goodbye.
+        // Otherwise the server would wait for our close frame.
         self.stream.shutdown().await?;
         Ok(self.close_code(&[]).await?.0)
     }
 
-    /// Sends bytes; the code that the server closes with, and after how long it is gone.
+    /// Sends bytes, and returns the server's close code and the time until it disconnected.
     async fn close_code(mut self, bytes: &[u8]) -> Result<(Option<u16>, Duration)> {
         let began = Instant::now();
-        // A server that closes does not take all of it.
+        // The server may close before it has read everything.
         let _ = self.stream.write_all(bytes).await;
         let mut said = Vec::new();
         let ended = timeout(2 * GONE_WITHIN, self.stream.read_to_end(&mut said)).await;
@@ -115,7 +115,7 @@ fn hello(token: &str) -> Hello {
     }
 }
 
-/// The code of the last frame, if that is a close frame with one.
+/// Returns the close code if the last frame is a close frame with one.
 fn close_code(said: &[u8]) -> Option<u16> {
     match said.last_chunk()? {
         [first, 2, high, low] if *first == FINAL | CLOSE => Some(u16::from_be_bytes([*high, *low])),
@@ -123,7 +123,7 @@ fn close_code(said: &[u8]) -> Option<u16> {
     }
 }
 
-/// A frame as a client must send it. A mask of zeroes leaves the payload as it is.
+/// Builds a masked client frame. The all-zero mask leaves the payload unchanged.
 fn masked(first: u8, payload: &[u8]) -> Vec<u8> {
     let length = payload.len();
     let mut frame = vec![first];
@@ -143,13 +143,13 @@ fn masked(first: u8, payload: &[u8]) -> Vec<u8> {
     frame
 }
 
-/// The beginning of a frame that announces so many bytes.
+/// Builds a frame header that announces `length` bytes.
 fn announced(length: u64) -> Vec<u8> {
     let length = length.to_be_bytes();
     [&[FINAL | BINARY, 0x80 | 127], length.as_slice(), &[0; 4]].concat()
 }
 
-/// One of each kind.
+/// Returns one named example of each protocol violation.
 fn broken() -> Vec<(&'static str, Vec<u8>)> {
     let empty = |first: u8| masked(first, b"");
     let piece = vec![0; 200_000];
@@ -199,7 +199,7 @@ async fn a_frame_of_no_kind_ends_its_own_socket_and_a_tab_works_on() -> Result<(
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = cluster.server.address()?;
-    // In the middle of a frame, and of the close of a socket.
+    // These stall in the middle of a header, a payload and the closing handshake.
     let silent = [
         b"\x82".to_vec(),
         announced(100),

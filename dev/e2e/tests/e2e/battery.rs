@@ -20,10 +20,10 @@ pub(crate) use range::{Faults, Range};
 use crate::cluster;
 use crate::hostile_server::HostileServer;
 
-/// Tabs that take cases from the same pile. Most cases wait more than they compute.
+/// The number of tabs that share the queue of cases. Most cases wait more than they compute.
 const TABS: usize = 3;
 
-/// Fewer would mean that some are not found.
+/// A lower bound that detects case files going missing.
 const LEAST_CASES: usize = 120;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::command_line::cluster;
 
-/// Runs it with a part of the presets' units, and returns what it measured.
+/// Runs `cluster bench` with the preset sizes multiplied by `scale`, and returns its per-benchmark reports.
 async fn measured(net: &Cluster, scale: &str, flags: &[&str]) -> Result<Vec<Value>> {
     let size = ["bench", "--json", "--calibrate", "0", "--scale", scale];
     let ran = cluster(&net.server, &[&size, flags].concat()).await?;
@@ -32,7 +32,7 @@ async fn this_machine_and_a_tab_count_the_same_however_the_work_is_cut() -> Resu
         assert_eq!(*samples, family["totalUnits"], "{family}");
     }
 
-    // All in one job: each family has as many units as by itself, and comes to the same.
+    // The suite runs all families in one job, and must give the same sums as running them separately.
     let suite = measured(&net, "0.005", &["--benchmarks", "suite"]).await?;
     assert_eq!(suite[0]["numbers"], "same");
     let sums = &suite[0]["cluster"]["sums"];

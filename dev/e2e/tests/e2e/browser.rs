@@ -6,7 +6,7 @@ use anyhow::Result;
 use serde_json::json;
 use testkit::{Browser, BrowserKind, Page};
 
-/// A page as an address, so that these tests need no server.
+/// Returns a `data:` URL of a page, so that these tests need no server.
 fn html(body: &str) -> String {
     let mut url = String::from("data:text/html,");
     for byte in format!("<!doctype html><title>t</title>{body}").bytes() {
@@ -44,7 +44,7 @@ async fn problems_are_seen(kind: BrowserKind) -> Result<()> {
         (worker("Promise.reject(new Error('unhandled')); setTimeout(() => postMessage(1), 9)"), "unhandled"),
     ] {
         let page = console_of(&browser, &body).await?;
-        // It is printed elsewhere than where it is done, and may be told of a little later.
+        // Console events can arrive after `done` is set.
         page.printed(expected).await?;
         let problem = page.check_console(&[]).expect_err(expected).to_string();
         assert!(problem.contains(expected), "{problem}");
@@ -141,7 +141,7 @@ async fn a_browser_leaves_nothing(kind: BrowserKind) -> Result<()> {
     Ok(())
 }
 
-/// Processes, zombies left out, of one process group.
+/// Returns the `stat` lines of a process group's members, excluding zombies.
 fn processes_of_group(group: u32) -> Vec<String> {
     let stat = |entry: std::fs::DirEntry| std::fs::read_to_string(entry.path().join("stat")).ok();
     let processes = std::fs::read_dir("/proc").unwrap().flatten();

@@ -12,36 +12,36 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// What has become of the connections from before the cable was cut.
+/// The state of existing connections after an outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Old {
-    /// They go on, and what was under way arrives late.
+    /// They survive, and data in flight arrives late.
     GoOn,
-    /// Devices have new addresses: they know that their connections are lost, and the server does not.
+    /// Devices changed address: they see their connections close, but the server does not.
     LeftByDevices,
-    /// Something in between has forgotten them, and neither side knows.
+    /// A middlebox dropped them, and neither side notices.
     Forgotten,
-    /// Both sides know that they have ended.
+    /// Both sides see them close.
     Closed,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct State {
     is_cut: bool,
-    /// Counts when connections were lost.
+    /// A counter that increases whenever existing connections are lost.
     era: u32,
     old: Old,
     server: SocketAddr,
 }
 
-/// See the module.
+/// A TCP relay that can be cut, repaired and redirected.
 pub(crate) struct Cable {
     base: String,
     state: watch::Sender<State>,
 }
 
 impl Cable {
-    /// Lays one to the server at `base`. It ends with the test's runtime.
+    /// Starts a relay to the server at `base`. It runs until the test's runtime ends.
     pub(crate) async fn to(base: &str) -> Result<Self> {
         let server: SocketAddr = base.strip_prefix("http://").context("http")?.parse()?;
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
@@ -60,17 +60,17 @@ impl Cable {
         Ok(Self { base, state })
     }
 
-    /// The server's address for devices at the other end.
+    /// Returns the base URL that devices use.
     pub(crate) fn base(&self) -> &str {
         &self.base
     }
 
-    /// Leads new connections to another server, as a proxy may.
+    /// Routes new connections to another server, as a load balancer may.
     pub(crate) fn lead_new_to(&self, server: SocketAddr) {
         self.state.send_modify(|state| state.server = server);
     }
 
-    /// The same, and ends those that there are.
+    /// Routes new connections to another server, and closes the existing ones.
     pub(crate) fn lead_to(&self, server: SocketAddr) {
         self.lead_new_to(server);
         self.mend(Old::Closed);
@@ -93,7 +93,7 @@ impl Cable {
     }
 }
 
-/// One connection, for as long as the cable carries it.
+/// Relays one connection until it closes or is lost.
 async fn carry(mut device: TcpStream, mut cable: watch::Receiver<State>) {
     let Ok(State { era, server, .. }) = cable.wait_for(|state| !state.is_cut).await.map(|it| *it)
     else {
@@ -118,7 +118,7 @@ async fn carry(mut device: TcpStream, mut cable: watch::Receiver<State>) {
     if matches!(old, Ok(Old::LeftByDevices)) {
         drop(device);
     }
-    // Held open, and never read again.
+    // Keep the remaining sockets open without reading from them.
     pending().await
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result};
 
-/// Listens until the test's process ends, and remembers who came.
+/// A listener that records every TCP connection and UDP packet until the test process exits.
 pub(crate) struct Canary {
     port: u16,
     heard: Arc<Mutex<Vec<String>>>,

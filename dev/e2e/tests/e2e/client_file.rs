@@ -16,7 +16,7 @@ const SCRIPT: &str = "console.log('row', index);\n\
                       if (item.price < 0) throw new RangeError('no price');\n\
                       return { twice: item.price * 2 }";
 
-/// Puts a file into the field as a hand would, dropped or chosen.
+/// Puts a file into the file input, as if the user had chosen it.
 pub(crate) async fn choose_file(page: &Page, name: &str, content: &str) -> Result<()> {
     let (name, content) = (json!(name), json!(content));
     page.evaluate(&format!(
@@ -67,7 +67,7 @@ async fn a_script_runs_over_the_rows_of_a_file() -> Result<()> {
         "{results:?}"
     );
 
-    // A browser that can write to the disk asks where; this one is told what to do without a hand.
+    // Stub the File System Access picker, which would wait for the user.
     page.evaluate(
         "globalThis.written = ''; window.showSaveFilePicker = async () => ({createWritable: async () => \
          new WritableStream({write(bytes) { written += new TextDecoder().decode(bytes) }})}); 0",
@@ -121,7 +121,7 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
     assert_eq!(results[0], "28.5");
 
     let first = shown_job(&page).await?;
-    // Nothing is left of what was chosen.
+    // The reload discards the chosen file.
     page.reload().await?;
     page.click("#clone").await?;
     page.wait_until("document.querySelector('#sample')").await?;
@@ -156,7 +156,7 @@ async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result
     cluster.close().await
 }
 
-/// The text that a browser saves at `path`, which gets its name when it is whole.
+/// Waits for a download and returns its text. Browsers give the file its final name only when it is complete.
 pub(crate) async fn saved(path: &std::path::Path) -> Result<String> {
     Ok(String::from_utf8(saved_bytes(path).await?)?)
 }

@@ -11,14 +11,14 @@ use testkit::{Page, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, pi_script};
 
-/// The words of [`KEY`].
+/// The mnemonic of [`KEY`].
 const WORDS: &str = "abandon amount liar amount expire adjust cage candy arch gather drum bullet \
                      absurd math era live bid rhythm alien crouch range attend journey unaware";
 
-/// What a browser prints when it is answered 401.
+/// A substring of the browser's console message for a 401 response.
 const WRONG_KEY: &str = "401";
 
-/// Makes the page's own calls go through `wrap`, a function of the real `fetch` and a request.
+/// Returns a script that routes the page's requests through `wrap(realFetch, request)`.
 fn wrapped_fetch(wrap: &str) -> String {
     format!(
         "{{ const real = window.fetch.bind(window), wrap = {wrap}; \
@@ -36,7 +36,7 @@ async fn sign_in(page: &Page, key: &str) -> Result<()> {
     page.click("#sign-in").await
 }
 
-/// Signed in, with the forms of a new job.
+/// Opens the dashboard, signs in, and goes to the new-job view.
 pub(crate) async fn open_signed_in(cluster: &Cluster) -> Result<Page> {
     let page = open(cluster).await?;
     sign_in(&page, KEY).await?;
@@ -47,7 +47,7 @@ pub(crate) async fn open_signed_in(cluster: &Cluster) -> Result<Page> {
     Ok(page)
 }
 
-/// Goes to a view by its link, unless it is shown already.
+/// Navigates to a view by clicking its link, unless it is already shown.
 pub(crate) async fn go(page: &Page, view: &str) -> Result<()> {
     let link = format!("#to-{view}");
     page.wait_until(&format!(
@@ -62,7 +62,7 @@ pub(crate) async fn go(page: &Page, view: &str) -> Result<()> {
         .await
 }
 
-/// What the form of a script asks for.
+/// The values to enter in the script form.
 struct Script<'a> {
     code: &'a str,
     /// Total units, and units per shard.
@@ -117,7 +117,7 @@ impl<'a> Script<'a> {
     }
 }
 
-/// Chooses the value of a list.
+/// Selects a value in a `<select>`.
 pub(crate) async fn choose(page: &Page, selector: &str, value: &str) -> Result<()> {
     let (selector, value) = (json!(selector), json!(value));
     page.evaluate(&format!(
@@ -128,14 +128,14 @@ pub(crate) async fn choose(page: &Page, selector: &str, value: &str) -> Result<(
     Ok(())
 }
 
-/// The id of the job that is shown; empty for none.
+/// Returns the id of the displayed job, or an empty string.
 pub(crate) async fn shown_job(page: &Page) -> Result<String> {
     let id = "document.querySelector('#job-id')?.innerText ?? ''";
     let id = page.evaluate(id).await?;
     Ok(id.as_str().context("an id is a text")?.to_owned())
 }
 
-/// Waits until another job than `before` is done and its result is shown.
+/// Waits until a job other than `before` is done and its result is shown.
 async fn wait_for_end(page: &Page, before: &str) -> Result<()> {
     let ended = format!(
         "document.querySelector('#job-id') \
@@ -147,7 +147,7 @@ async fn wait_for_end(page: &Page, before: &str) -> Result<()> {
     page.wait_until_within(JOB_LIMIT, &ended).await
 }
 
-/// The texts of all elements that `selector` matches.
+/// Returns the text of each element that matches `selector`.
 pub(crate) async fn texts(page: &Page, selector: &str) -> Result<Vec<String>> {
     let all = format!(
         "[...document.querySelectorAll({})].map(it => it.innerText)",
@@ -171,7 +171,7 @@ async fn a_client_signs_in_adds_devices_and_runs_jobs() -> Result<()> {
         .await?;
     sign_in(&page, KEY).await?;
 
-    // Where there is no device, how to add one comes first.
+    // With no device connected, the page first shows how to add one.
     page.wait_until("document.querySelector('#first-devices #invite-link')")
         .await?;
     let link = value_of(&page, "#invite-link").await?;
@@ -502,11 +502,11 @@ async fn collected_results_are_listed_and_the_file_has_all() -> Result<()> {
     cluster.close().await
 }
 
-/// What a browser saves at `path`, once it is there.
+/// Waits for a download and parses it as JSON.
 async fn saved_json(path: &std::path::Path) -> Result<Value> {
     let deadline = std::time::Instant::now() + JOB_LIMIT;
     loop {
-        // A file that is still being written is no JSON.
+        // A partly written file does not parse.
         let saved = std::fs::read(path).ok();
         if let Some(saved) = saved.and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
             return Ok(saved);
@@ -659,7 +659,7 @@ async fn a_job_is_followed_through_broken_streams_and_without_any() -> Result<()
     job().run(&page).await?;
     assert_eq!(texts(&page, "#result dd").await?, ["60"]);
 
-    // As a proxy does that passes answers on when they are whole.
+    // Simulate a proxy that buffers whole responses.
     let is_held_back = "(real, request) => request.url.endsWith('/stream') \
                         ? new Promise((_, fail) => { globalThis.streams += 1; \
                           request.signal.addEventListener('abort', () => fail(new TypeError('aborted'))) }) \
@@ -675,7 +675,7 @@ async fn a_job_is_followed_through_broken_streams_and_without_any() -> Result<()
     cluster.close().await
 }
 
-/// On the smallest phones, and on usual ones with text of twice its size.
+/// Checks for horizontal scrolling at 320 px, and at 360 px with 200 % text size.
 async fn check_width(page: &Page, view: &str) -> Result<()> {
     for (width, text) in [(360, "200%"), (320, "100%")] {
         let phone = json!({"width": width, "height": 640, "deviceScaleFactor": 1, "mobile": true});

@@ -15,13 +15,13 @@ use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, ServerSetup, Worke
 /// The client key of every test server: 32 bytes as base64url.
 pub(crate) const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
 
-/// Longest time that a job of a test may take on a busy machine.
+/// The timeout for a test job, generous for busy machines.
 pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(180);
 
-/// Signs the invites of servers whose tests sign some themselves.
+/// The invite secret for tests that sign their own invites.
 pub(crate) const INVITE_SECRET: &str = "a secret that signs the invites of this test";
 
-/// What Chromium itself prints of a server that is away.
+/// Chromium's console messages about an unreachable server.
 pub(crate) const AWAY: &[&str] = &[
     "ERR_CONNECTION_REFUSED",
     "ERR_CONNECTION_RESET",
@@ -30,28 +30,28 @@ pub(crate) const AWAY: &[&str] = &[
     "WebSocket connection to",
 ];
 
-/// A server and a browser, both ended with it.
+/// A server and a browser, both killed on drop.
 pub(crate) struct Cluster {
     pub(crate) server: ServerProcess,
     pub(crate) browser: Browser,
-    /// Removed after the server has ended.
+    /// Declared last, so that it is removed after the server has exited.
     data: TempDir,
 }
 
 impl Cluster {
-    /// A server as it is by default, and a Chromium.
+    /// Starts a server with default settings, and Chromium.
     pub(crate) async fn start() -> Result<Self> {
         Self::start_with(|setup| setup).await
     }
 
-    /// A server with settings of one's own, and a Chromium.
+    /// Starts a server with custom settings, and Chromium.
     pub(crate) async fn start_with(
         change: impl FnOnce(ServerSetup) -> ServerSetup,
     ) -> Result<Self> {
         Self::start_in(BrowserKind::Chromium, change).await
     }
 
-    /// A server with settings of one's own, and a browser of this kind.
+    /// Starts a server with custom settings, and a browser of this kind.
     pub(crate) async fn start_in(
         kind: BrowserKind,
         change: impl FnOnce(ServerSetup) -> ServerSetup,
@@ -65,7 +65,7 @@ impl Cluster {
         })
     }
 
-    /// Where the server keeps its data.
+    /// Returns the server's data directory.
     pub(crate) fn data(&self) -> &Path {
         self.data.path()
     }
@@ -74,13 +74,13 @@ impl Cluster {
         self.server.api()
     }
 
-    /// One volunteer who has opened an invite and pressed Start.
+    /// Creates an invite, opens it as a new device and presses Start.
     pub(crate) async fn join(&self) -> Result<WorkerTab> {
         let invite = self.api().invite_url()?;
         WorkerTab::join(&self.browser, &invite).await
     }
 
-    /// Two volunteers with the same invite, as two devices.
+    /// Joins two devices with the same invite.
     pub(crate) async fn join_two(&self) -> Result<[WorkerTab; 2]> {
         let invite = self.api().invite_url()?;
         let tabs = [
@@ -91,26 +91,25 @@ impl Cluster {
         Ok(tabs)
     }
 
-    /// Ends the browser in order.
+    /// Closes the browser gracefully.
     pub(crate) async fn close(self) -> Result<()> {
         self.browser.close().await
     }
 }
 
-/// A server with fresh data in `data`, not yet started. It logs all that it can, in which no secret
-/// may be found.
+/// Configures a server with its data in `data`. It logs at trace level, so that the leak scanner sees every message.
 pub(crate) fn setup(data: &TempDir) -> Result<ServerSetup> {
     let program = artifacts::program("cluster-server")?;
     Ok(ServerSetup::new(program, data.path(), KEY)?.env("LOG_LEVEL", "trace"))
 }
 
-/// What an invite says.
+/// Decodes the claims of an invite token.
 pub(crate) fn claims(token: &str) -> Result<Value> {
     let payload = token.split('.').nth(1).context("a payload")?;
     Ok(serde_json::from_slice(&BASE64URL.decode(payload)?)?)
 }
 
-/// The same invite of a server that signs with [`INVITE_SECRET`], with its end so many seconds from now.
+/// Re-signs an invite with [`INVITE_SECRET`] so that it expires `seconds` from now.
 pub(crate) fn invite_that_ends_in(token: &str, seconds: i64) -> Result<String> {
     let mut claims = claims(token)?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
@@ -122,12 +121,12 @@ pub(crate) fn invite_that_ends_in(token: &str, seconds: i64) -> Result<String> {
     Ok(format!("v1.{payload}.{mac}"))
 }
 
-/// A single run of `code`.
+/// Returns the request body for a single run of `code`.
 pub(crate) fn single(code: &str) -> Value {
     json!({"code": code})
 }
 
-/// A sharded run of `code`, its hits and samples summed.
+/// Returns the request body for a sharded run of `code` that sums `hits` and `samples`.
 pub(crate) fn sharded(code: &str, units: u64, units_per_shard: u64) -> Value {
     json!({
         "code": code,
@@ -137,13 +136,13 @@ pub(crate) fn sharded(code: &str, units: u64, units_per_shard: u64) -> Value {
     })
 }
 
-/// `examples/pi-sharded.js`.
+/// Reads `examples/pi-sharded.js`.
 pub(crate) fn pi_script() -> Result<String> {
     let path = artifacts::root().join("examples/pi-sharded.js");
     Ok(std::fs::read_to_string(path)?)
 }
 
-/// A member of an answer that must be a text.
+/// Returns a required string field of a response.
 pub(crate) fn text<'a>(answer: &'a Value, name: &str) -> Result<&'a str> {
     let text = answer[name].as_str();
     text.with_context(|| format!("no {name} in {answer}"))

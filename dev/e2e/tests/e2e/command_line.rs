@@ -15,12 +15,12 @@ pub(crate) struct Ran {
     pub(crate) stderr: String,
 }
 
-/// Runs `cluster` for a server.
+/// Runs `cluster` against a server.
 pub(crate) async fn cluster(server: &ServerProcess, arguments: &[&str]) -> Result<Ran> {
     command_at(server.base(), arguments).await
 }
 
-/// Runs `cluster` for the server at this address, without holding up the test's other tasks.
+/// Runs `cluster` against the server at this URL, without blocking the test's other tasks.
 pub(crate) async fn command_at(server: &str, arguments: &[&str]) -> Result<Ran> {
     let mut command = prepared(server, arguments)?;
     let Output {
@@ -35,7 +35,7 @@ pub(crate) async fn command_at(server: &str, arguments: &[&str]) -> Result<Ran> 
     })
 }
 
-/// `cluster` for the server at this address, not yet started.
+/// Builds a `cluster` command for the server at this URL.
 pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
     let separator = arguments.iter().position(|it| *it == "--");
     let (own, passed_on) = arguments.split_at(separator.unwrap_or(arguments.len()));
@@ -174,7 +174,7 @@ async fn one_shard_is_tried_on_this_machine_first_and_devices_are_held_to_it() -
         let typed = [&["run", &*program, "--try"][..], more].concat();
         cluster(&net.server, &typed).await
     };
-    // One device is no quorum of two, but for what is known.
+    // One device cannot form a quorum of two, unless the trial run supplies a known result.
     let only = ["--units", "5", "--units-per-shard", "5", "--redundancy"];
     let quorum = [&only[..], &["quorum", "--reducer", "sum:n,lot"]].concat();
     let code = "return {n: __BRAIN__.units, lot: Math.random()}";

@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, KEY};
 
 const SCRIPT: &str = "dev/e2e/tests/e2e/contract_client.mjs";
 const LIMIT: Duration = Duration::from_secs(180);
-/// What the client says of each thing that it has done.
+/// The client's expected output: one line per completed check.
 const DONE: &str = "ok invite
 ok keys
 ok add

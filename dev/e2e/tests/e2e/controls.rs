@@ -9,11 +9,11 @@ use testkit::{ApiClient, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT, sharded, single};
 
-/// Takes a tenth of a second by the clock, on however busy a machine.
+/// A script that takes 100 ms of wall-clock time, however busy the machine is.
 const TENTH: &str = "const end = performance.now() + 100; while (performance.now() < end); \
     return {hits: 1, samples: __BRAIN__.units}";
 
-/// A battery that tests charge and drain, and a tab that they hide.
+/// Mocks of the battery, wake lock and visibility APIs, and helpers that change the page's settings.
 const DEVICE: &str = "globalThis.battery = Object.assign(new EventTarget(), {level: 1, charging: true}); \
     navigator.getBattery = async () => battery; \
     globalThis.drain = (level, charging) => { \
@@ -40,7 +40,7 @@ const DEVICE: &str = "globalThis.battery = Object.assign(new EventTarget(), {lev
     globalThis.clock = (hours) => \
         new Date(Date.now() + hours * 3600e3).toTimeString().slice(0, 5);";
 
-/// A volunteer on a device that tests control, not yet started.
+/// Opens the worker page with the [`DEVICE`] mocks, without pressing Start.
 async fn open(cluster: &Cluster) -> Result<WorkerTab> {
     let tab = WorkerTab::open(&cluster.browser, &cluster.api().invite_url()?).await?;
     tab.page().run_before_load(DEVICE).await?;
@@ -70,13 +70,13 @@ async fn running(tab: &WorkerTab) -> Result<()> {
     tab.wait_for_state(&["running"], LIMIT).await
 }
 
-/// Waits until the element with this id says this number.
+/// Waits until the element with this id shows this number.
 async fn says(tab: &WorkerTab, id: &str, number: u64) -> Result<()> {
     let condition = format!("document.getElementById('{id}').textContent === '{number}'");
     tab.page().wait_until(&condition).await
 }
 
-/// A job of so many shards of a tenth of a second.
+/// Submits a job of 100 ms shards.
 fn tenths(api: &ApiClient, shards: u64) -> Result<String> {
     api.run_js(&sharded(TENTH, shards, 1))
 }
@@ -125,7 +125,7 @@ async fn every_rule_pauses_names_itself_and_can_be_passed_over_until_it_ends() -
         page.click("#resume").await?;
         running(&tab).await.context(cause)?;
         page.evaluate(end).await?;
-        // The second time shows that the exception has ended with its cause.
+        // Triggering the rule again shows that the override ended when its cause did.
         let has_ended = "new Promise((wake) => setTimeout(wake, 2500))";
         page.evaluate(has_ended).await?;
         page.evaluate(begin).await?;
@@ -191,7 +191,7 @@ async fn what_runs_in_a_pause_can_be_handed_back_at_once() -> Result<()> {
     cluster.close().await
 }
 
-/// A busy machine gives less than it was given, but never more.
+/// Only an upper bound is checked, because a busy machine may deliver less than the duty cycle.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_works_for_no_more_than_the_share_of_time_that_it_was_given() -> Result<()> {
     const SHARDS: u64 = 15;
@@ -294,7 +294,7 @@ async fn the_screen_stays_on_where_that_is_wanted_and_only_while_it_computes() -
     held(0, 0).await?;
     tab.start().await?;
     held(1, 1).await?;
-    // The browser takes it back from a page that is hidden.
+    // Browsers release the wake lock of a hidden page.
     page.evaluate("seem('hidden'); locks[0].released = true; 0")
         .await?;
     page.evaluate("seem('visible')").await?;
@@ -309,7 +309,7 @@ async fn the_screen_stays_on_where_that_is_wanted_and_only_while_it_computes() -
     held(4, 1).await?;
     page.click("#awake").await?;
     held(4, 0).await?;
-    // A browser that takes its time gives it to a page that has left.
+    // The browser grants the lock only after the volunteer has left.
     page.evaluate("permission = new Promise(done => { globalThis.permit = done }); 0")
         .await?;
     page.click("#awake").await?;

@@ -20,21 +20,20 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{AWAY, Cluster, JOB_LIMIT};
 
-/// Deaths in every run of the tests.
+/// The default number of server kills.
 const KILLS: u64 = 25;
-/// Longest life between two deaths, in milliseconds.
+/// The maximum time between two kills.
 const MAX_LIFE_MS: u64 = 700;
-/// In one life of so many the server is suspended for a while, at most so long.
+/// One round in this many also suspends the server, for up to [`MAX_FREEZE_MS`].
 const FREEZE_ONE_IN: u64 = 4;
 const MAX_FREEZE_MS: u64 = 2_000;
-/// Shards of each job.
+/// Shards per job.
 pub(crate) const SHARDS: u64 = 600;
-/// What a shard takes a native worker.
+/// The time that a native worker spends on a shard.
 const SHARD_TIME: Duration = Duration::from_micros(200);
-/// Additions that are submitted at most.
 const MAX_ADDS: i64 = 2_000;
 
-/// The same as [`value`].
+/// The JavaScript equivalent of [`value`].
 const SCRIPT: &str = "
     const n = (Math.imul(__BRAIN__.shardId + 1 + args.salt * 7919, 2654435761) >>> 0) % 1000003;
     return { n, x: n / 1024 };
@@ -68,7 +67,7 @@ pub(crate) struct Known {
     pub(crate) id: String,
     salt: u64,
     reduction: Reduction,
-    /// Shards that were shown as completed.
+    /// The highest count of completed shards that the API has reported.
     shown: u64,
 }
 
@@ -134,7 +133,7 @@ impl Known {
     }
 }
 
-/// `2` and `2.0` are one number.
+/// Converts all numbers to floats, so that `2` equals `2.0`.
 fn as_numbers(value: &Value) -> Value {
     match value {
         Value::Number(number) => json!(number.as_f64()),
@@ -162,7 +161,7 @@ pub(crate) fn kernel() -> Kernel {
     })
 }
 
-/// Submits additions, whatever happens to the server, and remembers those that were accepted.
+/// A thread that keeps submitting additions through crashes, and records those that were acknowledged.
 struct Submitter {
     is_over: Arc<AtomicBool>,
     accepted: Arc<Mutex<Vec<(String, i64)>>>,
@@ -227,7 +226,7 @@ async fn whenever_the_server_dies_nothing_is_lost_and_nothing_counts_twice() -> 
     let mut cluster = Cluster::start_with(|setup| setup.env("RECLAIM_SEC", "1")).await?;
     let base = cluster.server.base().to_owned();
     let tabs = cluster.join_two().await?;
-    // The newest one counts, and the tabs are in.
+    // Only the newest invite is valid, so create this one after the tabs have joined.
     let invite = cluster.api().invite()?;
     let stop = CancellationToken::new();
     let workers: Vec<_> = (0..2)

@@ -7,7 +7,7 @@ use testkit::Page;
 use crate::client_page::{go, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded};
 
-/// Opens a view by its address, and signs in there.
+/// Opens a view by its URL, and signs in there.
 async fn open_at(cluster: &Cluster, view: &str) -> Result<Page> {
     let address = format!("{}/client#{view}", cluster.server.base());
     let page = cluster.browser.open_isolated(&address).await?;
@@ -18,7 +18,7 @@ async fn open_at(cluster: &Cluster, view: &str) -> Result<Page> {
     Ok(page)
 }
 
-/// Waits until the text of an element holds `text`.
+/// Waits until an element's text contains `text`.
 async fn shows(page: &Page, selector: &str, text: &str) -> Result<()> {
     let (selector, text) = (json!(selector), json!(text));
     page.wait_until_within(
@@ -111,7 +111,7 @@ async fn a_job_shows_where_its_shards_are_who_did_them_and_what_failed() -> Resu
     );
     assert_eq!(texts(&page, "#job-workers li").await?.len(), 2);
 
-    // The first cell is under the pointer, the fourth after three keys.
+    // Click the first cell, then move seven cells with the arrow key.
     let place = "(it => [it.left + 3, it.top + 3])(document.querySelector('#shard-map').getBoundingClientRect())";
     let place: [f64; 2] = serde_json::from_value(page.evaluate(place).await?)?;
     page.click_at(place[0], place[1]).await?;
@@ -234,7 +234,7 @@ async fn the_table_of_devices_tells_what_each_does_and_what_others_found() -> Re
     )?;
     page.wait_until(&format!("{} === 'Slow & <b>steady</b>'", cell("Job")))
         .await?;
-    // Measured, where it began with what the browser guesses.
+    // Wait for the measured round trip, which replaces the browser's estimate.
     page.wait_until_within(
         JOB_LIMIT,
         &format!("/^\\d+ ms$/.test({})", cell("Round trip")),
@@ -278,7 +278,7 @@ async fn results_are_copied_as_values_and_as_a_table() -> Result<()> {
         ),
     ];
     let page = open_at(&cluster, "home").await?;
-    // There is none over http, and a test may not read the one of the system.
+    // The Clipboard API is missing over plain HTTP, and a test cannot read the system clipboard.
     page.evaluate(
         "Object.defineProperty(navigator, 'clipboard', {value: undefined}); \
          document.addEventListener('copy', () => globalThis.copied = document.activeElement.value); 0",

@@ -15,10 +15,10 @@ use testkit::{ApiClient, ServerProcess, ServerSetup, artifacts};
 use crate::cluster::{self, KEY};
 use proxy::Rules;
 
-/// Whom proxies of these tests say that they serve.
+/// The client address that the test proxies put in `X-Forwarded-For`.
 const CLIENT: &str = "198.51.100.4";
 
-/// A server and the folder of its data.
+/// A server and its data directory.
 struct Served {
     server: ServerProcess,
     data: TempDir,
@@ -30,19 +30,19 @@ fn serve(change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Served> {
     Ok(Served { server, data })
 }
 
-/// What the doctor said.
+/// The exit code and output of `cluster doctor`.
 #[derive(Debug)]
 struct Told {
     code: Option<i32>,
     stdout: String,
 }
 
-/// Asks the doctor from a folder in which nothing lies.
+/// Runs `cluster doctor` in an empty directory.
 fn ask(host: &str, arguments: &[&str]) -> Result<Told> {
     ask_with(host, arguments, &[])
 }
 
-/// The same, where the environment says more than the key.
+/// Runs `cluster doctor` with extra environment variables.
 fn ask_with(host: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Result<Told> {
     let folder = TempDir::new()?;
     let output = Command::new(artifacts::program("cluster")?)
@@ -62,7 +62,7 @@ fn ask_with(host: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Res
 }
 
 impl Told {
-    /// The line of a check, and the fix below it if there is one.
+    /// Returns a check's verdict with its message, and its suggested fix (empty if none).
     #[track_caller]
     fn lines_of(&self, check: &str) -> (String, String) {
         let mut lines = self.stdout.lines();
@@ -81,7 +81,7 @@ impl Told {
         )
     }
 
-    /// This check alone failed, with these words.
+    /// Asserts exit code 1, and that `check` failed with this message and fix.
     #[track_caller]
     fn assert_fails(&self, check: &str, seen: &str, fix: &str) {
         assert_eq!(self.code, Some(1), "{self:?}");
@@ -90,7 +90,7 @@ impl Told {
         assert!(advice.contains(fix), "{fix}: {advice}");
     }
 
-    /// Nothing failed, and this check says so.
+    /// Asserts exit code 0, and that `check` has this verdict and message and no fix.
     #[track_caller]
     fn assert_fine(&self, check: &str, seen: &str) {
         assert_eq!(self.code, Some(0), "{self:?}");
@@ -104,7 +104,7 @@ impl Told {
     }
 }
 
-/// As nginx does with the lines that our fixes show.
+/// Returns rules that imitate nginx with the recommended configuration.
 fn good_proxy() -> Rules {
     Rules::of_requests(|head| head.append("X-Forwarded-For", CLIENT))
 }
@@ -145,7 +145,7 @@ fn a_server_without_a_proxy_is_well_but_for_workers() -> Result<()> {
     Ok(())
 }
 
-/// Without the word that follows one of these.
+/// Replaces the word after one of the `before` strings with `…`.
 fn masked(line: &str, before: &[&str]) -> String {
     for word in before {
         if let Some((start, rest)) = line.split_once(word) {
@@ -208,7 +208,7 @@ fn no_key_a_wrong_key_and_too_many_wrong_ones_are_three_things() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "1"))?;
     let host = proxy::start(served.server.base(), good_proxy())?;
     let none = ask(&host, &["--client-token", ""])?;
-    // An empty flag is no key, and neither is looked for elsewhere.
+    // An empty flag means no key, with no fallback to the environment.
     none.assert_fails("key", "there is none", "export CLIENT_API_KEY");
     let wrong = ask(&host, &["--client-token", "wrong"])?;
     wrong.assert_fails(

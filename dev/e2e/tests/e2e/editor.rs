@@ -10,7 +10,7 @@ use crate::client_page::{choose, go, open_signed_in, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 use crate::keyboard::press;
 
-/// Whether the editor stands in the place of the text field.
+/// An expression that is truthy once CodeMirror has replaced the textarea.
 const IS_EDITOR: &str = "document.querySelector('.cm-content#code')";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,7 +138,7 @@ async fn a_shard_is_tried_here_and_gives_what_devices_give() -> Result<()> {
     cluster.close().await
 }
 
-/// A quorum needs a second device, and there is none but this one.
+/// A quorum needs two results and only one device is connected, so the trial run must supply the other.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_tried_here_confirms_what_a_device_returns() -> Result<()> {
     let cluster = Cluster::start().await?;

@@ -12,16 +12,16 @@ use testkit::{Page, WorkerTab};
 use crate::cable::{Cable, Old};
 use crate::cluster::{AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, invite_that_ends_in, text};
 
-/// In every run of the tests, so many seconds at least, and each event once.
+/// The default minimum duration. The test also runs until each event has occurred once.
 const SECONDS: u64 = 30;
-/// Rounds before what a tab holds is taken as its measure.
+/// Rounds before the memory baseline is taken.
 const WARM_UP: usize = 3;
 const SHARDS: u64 = 400;
 const ASLEEP: Duration = Duration::from_millis(1_500);
-/// Nothing but silence tells a device that its connection is lost, and that takes so long.
+/// The time that a device needs to detect a silently dropped connection.
 const UNTIL_SILENCE_TELLS: Duration = Duration::from_secs(110);
 
-/// What happens while a job of many shards runs.
+/// A disruption during a sharded job.
 #[derive(Debug, Clone, Copy)]
 enum Event {
     DeviceSleeps,
@@ -39,7 +39,7 @@ enum Event {
     NetworkForgets,
 }
 
-/// The last takes too long for every run of the tests.
+/// The last event is slow, so it runs only if `ENDURANCE_SEC` exceeds the default.
 const EVENTS: [Event; 13] = [
     Event::DeviceSleeps,
     Event::NetworkAway,
@@ -56,8 +56,8 @@ const EVENTS: [Event; 13] = [
     Event::NetworkForgets,
 ];
 
-/// What a page holds after a collection: bytes of its heap and of its runtime's memory, nodes and listeners
-/// of its document.
+/// A page's memory use after garbage collection: bytes of JavaScript heap and runtime memory, and counts of DOM nodes
+/// and listeners.
 #[derive(Debug, Clone, Copy)]
 struct Held {
     heap: f64,
@@ -84,7 +84,7 @@ impl Held {
         })
     }
 
-    /// A page may hold a few lines more of what it shows, and what the browser notes of its own.
+    /// Fails on growth beyond a margin for a few more displayed lines and the browser's own bookkeeping.
     fn check_growth(self, later: Self) -> Result<()> {
         ensure!(later.heap < self.heap * 1.5 + 1e6, "{self:?} to {later:?}");
         ensure!(later.runtime <= self.runtime + 5e5, "{self:?} to {later:?}");
@@ -97,7 +97,7 @@ impl Held {
     }
 }
 
-/// Bytes of the WebAssembly memory of the worker that computes and connects.
+/// Returns the size of the runtime's WebAssembly memory, in bytes.
 async fn memory_of_runtime(page: &Page) -> Result<f64> {
     let prototype = json!({"expression": "WebAssembly.Memory.prototype"});
     let prototype = page.call_worker("Runtime.evaluate", prototype).await?;
@@ -149,7 +149,7 @@ async fn tabs_that_are_left_alone_lose_nothing_and_do_not_grow() -> Result<()> {
     cluster.close().await
 }
 
-/// Two volunteers at the other end of the cable.
+/// Joins two devices through the relay.
 async fn join_two(cluster: &Cluster, cable: &Cable) -> Result<[WorkerTab; 2]> {
     let invite = cluster.api().invite_url()?;
     let invite = invite.replace(cluster.server.base(), cable.base());
@@ -159,7 +159,7 @@ async fn join_two(cluster: &Cluster, cable: &Cable) -> Result<[WorkerTab; 2]> {
     ])
 }
 
-/// A job during which something happens. The second tab is never reloaded: its growth is measured.
+/// Runs a job during which `event` occurs. The second tab is never reloaded, because its growth is measured.
 async fn play(
     cluster: &mut Cluster,
     cable: &Cable,
@@ -224,7 +224,7 @@ async fn away(cable: &Cable, time: Duration, old: Old) {
     cable.mend(old);
 }
 
-/// Shards of a few milliseconds.
+/// Returns a job with shards of 4 ms.
 fn job(round: u64) -> Value {
     json!({
         "code": "const end = performance.now() + 4; while (performance.now() < end); \
@@ -236,7 +236,7 @@ fn job(round: u64) -> Value {
     })
 }
 
-/// A job of its own that cannot succeed, and the reason that it is told.
+/// Runs a job and checks that it fails with `why` in its state.
 async fn fails(cluster: &Cluster, code: &str, why: &str) -> Result<()> {
     let job = json!({"code": code, "timeoutMs": 2_000});
     let job = cluster.api().run_js(&job)?;

@@ -21,13 +21,13 @@ use crate::cluster::{
 use crate::hostile_server::HostileServer;
 use crate::layers::copy;
 
-/// What a page says that leads no further.
+/// The expected content of an error page.
 struct Wall {
     headline: &'static str,
     explanation: &'static str,
-    /// Another invite can be typed in.
+    /// Whether the page has a field for another invite.
     asks_for_invite: bool,
-    /// What the button says that loads the page anew.
+    /// The label of the reload button; empty if there is none.
     again: &'static str,
 }
 
@@ -226,7 +226,7 @@ async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
     };
     check(tab.page(), "blocked", &changed).await?;
     assert!(tab.done_count().await? == 0, "nothing of it was run");
-    // Whoever loads the page anew learns that the invite names another key.
+    // After a reload, the page sees that the invite names a different key.
     let other = Wall {
         headline: "Do not continue here",
         again: "",
@@ -236,7 +236,7 @@ async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
     check(invited.page(), "blocked", &other).await?;
     tab.page().click("#again").await?;
     check(tab.page(), "blocked", &other).await?;
-    // Whoever comes back without an invite learns that it is not the key of before.
+    // A returning device without an invite sees that the key differs from the stored one.
     let worker = format!("{}/worker", cluster.server.base());
     let returning = cluster.browser.open_beside(tab.page(), &worker).await?;
     check(&returning, "blocked", &changed).await?;
@@ -249,7 +249,7 @@ async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
     cluster.close().await
 }
 
-/// Gives the server the secrets of another, all but the one of its invites.
+/// Replaces the server's generated secrets. The invite secret stays, because it is set in the environment.
 fn change_signing_key(cluster: &Cluster) -> Result<()> {
     let other = TempDir::new()?;
     drop(setup(&other)?.start()?);
@@ -355,11 +355,12 @@ async fn a_sandbox_that_does_not_arrive_is_asked_for_again() -> Result<()> {
     cluster.close().await
 }
 
-/// How the requests begin that a worker's connection takes.
+/// The start of the request line for each worker transport.
 const SOCKET: &str = "GET /ws/worker";
 const FRAMES: &str = "POST /frames";
 
-/// A way to the server on which something ends every connection with such a request, as some filters do; its address.
+/// Starts a relay that, like some firewalls, drops connections whose request starts with one of `ended`. Returns its
+/// URL.
 async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String> {
     let server: SocketAddr = server.strip_prefix("http://").context("http")?.parse()?;
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
@@ -393,7 +394,7 @@ async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String
     Ok(base)
 }
 
-/// A tab that comes to the server through such a filter.
+/// Opens a tab that reaches the server through [`filtered`].
 async fn behind_filter(cluster: &Cluster, ended: &'static [&'static str]) -> Result<WorkerTab> {
     let way = filtered(cluster.server.base(), ended).await?;
     let invite = cluster.api().invite_url()?;
@@ -407,12 +408,12 @@ async fn a_device_works_where_a_filter_ends_websockets() -> Result<()> {
     let tab = behind_filter(&cluster, &[SOCKET]).await?;
     tab.page().click("#start").await?;
     tab.wait_for_state(&["idle"], LIMIT).await?;
-    // More than a frame in each direction.
+    // Enough traffic for several frames in each direction.
     let code = "return {text: 'x'.repeat(20000), hits: 0, samples: __BRAIN__.units}";
     let job = cluster.api().run_js(&sharded(code, 400, 1))?;
     let result = cluster.api().result(&job, JOB_LIMIT).await?;
     assert_eq!(result["aggregate"]["samples"], 400, "{result}");
-    // Silence is no end: pings pass, too.
+    // An idle connection survives, because pings get through too.
     tokio::time::sleep(Duration::from_secs(3)).await;
     let job = cluster.api().run_js(&json!({"code": "return 42"}))?;
     let result = cluster.api().result(&job, JOB_LIMIT).await?;
@@ -443,8 +444,8 @@ async fn a_full_cluster_is_told_apart_and_let_in_again_without_a_touch() -> Resu
     let only_one = |setup: ServerSetup| setup.env("WS_MAX_CONNECTIONS_PER_IP", "1");
     let cluster = Cluster::start_with(only_one).await?;
     let tab = WorkerTab::open(&cluster.browser, &cluster.api().invite_url()?).await?;
-    // Each takes the one place of this address for as long as a socket may wait with its hello, and there are always
-    // others who wait for it.
+    // Each silent socket holds this address's only connection permit until the hello timeout, and another is always
+    // waiting.
     let address = cluster.server.address()?;
     let crowd = tokio::spawn(async move {
         let mut silent = JoinSet::new();

@@ -36,7 +36,7 @@ async fn rows_are_scored_pictures_shrink_and_text_is_found() -> Result<()> {
     for name in ["hills.png", "moon.png", "tiles.png"] {
         let picture = fs::read(small.join(name))?;
         assert!(picture.starts_with(b"\x89PNG"), "{name}");
-        // Width and height stand at the same place in each.
+        // Bytes 16 to 24 of a PNG are its width and height.
         assert_eq!(picture[16..24], [0, 0, 0, 120, 0, 0, 0, 80], "{name}");
     }
 

@@ -11,7 +11,7 @@ use crate::cluster::Cluster;
 
 const VECTORS: &str = include_str!("../../../../shared/testdata/executor.json");
 
-/// Runs a case as a trial, and records the messages between `trial.js` and the real executor.
+/// A script that runs a case as a trial, and records the messages between `trial.js` and the real executor.
 const RECORD: &str = r"async (script, { request, shard }) => {
     const { runShard } = await import(script);
     const { postMessage } = MessagePort.prototype;

@@ -8,7 +8,7 @@ use crate::accessibility;
 use crate::client_page::go;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, single};
 
-/// Records what `open` is called with. The test driver cannot attach to a tab that a page opens.
+/// A script that records calls to `window.open`. The test driver cannot attach to a tab that a page opens.
 const RECORD_OPEN: &str = "window.opened = []; window.open = (url, ...rest) => \
                            { opened.push([new URL(url, document.baseURI).href, ...rest]) }";
 
@@ -29,7 +29,7 @@ async fn open_home(cluster: &Cluster) -> Result<Page> {
     Ok(page)
 }
 
-/// The URL of the page's `count`th new tab, which must not inherit the dashboard's storage.
+/// Returns the URL of the page's `count`th new tab, which must not inherit the dashboard's storage.
 async fn opened_url(page: &Page, count: usize) -> Result<String> {
     page.wait_until(&format!("opened.length === {count}"))
         .await?;

@@ -10,7 +10,7 @@ use testkit::{Page, WorkerTab};
 use crate::client_page::{go, open_signed_in, shown_job};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
-/// What an example comes to.
+/// The expected outcome of an example.
 #[derive(Debug)]
 enum Shown {
     /// A picture of this size.
@@ -61,7 +61,7 @@ async fn choose(page: &Page, title: &str) -> Result<()> {
     Ok(())
 }
 
-/// Presses what runs the form that is shown, and waits until the job is done.
+/// Submits the visible form and waits until the job is done.
 async fn run(page: &Page) -> Result<()> {
     let is_over_items = "document.querySelector('#tab-items').ariaSelected === 'true'";
     if page.evaluate(is_over_items).await? == json!(true) {
@@ -72,7 +72,7 @@ async fn run(page: &Page) -> Result<()> {
         page.wait_until(is_ready).await?;
         page.click("#submit").await?;
     }
-    // From the form the page goes on to the job.
+    // The page navigates from the form to the job.
     page.wait_until("document.querySelector('#job-id')?.innerText")
         .await?;
     page.wait_until_within(
@@ -141,7 +141,7 @@ async fn every_example_runs_as_it_is() -> Result<()> {
     cluster.close().await
 }
 
-/// How long a newcomer's way may take who reads nothing: most of it is the browser's start of two devices.
+/// The time limit from opening the dashboard to saving a picture. Most of it is spent starting two devices.
 const WAY: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -184,7 +184,7 @@ async fn a_newcomer_takes_a_picture_home() -> Result<()> {
     ensure!(way < WAY, "it took {way:?}");
     let bytes = std::fs::read(picture)?;
     assert!(bytes.starts_with(b"\x89PNG"));
-    // Width and height.
+    // Bytes 16 to 24 of a PNG are its width and height.
     assert_eq!(bytes[16..24], [0, 0, 2, 128, 0, 0, 1, 144]);
     page.check_console(&[])?;
     for tab in tabs {

@@ -36,7 +36,7 @@ impl Setup {
         })
     }
 
-    /// A tab that has joined and offers its GPU.
+    /// Joins a tab and turns on its GPU offer.
     async fn offering_tab(&self) -> Result<WorkerTab> {
         let tab = WorkerTab::join(&self.browser, &self.invite).await?;
         tab.page().evaluate(ALLOW_SOFTWARE).await?;

@@ -42,10 +42,10 @@ use tokio::sync::mpsc;
 const MAX_FRAME: usize = 1 << 20;
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 
-/// What it serves as code, whatever code was asked for, and for files that it was not given.
+/// The content served for every hash that the test has not stored.
 const OTHER_CODE: &str = "return 'other code'";
 
-/// A key of the tests that can sign.
+/// An RSA key pair from the test vectors.
 struct TestKey {
     public: VerifyingKey,
     private: SigningKey<Sha256>,
@@ -70,7 +70,7 @@ impl TestKey {
     }
 }
 
-/// What requests need.
+/// The state shared by the request handlers.
 struct Shared {
     pages_from: String,
     spki: String,
@@ -83,7 +83,7 @@ struct Shared {
 /// Stored files by their hashes, each with its media type.
 type Files = Arc<Mutex<BTreeMap<String, (&'static str, Vec<u8>)>>>;
 
-/// What becomes of a content security policy; `None` for no policy at all.
+/// A function that rewrites a Content Security Policy; `None` removes the header.
 pub(crate) type PolicyChange = fn(&str) -> Option<String>;
 
 /// The page of the sandbox's frame.
@@ -99,12 +99,12 @@ pub(crate) struct HostileServer {
 }
 
 impl HostileServer {
-    /// Starts it on a free port; pages come from the real server at `pages_from`.
+    /// Starts the server on a free port. Pages are proxied from the real server at `pages_from`.
     pub(crate) async fn start(pages_from: &str) -> Result<Self> {
         Self::start_with(pages_from, |policy| Some(policy.to_owned())).await
     }
 
-    /// As [`HostileServer::start`], with another policy for the sandbox.
+    /// Like [`HostileServer::start`], with a modified CSP for the sandbox.
     pub(crate) async fn start_with(pages_from: &str, sandbox_policy: PolicyChange) -> Result<Self> {
         let key = TestKey::named("signer")?;
         let (sender, sockets) = mpsc::unbounded_channel();
@@ -123,7 +123,7 @@ impl HostileServer {
         let app = Router::new()
             .route("/api/public-config", get(public_config))
             .route("/api/content/{hash}", get(content))
-            // Whoever asks whether an invite holds is let in.
+            // Accept every invite.
             .route("/api/worker/entry", get(async || "{}"))
             .route("/ws/worker", get(worker_socket))
             .fallback(pass_on)
@@ -140,7 +140,7 @@ impl HostileServer {
         })
     }
 
-    /// A link that a volunteer would be sent.
+    /// Returns an invite link, whose token this server never checks.
     pub(crate) fn invite_url(&self) -> String {
         format!(
             "{}/worker?invite=v1.anything.will-do-for-this-server",
@@ -148,14 +148,14 @@ impl HostileServer {
         )
     }
 
-    /// Waits for a tab to connect, greets it as the real server would, and tells it the time.
+    /// Waits for a tab to connect, and sends it a welcome and the signed time.
     pub(crate) async fn accept(&mut self) -> Result<Tab<'_>> {
         let mut tab = self.greet().await?;
         tab.tell_time(tab.hello.challenge).await?;
         Ok(tab)
     }
 
-    /// As [`HostileServer::accept`], without the time, for which the tab asks then.
+    /// Like [`HostileServer::accept`], but does not send the time.
     pub(crate) async fn greet(&mut self) -> Result<Tab<'_>> {
         let socket = tokio::time::timeout(ANSWER_LIMIT, self.sockets.recv()).await?;
         let mut socket = socket.context("the server runs")?;
@@ -177,7 +177,7 @@ impl HostileServer {
     }
 }
 
-/// What an assignment runs.
+/// The code, arguments and shards of an assignment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Script<'a> {
     pub(crate) code: &'a str,
@@ -219,8 +219,7 @@ impl Tab<'_> {
         self.send(&ToWorker::Time(Box::new(signed))).await
     }
 
-    /// An assignment that an honest server would make: one single run of `code` with null as args,
-    /// valid for two minutes from this moment.
+    /// Builds a valid assignment: a single run of `code` with null args, which expires in two minutes.
     pub(crate) fn honest_leaf(&mut self, code: &str) -> AssignLeaf {
         self.leaf_of(&Script {
             code,
@@ -231,7 +230,7 @@ impl Tab<'_> {
         })
     }
 
-    /// As [`Tab::honest_leaf`], of any script.
+    /// Like [`Tab::honest_leaf`], for any script.
     pub(crate) fn leaf_of(&mut self, script: &Script<'_>) -> AssignLeaf {
         self.nonces += 1;
         let mut nonce = [0; 16];
@@ -269,7 +268,7 @@ impl Tab<'_> {
         Ok(nonce)
     }
 
-    /// Lets the tab fetch these bytes, and says how they are named.
+    /// Serves these bytes to the tab, and returns their hash.
     pub(crate) fn store(&self, bytes: &[u8]) -> Digest32 {
         self.store_as("application/octet-stream", bytes)
     }
@@ -281,14 +280,14 @@ impl Tab<'_> {
         hash
     }
 
-    /// The list of files of a program in Python that has none of its own.
+    /// Serves the Python runtime bundle, and returns a file list that contains only that bundle.
     pub(crate) fn python(&self) -> Result<String> {
         let pack = std::fs::read(artifacts::root().join("dist/python.pack"))?;
         let hash = self.store_as("application/x-pack", &pack);
         Ok(format!("{hash} {} {RUNTIME_FILE}\n", pack.len()))
     }
 
-    /// The same, where something else is served in the place of what runs Python.
+    /// Like [`Tab::python`], but serves different bytes under the bundle's hash.
     pub(crate) fn other_python(&self) -> Result<String> {
         let files = self.python()?;
         let hash = files.split(' ').next().context("a hash comes first")?;
@@ -299,7 +298,7 @@ impl Tab<'_> {
         Ok(files)
     }
 
-    /// As [`Tab::run`], of a program with these items, a JSON text a line and one a shard, and this list of files.
+    /// Like [`Tab::run`], for a program. `items` has one JSON line per shard, and `files` is the file list.
     pub(crate) async fn run_program(
         &mut self,
         script: &Script<'_>,
@@ -332,19 +331,19 @@ impl Tab<'_> {
         Ok(nonce)
     }
 
-    /// Signed with the key that the tab knows.
+    /// Signs with the key that the tab trusts.
     pub(crate) fn sealed(&self, leaf: Leaf) -> SignedLeaf {
         let kid = self.server.key.public.kid();
         self.server.key.seal(leaf, kid)
     }
 
-    /// Signed with another key, under the id of the one that the tab knows.
+    /// Signs with another key, under the id of the trusted one.
     pub(crate) fn forged(&self, leaf: Leaf) -> SignedLeaf {
         let kid = self.server.key.public.kid();
         self.server.other_key.seal(leaf, kid)
     }
 
-    /// Sends an assignment, and contents with it.
+    /// Sends an assignment with inline contents.
     pub(crate) async fn assign(&mut self, signed: &SignedLeaf, contents: &[&str]) -> Result<()> {
         let assign = Assign {
             signed: signed.clone(),
@@ -353,7 +352,7 @@ impl Tab<'_> {
         self.send(&ToWorker::Assign(Box::new(assign))).await
     }
 
-    /// Tells the tab to forget these results.
+    /// Acknowledges these results as durable, so that the tab forgets them.
     pub(crate) async fn dispose(&mut self, batch: &ResultBatch) -> Result<()> {
         let disposed = batch.rows.iter().map(|row| Disposed {
             range: AttemptRange {
@@ -371,8 +370,7 @@ impl Tab<'_> {
         Ok(self.socket.send(frame).await?)
     }
 
-    /// What the tab says next that is about work: questions for the time are answered, beats and
-    /// credit passed over.
+    /// Returns the tab's next message about work. Responds to time requests, and skips heartbeats, credit and status.
     pub(crate) async fn next(&mut self) -> Result<ToServer> {
         loop {
             match receive(&mut self.socket).await? {
@@ -440,7 +438,7 @@ async fn worker_socket(State(shared): State<Arc<Shared>>, upgrade: WebSocketUpgr
     upgrade
         .protocols([wire::SUBPROTOCOL])
         .on_upgrade(async move |socket| {
-            // The test has ended if nobody takes it.
+            // The receiver is gone only after the test has ended.
             let _ = shared.sockets.send(socket);
         })
 }

@@ -16,9 +16,9 @@ use crate::client_page::open_signed_in;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 use crate::command_line::{cluster as command, prepared};
 
-/// What every text says in passing if any part of it is carried out.
+/// The statement that the injected scripts run, so that execution can be detected.
 const MARK: &str = "window.hit=1";
-/// Each is short enough to be the name of a job.
+/// Injection payloads, each short enough to be a job name.
 const TEXTS: [&str; 11] = [
     "<img src=x onerror=window.hit=1>",
     "</script></style></textarea><script>window.hit=1</script>",
@@ -32,16 +32,16 @@ const TEXTS: [&str; 11] = [
     "one\r\nSet-Cookie: a=b\r\n\r\nHTTP/1.1 200 OK \u{2028}two\0three",
     "WWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWW",
 ];
-/// Signs that would move, colour or turn around what a terminal shows.
+/// Control and bidi characters that would move the cursor, change colours or reverse text in a terminal.
 const STEERING: [char; 6] = ['\u{1b}', '\u{9b}', '\u{7}', '\0', '\u{202e}', '\u{2066}'];
 
-/// What texts have become that are no texts any more, and how far the page reaches beyond its width.
+/// A script that reports executed payloads, injected elements, an injected `<base>`, and horizontal overflow.
 const HARM: &str = "[window.hit ?? null, \
     document.querySelectorAll('img[src=x], svg[onload], a[href^=javascript], [onerror], script:not([src]):not([type])').length, \
     document.querySelectorAll('base').length > 1, \
     document.documentElement.scrollWidth > document.documentElement.clientWidth]";
 
-/// The elements whose content sticks out of them.
+/// A script that lists the elements whose content overflows.
 const TOO_WIDE: &str = "[...document.querySelectorAll('body *')] \
     .filter(it => it.scrollWidth > it.clientWidth && getComputedStyle(it).overflowX === 'visible') \
     .map(it => `${it.localName}#${it.id}.${it.className}`)";
@@ -62,8 +62,8 @@ async fn is_unharmed(page: &Page, view: &str) -> Result<()> {
     Ok(())
 }
 
-/// Runs `cluster` with its results on a terminal, which nothing steers, and on which no text begins a message of its own.
-/// All that it has said.
+/// Runs `cluster` with standard output on a pseudo-terminal, and returns all its output. Fails on control characters,
+/// or if a payload starts its own line on standard error.
 async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
     grantpt(&controller)?;
@@ -74,7 +74,7 @@ async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<Strin
     let ran = tokio::task::spawn_blocking(move || command.output());
     let shown = tokio::task::spawn_blocking(move || {
         let mut shown = Vec::new();
-        // A terminal that nobody has open any more ends with an error.
+        // Reading a pseudo-terminal fails once the other end is closed.
         let _ = File::from(controller).read_to_end(&mut shown);
         shown
     });
@@ -85,7 +85,7 @@ async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<Strin
     Ok(said)
 }
 
-/// The answer to a client, in whose headers no text has come.
+/// Sends an API request, and checks that no payload reached the response headers.
 fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<sdk::Reply> {
     let host = cluster.server.base().parse().ok().context("an address")?;
     let http = sdk::Http::new(host, &sdk::HttpOptions::default());
@@ -98,7 +98,7 @@ fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<sd
     Ok(answer)
 }
 
-/// No text is in the log, which is as full as it gets.
+/// Checks that no payload is in the server's trace-level log.
 fn is_not_logged(cluster: &Cluster) -> Result<()> {
     let log = cluster.server.log();
     let is_there = log.contains(MARK) || log.contains("Set-Cookie") || log.contains(STEERING);
@@ -106,7 +106,7 @@ fn is_not_logged(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// A volunteer whose browser calls its system something hostile.
+/// Joins a tab whose `navigator.platform` is a payload.
 async fn odd_volunteer(cluster: &Cluster) -> Result<WorkerTab> {
     let tab = WorkerTab::open(&cluster.browser, &cluster.api().invite_url()?).await?;
     let agent = tab.page().evaluate("navigator.userAgent").await?;
@@ -118,7 +118,7 @@ async fn odd_volunteer(cluster: &Cluster) -> Result<WorkerTab> {
     Ok(tab)
 }
 
-/// A job of each text: as its name, in its code, on its console, and as its result or error.
+/// Returns one job per payload, which appears in its name, code, console output, and result or error.
 fn jobs() -> Vec<Value> {
     let told = TEXTS.iter().enumerate().map(|(place, text)| {
         let last = match place % 2 {

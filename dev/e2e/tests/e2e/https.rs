@@ -10,10 +10,10 @@ use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, WorkerTab};
 
 use crate::cluster::{JOB_LIMIT, KEY, setup, single};
 
-/// Renewal is due after two thirds of it.
+/// The certificate lifetime. Renewal is due after two thirds of it.
 const LIFETIME: Duration = Duration::from_secs(15);
 
-/// Counts the WebSockets that the server has accepted.
+/// Returns the metric lines that count WebSocket handshakes.
 fn upgrades(api: &ApiClient) -> Result<Vec<String>> {
     let metrics = api.text("/metrics/prometheus")?;
     let lines = metrics.lines().filter(|line| line.contains("/ws/worker"));

@@ -14,14 +14,13 @@ use crate::languages::map;
 const TRACES: &str = include_str!("instances/traces.wat");
 const MEMORY: &str = include_str!("../../../../worker-wasm/languages/wasm/memory.js");
 
-/// What makes a program another one than the usual: the pages that its memory begins with, how many it may have, more
-/// of the module, and what it does at last.
+/// Variants of the test module: initial memory pages, maximum pages, extra module fields, and final instructions.
 const PROGRAMS: &[[&str; 4]] = &[
     ["1", "", "", ""],
     ["1", "3", "", "(drop (memory.grow (i32.const 1)))"],
-    // Too large for zeros to be written each time.
+    // Too large to be zeroed and reused.
     ["65", "", "", ""],
-    // Calls its host before there is an instance.
+    // Calls the host from its start function, before the instance exists.
     [
         "1",
         "",
@@ -75,8 +74,8 @@ async fn no_shard_finds_traces(kind: BrowserKind) -> Result<()> {
     net.close().await
 }
 
-/// The limits of a program's memory if it can be given one, how much longer it becomes, and whether its next instance gets
-/// the same.
+/// A script that rewrites a module to import its memory. It returns null if that is impossible, or else the import's
+/// kind, the memory limits, the growth in bytes, and whether the next instance reuses the memory.
 const GIVEN: &str = "(text) => {
     const bytes = Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));
     const outside = withMemoryOutside(bytes);
@@ -114,7 +113,7 @@ async fn only_usual_memories_are_taken_out_of_their_programs() -> Result<()> {
             format!("{import} (memory 300)"),
             json!(["memory", 300, null, 0, false]),
         ),
-        // Its imports have a length of two digits now.
+        // The size of the import section now needs two LEB128 bytes.
         (
             format!("{many} (memory 1)"),
             json!(["memory", 1, null, 1, true]),
@@ -129,7 +128,7 @@ async fn only_usual_memories_are_taken_out_of_their_programs() -> Result<()> {
         assert_eq!(given(&program).await?, expected, "{fields}");
     }
 
-    // What no compiler accepts stays as it is.
+    // Malformed modules are left unchanged.
     let usual = wat::parse_str(format!("(module {import} (memory 1))"))?;
     let (head, sections) = usual.split_at(8);
     let (others, memories) = sections.split_at(sections.len() - 5);

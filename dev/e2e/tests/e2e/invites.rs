@@ -10,7 +10,7 @@ use testkit::WorkerTab;
 
 use crate::cluster::{Cluster, text};
 
-/// What a camera would read of the picture.
+/// Decodes the QR code in a `data:` URL.
 fn scanned(data_url: &str) -> Result<String> {
     let png = data_url.strip_prefix("data:image/png;base64,");
     let png = BASE64.decode(png.context("not a picture")?)?;
@@ -27,7 +27,7 @@ fn scanned(data_url: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Status and target of a redirect.
+/// Returns the status and target of a redirect.
 fn redirect(url: &str) -> Result<(u16, String)> {
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)
@@ -67,7 +67,7 @@ async fn links_lead_to_the_worker_page_before_and_after_a_kill() -> Result<()> {
         "{base}/p/{}",
         text(&invite, "phraseCode")?.replace(' ', "%20")
     );
-    // As chats and letters make links of them.
+    // Chat and mail programs include trailing punctuation in links.
     for around in [".", ")", "%22", "%E2%80%9D", "%3E,"] {
         for link in &links {
             assert_eq!(redirect(&format!("{link}{around}"))?, target, "{around}");
@@ -93,7 +93,7 @@ async fn links_lead_to_the_worker_page_before_and_after_a_kill() -> Result<()> {
     cluster.close().await
 }
 
-/// Of a browser within a chat program, which gives nothing but its address to the one that people open it in.
+/// A script that imitates a chat app's WebView, which passes only its URL on to a full browser.
 const IN_CHAT: &str = "Object.defineProperty(navigator, 'userAgent', {value: \
     'Mozilla/5.0 (Linux; Android 14; Pixel 8; wv) AppleWebKit/537.36 Chrome/130.0 Mobile Safari/537.36'})";
 
@@ -136,7 +136,7 @@ async fn an_invite_that_was_replaced_is_told_at_once_and_the_words_of_the_new_on
         .evaluate("!document.querySelector('#start').disabled")
         .await?;
     assert_eq!(can_start, false);
-    // The browser itself notes that it was answered 401.
+    // The browser itself logs the 401 response.
     page.check_console(&["401"])?;
 
     page.fill("#invite-words", text(&invite, "phraseCode")?)

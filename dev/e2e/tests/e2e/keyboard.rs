@@ -4,12 +4,12 @@ use anyhow::{Result, bail};
 use serde_json::json;
 use testkit::Page;
 
-/// Presses of the tab key that lead past everything on a page.
+/// Enough Tab presses to pass every focusable element on a page.
 const MOST_STOPS: usize = 70;
-/// What `Input.dispatchKeyEvent` calls the control key.
+/// The Control modifier bit of `Input.dispatchKeyEvent`.
 const CONTROL: u8 = 2;
 
-/// Number and text of a key.
+/// Returns a key's virtual key code and the text that it types.
 fn details(key: &str) -> Result<(u8, &'static str)> {
     Ok(match key {
         "Tab" => (9, ""),
@@ -37,18 +37,18 @@ pub(crate) async fn press(page: &Page, key: &str) -> Result<()> {
     press_with(page, key, 0).await
 }
 
-/// The same with the control key held.
+/// Presses a key with Control held.
 pub(crate) async fn press_with_control(page: &Page, key: &str) -> Result<()> {
     press_with(page, key, CONTROL).await
 }
 
-/// Types into what has the focus.
+/// Types into the focused element.
 pub(crate) async fn type_text(page: &Page, text: &str) -> Result<()> {
     page.call("Input.insertText", json!({"text": text})).await?;
     Ok(())
 }
 
-/// Goes to an element from where the focus is, and sees that it is there.
+/// Presses Tab until the element has visible focus.
 pub(crate) async fn reach(page: &Page, selector: &str) -> Result<()> {
     let is_there = format!("document.activeElement.matches({})", json!(selector));
     let is_seen = format!("{is_there} && document.activeElement.matches(':focus-visible')");
@@ -57,7 +57,7 @@ pub(crate) async fn reach(page: &Page, selector: &str) -> Result<()> {
         if page.evaluate(&is_seen).await? == json!(true) {
             return Ok(());
         }
-        // An editor takes the key for itself, until it is left.
+        // The editor captures Tab until Escape is pressed.
         if page
             .evaluate("Boolean(document.activeElement.closest('.cm-editor'))")
             .await?
@@ -69,7 +69,7 @@ pub(crate) async fn reach(page: &Page, selector: &str) -> Result<()> {
     bail!("{selector} cannot be reached")
 }
 
-/// The same, and presses it.
+/// Tabs to an element and presses Enter.
 pub(crate) async fn press_button(page: &Page, selector: &str) -> Result<()> {
     reach(page, selector).await?;
     press(page, "Enter").await

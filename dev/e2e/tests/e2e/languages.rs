@@ -14,7 +14,7 @@ use zip::write::SimpleFileOptions;
 use crate::cluster::{Cluster, JOB_LIMIT};
 use crate::command_line::cluster;
 
-/// A program, its items a line each, and for each what its value or error is, or begins with.
+/// A program, its items (one per line), and the expected prefix of each item's value or error.
 type Case = (&'static str, &'static str, &'static [&'static str]);
 
 const PYTHON: &[Case] = &[
@@ -42,7 +42,7 @@ const PYTHON: &[Case] = &[
         "9\n-1",
         &["10.0", "ValueError 2:1 expected a nonnegative input"],
     ),
-    // As for scripts, so that who looks for the smallest may begin with it.
+    // Infinity becomes null as in scripts, so a search for a minimum may start from it.
     (
         "import math\ndef run(item): return math.inf, -math.inf",
         "1",
@@ -140,7 +140,7 @@ async fn compiled_programs_run_and_others_are_told_what_they_lack() -> Result<()
     net.close().await
 }
 
-/// Prints the milliseconds of both clocks: the date, then the time that only goes on, which it reads last.
+/// A module that prints the real-time clock and then the monotonic clock, in milliseconds. It reads them in that order.
 const CLOCKS: &str = r#"
 (module
   (import "wasi_snapshot_preview1" "clock_time_get" (func $clock (param i32 i64 i32) (result i32)))
@@ -176,7 +176,7 @@ async fn clocks_of_compiled_programs_follow_from_what_they_do_where_that_is_want
     let file = folder.path().join("clocks.wasm");
     fs::write(&file, wat::parse_str(CLOCKS)?)?;
     let program = file.to_str().context("UTF-8")?;
-    // The second run is in an executor that has read its clocks.
+    // The second run reuses an executor whose clocks have already advanced.
     for _ in 0..2 {
         let ran = cluster(&net.server, &["run", program, "--deterministic"]).await?;
         assert!(
@@ -192,7 +192,7 @@ async fn clocks_of_compiled_programs_follow_from_what_they_do_where_that_is_want
     net.close().await
 }
 
-/// Prints two bytes of a file from the third on, its first one, and how far it has read then.
+/// A module that prints a file's third and fourth bytes (`fd_pread`), its first byte (`fd_read`), and the final offset.
 const PLACES: &str = r#"
 (module
   (import "wasi_snapshot_preview1" "path_open"
@@ -251,7 +251,7 @@ async fn read_files(kind: BrowserKind) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<()> {
     let net = Cluster::start().await?;
-    // In the browser's own profile, as others have a cache in memory, which takes no large files.
+    // Use the default profile: isolated ones have only an in-memory cache, which rejects large files.
     let page = net.browser.open("about:blank").await?;
     let tab = WorkerTab::follow(page, &net.api().invite_url()?).await?;
     tab.start().await?;
@@ -288,7 +288,7 @@ async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<
     tab.wait_for_start().await?;
     tab.start().await?;
     greet().await?;
-    // Of both visits.
+    // The total covers both visits.
     let data = tab.page().text("#traffic").await?;
     assert!(data.starts_with("8.") || data.starts_with("9."), "{data}");
     net.close().await
@@ -314,7 +314,7 @@ pub(crate) fn write_wheel(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// What came out of each item.
+/// Runs `cluster map` and returns each item's value or error.
 pub(crate) async fn map(
     net: &Cluster,
     script: &Path,

@@ -76,19 +76,19 @@ const NO_PRIMORDIALS: Variant = Variant {
     ..SHIPPED
 };
 
-/// A part of the sandbox, and what is known of a sandbox without it.
+/// A sandbox layer, and the expected effects of removing it.
 struct Layer {
     name: &'static str,
     without: Variant,
-    /// What the self-test finds open then; nothing where it notices nothing.
+    /// The probes that the self-test must then report as open.
     open: &'static [&'static str],
-    /// Cases that come out wrong then.
+    /// Attack cases that then get through.
     fails: &'static [&'static str],
-    /// Cases that come out wrong in Chromium, but not in Firefox.
+    /// Attack cases that get through only in Chromium.
     fails_in_chromium: &'static [&'static str],
-    /// Cases that come out wrong in Firefox, but not in Chromium.
+    /// Attack cases that get through only in Firefox.
     fails_in_firefox: &'static [&'static str],
-    /// Cases that other layers stop as well.
+    /// Attack cases that other layers still block.
     holds: &'static [&'static str],
 }
 
@@ -197,7 +197,7 @@ async fn each_layer_alone_is_missed_or_covered_in_chromium() -> Result<()> {
 
 async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
     for layer in LAYERS {
-        // One of its own, since what gets out of its sandbox may leave a browser in any state.
+        // Use a fresh browser, because a sandbox escape may leave it in any state.
         let browser = Browser::launch(kind).await?;
         let looked = look_at(layer, kind, &browser).await;
         looked.with_context(|| format!("without the {}", layer.name))?;

@@ -8,7 +8,7 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT, text};
 
-/// Lies in Tokyo, which is 540 minutes ahead.
+/// A program that returns a wrong result in the Tokyo time zone (UTC+9).
 const PROGRAM: &str = "return { hits: new Date(0).getTimezoneOffset() === -540 ? 1000 : 1 };";
 
 async fn run(net: &Cluster, request: &Value) -> Result<Value> {
@@ -51,7 +51,8 @@ async fn a_tab_that_lies_is_found_out_and_nothing_of_it_counts() -> Result<()> {
     net.close().await
 }
 
-/// Programs that read clocks, with what each of three items gives. The module reads one, too, but only once a device.
+/// Language, a program that reads clocks, and its expected result for every item. The Python program also reads a clock
+/// at import, which happens only once per device.
 const CLOCKS: [(&str, &str, &str); 2] = [
     (
         "javascript",

@@ -12,7 +12,8 @@ pub(crate) const STEPS: usize = 5;
 /// Longer than the time between two uploads of a checkpoint.
 pub(crate) const STEP_MS: u64 = 2_100;
 
-/// None of these yields. Each draws a random number before it reads its checkpoint, and one in each step.
+/// This and the Python program never yield. Each draws a random number before it reads its checkpoint, and one per
+/// step.
 const JAVASCRIPT: &str = "export default (item, job) => {
   const { steps, ms } = job.args;
   const setUp = Math.random();
@@ -64,7 +65,7 @@ pub(crate) async fn value_of(api: &ApiClient, job: &str) -> Result<Value> {
     Ok(envelope["returnValue"].take())
 }
 
-/// The steps in the job's log.
+/// Returns the step numbers in the job's log.
 pub(crate) fn printed_steps(api: &ApiClient, job: &str) -> Result<Vec<usize>> {
     let log = api.text(&format!("/api/jobs/{job}/logs"))?;
     let numbers = log

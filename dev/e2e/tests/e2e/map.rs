@@ -10,7 +10,7 @@ use testkit::ServerSetup;
 use crate::cluster::{AWAY, Cluster, JOB_LIMIT};
 use crate::command_line::command_at;
 
-/// Takes a little, so that what happens in between happens in the middle.
+/// A program that is slow enough for the disruptions to occur in mid-job.
 const SCORE: &str = "\
 export default (item, job) => {
   if (item.city === 'Nowhere') throw new RangeError(`no such city: ${item.id}`);
@@ -20,7 +20,7 @@ export default (item, job) => {
 };
 ";
 
-/// Customers as a spreadsheet program writes them.
+/// Writes a customer table as a spreadsheet would export it.
 fn customers(folder: &Path, count: usize) -> Result<PathBuf> {
     let mut text = String::from("id;zip;price;city\r\n");
     for id in 0..count {
@@ -59,7 +59,7 @@ async fn a_table_is_scored_whole_whatever_goes_away_meanwhile() -> Result<()> {
             "rounds=20000",
         ];
         let ran = command_at(&server, &arguments).await?;
-        // Some items fail, by intention.
+        // Some items fail on purpose.
         ensure!(ran.code == Some(4), "{:?} {}", ran.code, ran.stderr);
         ensure!(ran.stderr.contains("no such city: 17"), "{}", ran.stderr);
         fs::read_to_string(output).context("the output")

@@ -29,21 +29,21 @@ use crate::cluster::{JOB_LIMIT, setup, sharded};
 use crate::crash::{Dice, Known, REDUCTIONS, kernel};
 
 const SERVERS: usize = 3;
-/// Deaths, after each of which more jobs are submitted.
+/// The number of node failures, each preceded by new jobs.
 const KILLS: u64 = 6;
 const PAUSE: Duration = Duration::from_millis(100);
-/// Longer than others wait for a server.
+/// Longer than the node timeout.
 const AWAY: Duration = Duration::from_secs(7);
-/// What was asked of one server holds at the others after so long.
+/// The time within which a change on one node must reach the others.
 const EVERYWHERE: Duration = Duration::from_secs(1);
 
-/// Servers on one database, each with a worker.
+/// Several nodes on one database, and their native workers.
 struct Nodes {
     servers: Vec<ServerProcess>,
     workers: Vec<JoinHandle<Result<()>>>,
     stop: CancellationToken,
     url: String,
-    /// Removed after the servers have ended.
+    /// Declared last, so that the directories are removed after the servers have exited.
     data: Vec<TempDir>,
 }
 
@@ -58,7 +58,7 @@ impl Nodes {
         Self::set_up(postgres, |setup| setup)
     }
 
-    /// The same with other settings.
+    /// Starts the nodes with custom settings and no workers.
     fn set_up(postgres: &Postgres, change: impl Fn(ServerSetup) -> ServerSetup) -> Result<Self> {
         let url = postgres.create_database()?;
         let (mut servers, mut data) = (Vec::new(), Vec::new());
@@ -86,12 +86,12 @@ impl Nodes {
         })
     }
 
-    /// How a server is set up.
+    /// Returns the base configuration of one node.
     fn setup(&self, place: usize) -> Result<ServerSetup> {
         Ok(setup(&self.data[place])?.env("DATABASE_URL", &self.url))
     }
 
-    /// A worker for each server.
+    /// Adds one worker to each node.
     fn join(&mut self) -> Result<()> {
         let invite = self.servers[0].api().invite()?;
         for place in 0..SERVERS {
@@ -101,7 +101,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// A worker that is called by its number; what it counts.
+    /// Starts a worker named `native-N`, and returns its counters.
     fn add_worker(
         &mut self,
         base: &str,
@@ -123,7 +123,7 @@ impl Nodes {
         Ok(counters)
     }
 
-    /// Waits until each has heard of all.
+    /// Waits until every node has seen a heartbeat from all nodes.
     async fn acquainted(&self) -> Result<()> {
         for server in &self.servers {
             let has_beaten = |node: &Value| node["url"] != "";
@@ -150,7 +150,7 @@ impl Nodes {
     }
 }
 
-/// Counts each shard, after so long.
+/// Returns a kernel that takes `time` per shard and reports one hit.
 fn steady_kernel(time: Duration) -> Kernel {
     Arc::new(move |_, _| {
         std::thread::sleep(time);
@@ -158,12 +158,12 @@ fn steady_kernel(time: Duration) -> Kernel {
     })
 }
 
-/// A job of so many shards for it, or for a tab.
+/// Returns a job whose shards each report one hit, on a tab or with [`steady_kernel`].
 fn counting(shards: u64) -> Value {
     sharded("return {hits: 1, samples: 1}", shards, 1)
 }
 
-/// Asks until `is_wanted` holds of the answer; how long that took.
+/// Polls `path` until the response satisfies `is_wanted`, and returns the time taken.
 async fn until(
     api: &ApiClient,
     path: &str,
@@ -171,7 +171,7 @@ async fn until(
 ) -> Result<Duration> {
     let since = Instant::now();
     loop {
-        // A server that begins anew does not listen for a moment.
+        // A restarting node does not listen for a moment.
         let state = api.get(path).map_or(Value::Null, |answer| answer.body);
         if is_wanted(&state) {
             return Ok(since.elapsed());
@@ -189,7 +189,7 @@ async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exa
     let mut jobs = Vec::new();
     for round in 0..KILLS {
         for reduction in REDUCTIONS {
-            // One that begins anew refuses for a moment; whoever asks goes to another then.
+            // A restarting node rejects requests for a moment, so try another, as a client would.
             let submitted = (0..20).find_map(|_| {
                 let job = Known::submit(&nodes.api(&mut dice), round, reduction);
                 job.inspect_err(|_| std::thread::sleep(PAUSE)).ok()
@@ -254,7 +254,7 @@ async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
         ensure!(took < EVERYWHERE, "cancelled after {took:?}");
     }
 
-    // A key that one makes opens the others, until another removes it.
+    // A key created on one node works on the others, until any node deletes it.
     let key = one.post("/api/keys", &json!({"name": "room", "role": "read"}))?;
     let key = key.body["key"].as_str().context("a key")?;
     let guest = ApiClient::new(nodes.servers[1].base(), key);
@@ -278,7 +278,7 @@ async fn devices_of_one_server_work_on_what_another_has_received() -> Result<()>
         .as_str()
         .context("a data set")?
         .to_owned();
-    // Its devices have to work on it there, too.
+    // The dataset was uploaded to node 1, so submit through the other two.
     for asked in [0, 2] {
         let api = nodes.servers[asked].api();
         let job = api.post(

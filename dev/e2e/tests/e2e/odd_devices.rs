@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, JOB_LIMIT, sharded, single, text};
 
 const SHARDS: u64 = 60;
 
-/// A job that draws random numbers and hashes nothing: it must come out anywhere.
+/// Runs and checks a job that uses only `crypto.getRandomValues`, which needs no secure context.
 async fn works(cluster: &Cluster) -> Result<()> {
     let code = "const few = crypto.getRandomValues(new Uint8Array(4)).length; \
                 return {hits: few, samples: __BRAIN__.units}";
@@ -39,7 +39,7 @@ async fn a_page_over_plain_http_verifies_and_works() -> Result<()> {
     let none = "undefined";
     assert_eq!(secure, json!([false, none, none, none, none]));
     works(&cluster).await?;
-    // What has no interface here is not offered.
+    // Settings whose browser API is missing are hidden.
     let offered = "['#battery', '#awake'].map(id => document.querySelector(id)?.checkVisibility())";
     let offered = tab.page().evaluate(offered).await?;
     assert!(
@@ -107,7 +107,7 @@ async fn two_tabs_of_a_browser_are_two_workers_and_each_keeps_its_name() -> Resu
     cluster.close().await
 }
 
-/// An invite for one device is one for one worker, whatever tabs that has.
+/// A single-use invite admits one worker identity, which a duplicated tab takes over.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invite_is_used_up() -> Result<()> {
     let cluster = Cluster::start().await?;
@@ -137,7 +137,7 @@ async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invite_is_used_up() -> R
 mod firefox {
     use super::*;
 
-    /// Tor Browser has one, and Firefox where it is asked to: whoever divides by a short time divides by none there.
+    /// Tor Browser, and Firefox with `resistFingerprinting`, have a coarse clock, so short durations measure as zero.
     #[tokio::test(flavor = "multi_thread")]
     async fn coarse_clock_is_reported_to_the_submitter() -> Result<()> {
         let cluster = Cluster::start().await?;

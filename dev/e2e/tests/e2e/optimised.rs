@@ -6,11 +6,11 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT};
 
-/// Lets code ask the engine what it makes of it.
+/// Flags that let scripts query V8's optimisation state.
 const FLAGS: &[&str] = &["--js-flags=--allow-natives-syntax"];
 
-/// Far more calls of a function than the engine watches before it compiles it as well as it can. Between
-/// them is time for the compiler's thread.
+/// A script that calls a function far more often than TurboFan needs to optimise it, with pauses for the compiler
+/// thread.
 const CODE: &str = "
     const hot = (n) => { let x = 1; for (let i = 0; i < n; i++) x = Math.floor(x + i) | 0; return x };
     let isCompiled = false;

@@ -114,14 +114,15 @@ async fn hold(page: &Page, ending: &str) -> Result<()> {
     page.evaluate(&script).await.map(drop)
 }
 
-/// Checks that the held request leaves no form to type into, which its response would replace. Then sends it.
+/// Checks that no form is shown while the request is held, as its response would replace the input. Then sends the
+/// request.
 async fn release(page: &Page) -> Result<()> {
     page.wait_until("isHeld").await?;
     assert_eq!(texts(page, "#run-items").await?, [""; 0]);
     page.evaluate("release()").await.map(drop)
 }
 
-/// Copies standard input to standard output, and exits with 3.
+/// A module that copies standard input to standard output, and exits with 3.
 const COPY: &str = r#"(module
   (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))

@@ -15,7 +15,7 @@ use testkit::{Page, WorkerTab, artifacts};
 use crate::client_page::go;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
-/// Name, width and height of the window, and its colours.
+/// Name, width, height and colour scheme of each window.
 const WINDOWS: [(&str, u32, u32, &str); 4] = [
     ("desktop", 1280, 900, "light"),
     ("dark", 1280, 900, "dark"),
@@ -23,7 +23,7 @@ const WINDOWS: [(&str, u32, u32, &str); 4] = [
     ("wall", 3840, 2160, "dark"),
 ];
 
-/// The whole of a page, also what is below its window.
+/// Saves a full-page screenshot for each of [`WINDOWS`].
 async fn take(page: &Page, folder: &Path, name: &str) -> Result<()> {
     for (window, width, height, scheme) in WINDOWS {
         let feature = json!({"name": "prefers-color-scheme", "value": scheme});
@@ -96,7 +96,7 @@ async fn pictures_of_every_view() -> Result<()> {
         "api/docs",
         "licences",
     ] {
-        // The key is kept for the tab, and these pages look for it there.
+        // These pages read the key from the tab's session storage.
         let address = format!("{}/{path}", cluster.server.base());
         page.goto(&address).await?;
         page.wait_until("document.querySelector('main:not([hidden])')")
@@ -120,7 +120,7 @@ async fn pictures_of_every_view() -> Result<()> {
     cluster.close().await
 }
 
-/// What is in view, in a file that a README can have.
+/// Saves the viewport as a WebP under 100 KB in `docs/pictures`.
 async fn take_for_readme(page: &Page, name: &str, [width, height, scale]: [u32; 3]) -> Result<()> {
     let light = json!({"name": "prefers-color-scheme", "value": "light"});
     page.call("Emulation.setEmulatedMedia", json!({"features": [light]}))

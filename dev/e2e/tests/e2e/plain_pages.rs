@@ -8,7 +8,7 @@ use testkit::{Page, artifacts};
 
 use crate::cluster::{Cluster, KEY, sharded};
 
-/// What a browser prints when it is answered 401.
+/// A substring of the browser's console message for a 401 response.
 const WRONG_KEY: &str = "401";
 
 async fn open(cluster: &Cluster, path: &str) -> Result<Page> {
@@ -60,7 +60,7 @@ async fn metrics_are_shown_to_who_has_the_key_and_follow_the_cluster() -> Result
     cluster.close().await
 }
 
-/// Whether the pixel at the place is painted.
+/// Returns an expression that tests whether a pixel is painted.
 fn painted(x: u32, y: u32) -> String {
     format!(
         "document.querySelector('#picture').getContext('2d').getImageData({x}, {y}, 1, 1).data[3] === 255"
@@ -125,7 +125,7 @@ async fn the_api_is_read_searched_copied_and_asked_from_its_page() -> Result<()>
         .browser
         .open_isolated(&format!("{address}#getJobsJob"))
         .await?;
-    // The route that the address names is unfolded, and its command has the address of this server.
+    // The route in the URL fragment is expanded, and its command uses this server's address.
     let route = "document.querySelector('#getJobsJob')";
     page.wait_until(&format!("{route}.checkVisibility()"))
         .await?;
@@ -165,7 +165,7 @@ async fn the_api_is_read_searched_copied_and_asked_from_its_page() -> Result<()>
     ))
     .await?;
 
-    // Types that are named are a click away.
+    // Type names link to their definitions.
     page.click("#getJobsJob a[href$=TaskView]").await?;
     page.wait_until("document.querySelector('#type-TaskView').checkVisibility()")
         .await?;

@@ -10,7 +10,7 @@ use testkit::{ApiClient, WorkerTab};
 use crate::cluster::{Cluster, single};
 use crate::spinning::frees_the_processor;
 
-/// A device of three processors, whose lock on the screen can be looked at.
+/// A script that reports three CPU cores and exposes the wake lock as `lock`.
 const DEVICE: &str = "Object.defineProperty(navigator, 'hardwareConcurrency', {value: 3}); \
     const request = navigator.wakeLock.request.bind(navigator.wakeLock); \
     navigator.wakeLock.request = async (kind) => (globalThis.lock = await request(kind)); \
@@ -20,11 +20,11 @@ const DEVICE: &str = "Object.defineProperty(navigator, 'hardwareConcurrency', {v
         field.dispatchEvent(new Event('change', {bubbles: true})); \
     };";
 
-/// Time until the processor is free again.
+/// The CPU time that a job may still use after the volunteer refuses it, and after they leave.
 const REFUSED: Duration = Duration::from_millis(2_500);
 const LEFT: Duration = Duration::from_secs(1);
 
-/// Longer than the sandbox may take to answer, whenever it is asked.
+/// Longer than the sandbox's response deadline, whenever in its cycle the block starts.
 const BUSY_ELSEWHERE: Duration = Duration::from_secs(4);
 
 async fn join(cluster: &Cluster) -> Result<WorkerTab> {
@@ -39,7 +39,7 @@ fn slots(api: &ApiClient) -> Result<Option<u64>> {
     Ok(api.workers()?["totalSlots"].as_u64())
 }
 
-/// Waits until the server knows of so many slots.
+/// Waits until the server reports `count` slots.
 async fn has_slots(api: &ApiClient, count: u64) -> Result<()> {
     let deadline = Instant::now() + LIMIT;
     while slots(api)? != Some(count) {

@@ -13,7 +13,7 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 use crate::cluster;
 use crate::hostile_server::{HostileServer, Script, Tab};
 
-/// Code, items, and what comes out of each.
+/// Code, items, and a substring of each item's expected outcome.
 type Case = (
     &'static str,
     &'static [&'static str],
@@ -101,7 +101,7 @@ async fn programs(kind: BrowserKind) -> Result<()> {
     browser.close().await
 }
 
-/// Files of the job and of single items; one of them is not what its hash says.
+/// Checks job files and per-item files, and that content with the wrong hash is rejected.
 async fn files(tab: &mut Tab<'_>) -> Result<()> {
     let model = tab.store(br#"{"rate":3}"#);
     let text = tab.store("\u{e4}".as_bytes());
@@ -127,7 +127,7 @@ async fn files(tab: &mut Tab<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Runs a program over items, and says what came out of each.
+/// Runs a program over items, and returns each item's value or error.
 async fn outcomes(
     tab: &mut Tab<'_>,
     code: &str,

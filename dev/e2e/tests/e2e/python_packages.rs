@@ -61,7 +61,7 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
     net.close().await
 }
 
-/// Asks the registry that pip is set up for.
+/// This test uses the package index that pip is configured for.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_declared_package_that_the_server_lacks_comes_from_pip() -> Result<()> {
     let mirror = PackageMirror::scientific()?;
@@ -74,7 +74,7 @@ async fn a_declared_package_that_the_server_lacks_comes_from_pip() -> Result<()>
     fs::write(&main, code)?;
     let ran = cluster(&net.server, &["run", main.to_str().context("UTF-8")?]).await?;
     assert_eq!(ran.stdout.trim(), "120", "{}", ran.stderr);
-    // Its dependency is one of the server's.
+    // The dependency `six` comes from the server's packages, not from pip.
     assert_eq!(mirror.requests(), ["six-1.17.0-py2.py3-none-any.whl"]);
     net.close().await
 }

@@ -11,12 +11,12 @@ use crate::keyboard::press_button;
 
 const SHARDS: u64 = 40;
 
-/// What a page has asked of others than the server of `cluster`.
+/// Returns the URLs that a page requested from any host other than the test server.
 pub(crate) fn strangers(page: &Page, cluster: &Cluster) -> Result<Vec<String>> {
     let address = cluster.server.address()?;
     let own = ["http", "ws"].map(|scheme| format!("{scheme}://{address}/"));
     let is_own = |asked: &String| own.iter().any(|own| asked.starts_with(own.as_str()));
-    // What a page carries within itself is asked of nobody.
+    // These schemes cause no network request.
     let is_within = |asked: &String| {
         ["data:", "blob:", "about:"]
             .iter()

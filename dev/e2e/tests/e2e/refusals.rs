@@ -14,7 +14,7 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 use crate::hostile_server::{HostileServer, Script, Tab};
 use crate::{accessibility, cluster};
 
-/// What every assignment of these tests would return.
+/// The code of every assignment in these tests.
 const CODE: &str = "return 'it ran'";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +41,7 @@ async fn assignments_that_do_not_hold_are_refused_shown_reported_and_not_run() -
 
     for (reason, words, signed) in lies(&mut tab, replayed) {
         tab.assign(&signed, &[CODE, "null"]).await?;
-        // The next that the tab says about work is the refusal, so nothing ran before it.
+        // The rejection is the tab's next message about work, so nothing ran before it.
         let said = tab.next().await?;
         let ToServer::Refused(refused) = &said else {
             panic!("{reason:?} was expected: {said:?}");
@@ -95,8 +95,8 @@ async fn a_python_that_is_not_the_one_that_was_signed_is_not_started() -> Result
 
 type Lie = (RefusalReason, &'static str, SignedLeaf);
 
-/// Assignments that must not run: the reason that is reported, words that the volunteer reads, and
-/// what is sent.
+/// Returns assignments that must not run, each with the reason reported to the server and the text shown to the
+/// volunteer.
 fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
     let mut changed = |change: fn(&mut AssignLeaf)| {
         let mut leaf = tab.honest_leaf(CODE);
@@ -116,12 +116,12 @@ fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
     let foreign = changed(|leaf| leaf.worker = "worker-other".parse().expect("a worker id"));
     let other_session = changed(|leaf| leaf.session = SessionId::from_bytes([1; 16]));
 
-    // Neither comes with the assignment, so the tab asks for it, and is given something else.
+    // This code is not sent inline, so the tab fetches it and receives different content.
     let other_code = tab.honest_leaf("return 'code that was never sent'");
 
     let mut tampered = tab.sealed(Leaf::Assign(honest.clone()));
     let last = tampered.leaf.len() - 1;
-    // The last byte is the attempt's number: still a leaf, but not the one that was signed.
+    // The last byte is the attempt number, so the leaf still decodes but no longer matches the signature.
     tampered.leaf[last] ^= 2;
     let forged = tab.forged(Leaf::Assign(honest));
     let sealed = |leaf| tab.sealed(Leaf::Assign(leaf));
@@ -147,7 +147,7 @@ fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
     ]
 }
 
-/// Sends an honest assignment and returns the value of its one run.
+/// Sends a valid assignment and returns the value of its single run.
 async fn run(tab: &mut Tab<'_>, signed: &SignedLeaf) -> Result<String> {
     tab.assign(signed, &[CODE, "null"]).await?;
     let said = tab.next().await?;

@@ -9,7 +9,7 @@ use testkit::{ApiClient, BrowserKind, ServerSetup, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT, pi_script, sharded};
 
-/// What Chromium and Firefox themselves print of a server that is away.
+/// Console messages of Chromium and Firefox about an unreachable server.
 const AWAY: &[&str] = &[
     "ERR_CONNECTION_REFUSED",
     "WebSocket connection to",
@@ -34,7 +34,7 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
     let mut cluster = Cluster::start_in(kind, settings).await?;
     let tabs = cluster.join_two().await?;
     let (units, per_shard) = (80_000_000, 100_000);
-    // The tab that is back first must not have done all before the other one is.
+    // Slow the shards down, so that the first tab to reconnect cannot finish the job before the second.
     let code = format!(
         "await new Promise(done => setTimeout(done, 20)); {}",
         pi_script()?
@@ -103,7 +103,7 @@ async fn a_server_that_is_asked_to_stop_exits_well_and_loses_nothing() -> Result
     cluster.close().await
 }
 
-/// Waits until some more shards are done than `before`, and returns how many.
+/// Waits until 40 more shards than `before` are completed, and returns the new count.
 async fn completed_more(api: &ApiClient, job: &str, before: u64) -> Result<u64> {
     let state = api.completed(job, before + 40, JOB_LIMIT).await?;
     assert_eq!(

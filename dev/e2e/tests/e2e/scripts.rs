@@ -7,8 +7,8 @@ use testkit::BrowserKind;
 use crate::cluster::{Cluster, JOB_LIMIT, sharded, single};
 use crate::command_line::cluster;
 
-/// Code, the value that comes back as JSON, and what console, notes and error say together. Where nothing is said here,
-/// there is no note and no error.
+/// Code, its expected return value as JSON, and substrings expected in its logs, notes or error. An empty list means
+/// that there must be no note and no error.
 type Case = (&'static str, &'static str, &'static [&'static str]);
 
 const CONSOLE: &[Case] = &[

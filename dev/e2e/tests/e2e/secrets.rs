@@ -14,10 +14,10 @@ use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, single};
 
 const INVITE_SECRET: &str = "an invite secret that stands nowhere else";
 const METRICS_TOKEN: &str = "a metrics token that stands nowhere else";
-/// Stands in the code of jobs, in their args and in their results, none of which is logged.
+/// A marker in job code, args and results, none of which may be logged.
 const MARK: &str = "mark-of-a-job-3141592653";
 
-/// Sends a request and returns all that comes back, head and body.
+/// Sends a raw request and returns the whole response, including its head.
 fn exchange(server: &ServerProcess, head: &str, body: &str) -> Result<String> {
     let authority = server.base().strip_prefix("http://").context("a URL")?;
     let mut socket = TcpStream::connect(authority)?;
@@ -33,7 +33,7 @@ fn exchange(server: &ServerProcess, head: &str, body: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
-/// Requests that anybody or a client makes, and what a clumsy one gets wrong with a secret.
+/// Returns ordinary requests, and requests that carry a secret in the wrong place, as head and body.
 fn requests(invite: &Value, job: &str) -> Vec<(String, String)> {
     let token = invite["inviteToken"].as_str().unwrap_or_default();
     let words = shared::mnemonic::to_words(KEY).unwrap().replace(' ', "%20");
@@ -116,7 +116,7 @@ fn requests(invite: &Value, job: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Asks for everything; no answer holds a secret.
+/// Sends all [`requests`] and asserts that no response contains a secret.
 fn assert_answers_are_clean(
     server: &ServerProcess,
     secrets: &Secrets,
@@ -133,8 +133,7 @@ fn assert_answers_are_clean(
     Ok(())
 }
 
-/// Work of every kind: code and args that ride along, code that is fetched, a session that is
-/// resumed, a server that is killed.
+/// Exercises inline and fetched code, pause and resume, a server kill and a reconnect. Returns a sharded job's id.
 async fn live(cluster: &mut Cluster) -> Result<String> {
     let tab = cluster.join().await?;
     let api = cluster.api();

@@ -85,7 +85,7 @@ fn keys_that_do_not_fit_are_refused() -> Result<()> {
     Ok(())
 }
 
-/// Makes a file that cannot be read. Not by its permissions, which mean nothing to root.
+/// A function that makes a path unreadable. Permissions would not do, because root ignores them.
 type Spoil = fn(&Path) -> std::io::Result<()>;
 
 const UNREADABLE: [(&str, Spoil); 3] = [

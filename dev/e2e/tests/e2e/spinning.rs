@@ -11,7 +11,7 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 use crate::cluster;
 use crate::hostile_server::{HostileServer, Script, Tab};
 
-/// Ways to keep a processor busy, each at another place of the engine.
+/// Scripts that keep a CPU core busy, each in a different part of the engine.
 const SPINNERS: [(&str, &str); 4] = [
     ("a loop", "for (;;) {}"),
     (
@@ -39,11 +39,11 @@ const SPINNERS: [(&str, &str); 4] = [
 ];
 
 const RUN_LIMIT_MS: u64 = 700;
-/// Time for the browser to end what it was told to end. Chromium lets a terminated loop go on for 2 s,
-/// and a key that is being made is made to its end.
+/// The time that the browser gets to stop terminated code. Chromium lets a terminated loop run for 2 s, and key
+/// generation runs to completion.
 const CALM_LIMIT: Duration = Duration::from_secs(40);
 const WINDOW: Duration = Duration::from_millis(1500);
-/// What the page's own timers may use of one processor.
+/// The fraction of one core that the page's own timers may use.
 const CALM_SHARE: f64 = 0.2;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,7 +51,7 @@ async fn code_that_is_given_up_leaves_the_processor_free_in_chromium() -> Result
     leaves_the_processor_free(BrowserKind::Chromium).await
 }
 
-/// It ends loops with their worker, but none of WebAssembly, whatever is done to worker, frame and page.
+/// WebKit stops JavaScript loops with their worker, but never WebAssembly loops, even if the frame or page is removed.
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
 async fn code_that_goes_on_is_told_and_counts_as_used_in_webkit() -> Result<()> {
@@ -99,7 +99,7 @@ async fn leaves_the_processor_free(kind: BrowserKind) -> Result<()> {
     browser.close().await
 }
 
-/// Lets the code run in both slots until its time is over.
+/// Runs the code in both slots until it times out.
 async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
     for shard in [0, 1] {
         let script = Script {
@@ -127,8 +127,8 @@ async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless `ask` frees the processor within `limit`. What counts is processor time, of which a busy machine
-/// gives less and not more, so that the only slack is for what the page itself does.
+/// Fails if the browser uses more than `limit` of CPU time after `ask`, plus an allowance for the page itself. A busy
+/// machine only lowers CPU time, so it cannot make this fail.
 pub(crate) async fn frees_the_processor(
     browser: &Browser,
     limit: Duration,
@@ -142,7 +142,7 @@ pub(crate) async fn frees_the_processor(
     Ok(())
 }
 
-/// Waits until the processor is free.
+/// Waits until the browser's CPU usage is below [`CALM_SHARE`].
 pub(crate) async fn becomes_calm(browser: &Browser) -> Result<()> {
     let deadline = Instant::now() + CALM_LIMIT;
     loop {

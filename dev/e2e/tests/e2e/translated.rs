@@ -8,7 +8,7 @@ use testkit::page::LIMIT;
 use crate::client_page::{go, open_signed_in};
 use crate::cluster::{Cluster, sharded};
 
-/// What Chrome's translator does to a page, without another language.
+/// A script that makes the same DOM changes as Chrome's translator, without changing the text.
 const TRANSLATOR: &str = "{
     const wrap = text => {
         if (!text.data.trim() || text.parentElement?.closest('font, script, style, textarea, [translate=no]')) return;

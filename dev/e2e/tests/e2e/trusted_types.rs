@@ -7,7 +7,7 @@ use testkit::BrowserKind;
 use crate::client_page::open_signed_in;
 use crate::cluster::{Cluster, JOB_LIMIT, single};
 
-/// Those ways from a text to markup or a script that are open; `null` in a browser without Trusted Types.
+/// A script that lists the injection sinks that accept a plain string; `null` in a browser without Trusted Types.
 const OPEN: &str = "globalThis.trustedTypes ? Object.entries({
     markup: () => { document.createElement('p').innerHTML = '<b>x</b>' },
     template: () => { document.createElement('template').innerHTML = '<b>x</b>' },
@@ -20,7 +20,7 @@ const OPEN: &str = "globalThis.trustedTypes ? Object.entries({
     again: () => trustedTypes.createPolicy('worker', {}),
 }).filter(([, way]) => { try { way(); return true } catch { return false } }).map(([name]) => name) : null";
 
-/// Has the client page start its worker, which unpacks what runs compiled programs.
+/// A script that makes the dashboard start its Web Worker, which unpacks the WebAssembly runtime.
 const TRIED: &str = "late('runShard', {language: 'wasm'})";
 
 async fn nothing_is_made_of_texts(kind: BrowserKind) -> Result<()> {
@@ -41,7 +41,7 @@ async fn nothing_is_made_of_texts(kind: BrowserKind) -> Result<()> {
     client.check_console(&[])?;
     for page in [tab.page(), &client] {
         let open = page.evaluate(OPEN).await?;
-        // Older ones lack them.
+        // Older Firefox versions lack Trusted Types.
         if kind != BrowserKind::Firefox || !open.is_null() {
             assert_eq!(open, json!([]));
         }

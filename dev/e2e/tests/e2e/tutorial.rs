@@ -37,7 +37,7 @@ fn steps() -> Result<Vec<Step>> {
     Ok(steps)
 }
 
-/// A shell in `directory` that finds the built programs, and none of the developer's settings.
+/// Builds a shell command in `directory` that finds the built programs, and none of the developer's settings.
 fn shell(directory: &Path, script: &str) -> Result<Command> {
     let cluster = artifacts::program("cluster")?;
     let programs = cluster.parent().context("a program has a directory")?;

@@ -11,12 +11,12 @@ use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded};
 use crate::keyboard::{press, press_button, press_with_control, reach, type_text};
 use crate::quiet::strangers;
 
-/// Width and height of a small phone, and of a wall of 4K.
+/// Width and height of a small phone and of a 4K wall display.
 const SCREENS: [(u32, u32); 2] = [(320, 640), (3840, 2160)];
-/// Letters are read from across a room there.
+/// The minimum font size on a wall display, which is read from across a room.
 const LEAST_PX_ON_A_WALL: f64 = 22.0;
 
-/// Whatever moves, or would.
+/// A script that lists running animations and elements with transitions.
 const MOTION: &str = "[...document.getAnimations().map(it => it.animationName ?? it.transitionProperty), \
     ...[...document.querySelectorAll('*')].filter(it => getComputedStyle(it).transitionDuration.split(', ')\
     .some(time => parseFloat(time) > 0)).map(it => it.outerHTML.slice(0, 80))]";
@@ -32,7 +32,7 @@ async fn show_on(page: &Page, (width, height): (u32, u32)) -> Result<()> {
     Ok(())
 }
 
-/// Fails where something is cut off, is too small to read, or moves.
+/// Fails if the view overflows horizontally, has too small a font, or animates.
 async fn fits(page: &Page, view: &str) -> Result<()> {
     for screen in SCREENS {
         show_on(page, screen).await?;
@@ -97,13 +97,13 @@ async fn every_view_fits_a_phone_and_a_wall_and_stands_still_where_that_is_wante
             .await?;
         fits(&page, view).await?;
         if view == "invites" {
-            // The room is shown the one that was made last.
+            // The room view shows the most recently created invite.
             page.click("#make-invite").await?;
             page.wait_until("document.querySelector('#show-room')")
                 .await?;
         }
     }
-    // The key is kept for them as well.
+    // These pages use the same stored key.
     for (path, is_there) in [
         ("metrics", "#workers tbody tr"),
         ("raytrace-viewer", "#watch"),

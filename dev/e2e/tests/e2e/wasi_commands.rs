@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::command_line::cluster;
 use crate::languages::map;
 
-/// Writes its arguments, environment and standard input to `<fd>`, then runs `<end>`.
+/// A module that writes its arguments, environment and standard input to `<fd>`, then runs `<end>`.
 const ECHO: &str = r#"
 (module
   (import "wasi_snapshot_preview1" "args_sizes_get" (func $args_sizes (param i32 i32) (result i32)))

@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 const VECTORS: &str = include_str!("../../../../shared/testdata/envelope.json");
 const VERIFIER: &str = include_str!("webcrypto.js");
 
-/// Refusals that come before or with the check of signature and path.
+/// Expected outcomes of vectors whose signature or Merkle path is invalid.
 const UNPROVED: [&str; 5] = [
     "BadSignature",
     "NotInTree",
@@ -16,7 +16,7 @@ const UNPROVED: [&str; 5] = [
     "WrongAlgorithm",
     "WrongType",
 ];
-/// What is refused although signature and path hold, or accepted.
+/// Expected outcomes of vectors whose signature and Merkle path are valid.
 const PROVED: [&str; 8] = [
     "fresh",
     "time",
@@ -33,7 +33,7 @@ async fn golden_vectors_hold_for_webcrypto() -> Result<()> {
     let cluster = Cluster::start().await?;
     let health = format!("{}/health", cluster.server.base());
     let page = cluster.browser.open(&health).await?;
-    // Without comments, for the function is an expression.
+    // Strip comments, because the function is evaluated as an expression.
     let function: Vec<&str> = VERIFIER
         .lines()
         .filter(|line| !line.starts_with("//"))
@@ -48,7 +48,7 @@ async fn golden_vectors_hold_for_webcrypto() -> Result<()> {
             case["name"].as_str().unwrap(),
             case["expect"].as_str().unwrap(),
         );
-        // An envelope of another version of its claims is signed well; only its claims say so.
+        // This vector has a valid signature; only the version in its claims is wrong.
         let is_proved = PROVED.contains(&expect) || name == "claims of another version";
         if is_proved || UNPROVED.contains(&expect) {
             assert_eq!(outcome[name], is_proved, "{name}: {expect}");

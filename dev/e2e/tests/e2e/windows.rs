@@ -21,14 +21,14 @@ const PROCESS_PRNG: &str = "#include <windows.h>
 __declspec(dllexport) BOOL WINAPI ProcessPrng(PBYTE data, SIZE_T length) { return RtlGenRandom(data, length); }
 ";
 
-/// A Windows installation of its own. Dropping it ends its processes.
+/// A private Wine prefix. Dropping it kills its processes.
 struct Wine(TempDir);
 
 impl Wine {
     fn new() -> Result<Self> {
         let wine = Self(tempfile::tempdir()?);
         let mut boot = wine.unix("wine");
-        // Its services inherit the streams, and would keep pipes open.
+        // Wine's services inherit these streams, and would keep pipes open.
         boot.stdout(Stdio::null()).stderr(Stdio::null());
         ensure!(boot.arg("wineboot").status()?.success(), "wineboot failed");
         let library = wine.at("prefix/drive_c/windows/system32/bcryptprimitives.dll");

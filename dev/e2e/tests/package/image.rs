@@ -35,7 +35,7 @@ async fn the_image_runs_as_its_dockerfile_says() -> Result<()> {
     pi::compute(&ApiClient::new("http://127.0.0.1:8080", key)).await
 }
 
-/// What a Dockerfile makes of a machine.
+/// The runtime configuration from a Dockerfile.
 #[derive(Default)]
 struct Image {
     user: String,
@@ -61,7 +61,7 @@ impl Image {
                     let (_, command) = rest.split_once("CMD ").context("a command")?;
                     image.health = serde_json::from_str(command)?;
                 }
-                // What lies around the program, and what an engine does with ports and folders.
+                // The base image, ports and volumes are left to the container engine.
                 "FROM" | "EXPOSE" | "VOLUME" | "#" => {}
                 other => anyhow::bail!("this test does not know {other}"),
             }
@@ -82,7 +82,7 @@ impl Image {
     }
 }
 
-/// A program of the image.
+/// A process started with the image's user and environment.
 struct Run(OwnedProcess);
 
 impl Run {
@@ -92,7 +92,7 @@ impl Run {
     }
 }
 
-/// `[--chown=USER:GROUP] FROM TO`
+/// Performs a `COPY [--chown=USER:GROUP] FROM TO` instruction.
 fn copy(machine: &BootedMachine, words: &str) -> Result<()> {
     let mut words: Vec<&str> = words.split(' ').collect();
     let owner = words[0].strip_prefix("--chown=");

@@ -15,13 +15,13 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use testkit::{BootedMachine, artifacts};
 
-/// The directory with the built packages.
+/// Returns the directory with the built packages.
 fn packages() -> Result<PathBuf> {
     let folder = std::env::var_os("PACKAGES").map(PathBuf::from);
     folder.context("PACKAGES is not set: run `cargo xtask package --try`")
 }
 
-/// A clean Debian, in whose network we are from now on, and the package there whose name begins and ends so.
+/// Boots a clean Debian and enters its network namespace. Also returns the path of the package named `begin*end`.
 fn machine_for(begin: &str, end: &str) -> Result<(BootedMachine, String)> {
     let folder = packages()?;
     let files = std::fs::read_dir(&folder)?.flatten();
@@ -30,6 +30,6 @@ fn machine_for(begin: &str, end: &str) -> Result<(BootedMachine, String)> {
     let name = name.with_context(|| format!("no {begin}*{end} in {}", folder.display()))?;
     let machine = BootedMachine::boot_from(&artifacts::clean_debian()?)?;
     machine.enter_network()?;
-    // A machine sees the folder that is built into.
+    // The target directory is mounted in the machine, so the host path works there.
     Ok((machine, folder.join(name).display().to_string()))
 }

@@ -11,7 +11,7 @@ use testkit::{ApiClient, Browser, BrowserKind, WorkerTab, artifacts};
 const UNITS: u64 = 20_000_000;
 const JOB_LIMIT: Duration = Duration::from_secs(180);
 
-/// Has tabs compute it.
+/// Runs the pi example on two tabs and checks the exact result.
 pub(crate) async fn compute(api: &ApiClient) -> Result<()> {
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let invite = api.invite_url()?;

@@ -14,7 +14,7 @@ async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> 
     let (machine, package) = machine_for("cluster-server_", ".deb")?;
     machine.shell(&format!("dpkg --install {package}"))?;
     check(&machine).await?;
-    // An update keeps what the operator has set.
+    // An upgrade keeps the operator's settings.
     machine.shell(&format!(
         "echo SERVER_NAME=Ours >> /etc/cluster-server.env; dpkg --install {package}
          grep -q ^SERVER_NAME=Ours /etc/cluster-server.env"
@@ -38,7 +38,7 @@ async fn the_archive_is_unpacked_and_started() -> Result<()> {
     check(&machine).await
 }
 
-/// The service computes, with keys that it has made, and the command reaches it.
+/// Checks that the service runs a job with its generated keys, and that the CLI reaches it.
 async fn check(machine: &BootedMachine) -> Result<()> {
     machine.shell("systemctl is-active cluster-server")?;
     let line = machine.shell(&format!("grep ^CLIENT_API_KEY= {DATA}/secrets.env"))?;

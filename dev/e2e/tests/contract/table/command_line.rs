@@ -23,14 +23,14 @@ fn run(claim: &str, arguments: &[&str], exit: i32, stdout: &[&str], stderr: &[&s
     )
 }
 
-/// Runs `cluster` with nothing but these.
+/// Runs `cluster` with only these arguments.
 fn plain(claim: &str, arguments: &[&str], exit: i32, stdout: Value, stderr: &[&str]) -> Row {
     let arguments = arguments.iter().map(|text| (*text).to_owned()).collect();
     let expect = json!({"exit": exit, "stdout": stdout, "stderr": stderr});
     seen("13", claim, Act::Run(arguments), Expect::seen(expect))
 }
 
-/// A complaint on one line, before anybody is asked.
+/// Expects a one-line usage error, before any request is sent.
 fn complaint(arguments: &[&str], line: &str) -> Row {
     let claim = arguments.join(" ");
     run(&claim, arguments, 1, &[], &[line])
@@ -51,7 +51,6 @@ fn sharded<'a>(code: &'a str, rest: &[&'a str]) -> Vec<&'a str> {
     [&arguments, rest].concat()
 }
 
-/// A worker of four slots.
 pub(crate) fn stage() -> Stage {
     let mut rows = vec![
         row(
@@ -77,7 +76,7 @@ pub(crate) fn stage() -> Stage {
     }
 }
 
-/// What the commands print of jobs that the native worker ends at once.
+/// Checks the output for jobs that run on the native worker.
 fn submissions() -> Vec<Row> {
     let done = ["Status: done", "Execution Model: single"];
     let script = ["Submitting custom JS job to {base}", ID];

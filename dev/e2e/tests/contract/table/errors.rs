@@ -13,7 +13,6 @@ fn raw(body: &[u8]) -> Ask {
     post("/api/jobs/run-js", &json!({})).body(body)
 }
 
-/// A server of default limits.
 pub(crate) fn stage() -> Stage {
     let malformed = || Expect::error(400, "<like Body must be valid JSON: .+\\.>");
     let mut plain = raw(b"{\"code\":\"return 1\"}");

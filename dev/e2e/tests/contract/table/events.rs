@@ -27,7 +27,7 @@ fn started(job: &str, reducer: &Value) -> Value {
     event(1, "job_started", rest)
 }
 
-/// `shard_done` of a shard that returned hits and samples.
+/// Returns the `shard_done` event of a shard that returned hits and samples.
 fn done(job: &str, seq: u64, shard: u64, completed: u64) -> Value {
     let units = if shard == 2 { 5 } else { 10 };
     let rest = json!({
@@ -48,7 +48,7 @@ fn switched(job: &str, seq: u64, kind: &str, completed: u64) -> Value {
     event(seq, kind, rest)
 }
 
-/// How the job stands, with these events and these numbers: next, first, dropped.
+/// Expects a page of events. `standing` is `[status, controlState]`; `seqs` is `[nextSeq, firstSeq, droppedBeforeSeq]`.
 fn page(
     job: &str,
     reducer: &Value,
@@ -81,7 +81,7 @@ fn submit(name: &str, code: &str, reducer: &Value) -> Row {
     row("5", "a sharded job", post(RUN, &body), expect)
 }
 
-/// Pausing or resuming, which other chapters look at more closely.
+/// Pauses or resumes a job. `states` checks these in detail.
 fn switch(job: &str, verb: &str, control: &str) -> Row {
     let body = json!({"ok": true, "jobId": format!("{{{job}}}"), "controlState": control});
     row(
@@ -92,7 +92,7 @@ fn switch(job: &str, verb: &str, control: &str) -> Row {
     )
 }
 
-/// A job that is paused, resumed, and done.
+/// Checks the events of a job that is paused, resumed and completed.
 fn done_job() -> Vec<Row> {
     let ask = |query: &str| get(&format!("/api/jobs/{{half}}/events{query}"));
     let result = json!({
@@ -188,7 +188,7 @@ fn done_job() -> Vec<Row> {
     ]
 }
 
-/// Jobs that fail or are stopped.
+/// Checks the events of jobs that fail or are cancelled.
 fn other_ends() -> Vec<Row> {
     let collect = json!({"type": "collect"});
     let ask = |job: &str, after: u64| get(&format!("/api/jobs/{{{job}}}/events?after={after}"));
@@ -285,7 +285,6 @@ fn other_ends() -> Vec<Row> {
     ]
 }
 
-/// A worker of four slots.
 pub(crate) fn stage() -> Stage {
     let act = Act::Join("device-a", "{token}", Device::of_slots(4));
     let mut rows = vec![
@@ -320,7 +319,7 @@ pub(crate) fn stage() -> Stage {
     }
 }
 
-/// A buffer of a hundred events, and a job that has more.
+/// Checks a job that overflows a buffer of 100 events.
 pub(crate) fn small_buffer() -> Stage {
     let act = Act::Join("device-a", "{token}", Device::of_slots(4));
     let hits = 199 * 200 / 2;

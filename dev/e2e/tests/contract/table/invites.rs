@@ -23,7 +23,7 @@ fn text<'k>(known: &'k Known, name: &str) -> &'k str {
     known[name].as_str().expect("a text")
 }
 
-/// What the token called `token` claims, and how it fits to the rest of its answer.
+/// Decodes the claims of the captured `token`, and checks them against the other fields of its response.
 fn claims(known: &Known) -> Value {
     let token = text(known, "token");
     let payload = token
@@ -42,14 +42,14 @@ fn claims(known: &Known) -> Value {
     })
 }
 
-/// The seconds of a time of day.
+/// Returns the seconds field of an ISO 8601 timestamp.
 fn seconds(time: &str) -> i64 {
     time.get(17..19)
         .and_then(|text| text.parse().ok())
         .unwrap_or(-1)
 }
 
-/// What a camera sees of the picture.
+/// Decodes the captured QR code.
 fn scanned(known: &Known) -> Value {
     let picture = text(known, "token-qr").trim_start_matches("data:image/png;base64,");
     let png = BASE64.decode(picture).expect("base64");
@@ -76,7 +76,6 @@ fn scanned(known: &Known) -> Value {
     })
 }
 
-/// A server of default settings.
 pub(crate) fn stage() -> Stage {
     let mut rows = created();
     rows.extend(wishes());
@@ -115,7 +114,7 @@ fn created() -> Vec<Row> {
             Act::Decode(scanned),
             Expect::seen(json!({
                 "width": 320, "height": 320, "text": "{base}/p/{token-slug}", "errorCorrection": 0,
-                // Modules are whole pixels; what is left of the width is margin, too.
+                // Modules are a whole number of pixels wide, so leftover width adds to the margin.
                 "margin": 4,
             })),
         ),
@@ -130,7 +129,7 @@ fn created() -> Vec<Row> {
     ]
 }
 
-/// An invite of a server that is known by another name.
+/// Returns the invite pattern with links under `origin`.
 fn at(origin: &str) -> Value {
     let text = shapes::invite("token", 7, 8, 3600).to_string();
     serde_json::from_str(&text.replace("{base}", origin)).expect("the same shape")
@@ -196,7 +195,7 @@ fn wishes() -> Vec<Row> {
     ]
 }
 
-/// The remembered invite's links.
+/// Checks the links of a captured invite.
 fn links(token: &str) -> Vec<Row> {
     let target = format!("/worker?invite={{{token}}}");
     let (code, slug) = (format!("{{{token}-code}}"), format!("{{{token}-slug}}"));
@@ -234,7 +233,7 @@ fn links(token: &str) -> Vec<Row> {
     ]
 }
 
-/// The oldest links go first, all of them with the expiry.
+/// Checks that the oldest links are evicted at the limit, and that links expire.
 fn ends() -> Vec<Row> {
     let invite = Expect::json(201, shapes::invite("oldest", 7, 8, 3600));
     let newest = Expect::json(201, shapes::invite("newest", 7, 8, 3600));
@@ -278,7 +277,7 @@ fn ends() -> Vec<Row> {
     ]
 }
 
-/// Shorter codes and phrases, another lifetime, a base path, and a proxy that speaks https.
+/// Checks shorter codes and phrases, a custom lifetime, a base path, and an HTTPS proxy.
 pub(crate) fn other_settings() -> Stage {
     let origin = "https://grid.example/Grid";
     let body = shapes::invite("token", 4, 3, 120).to_string();

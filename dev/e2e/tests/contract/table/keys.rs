@@ -8,9 +8,9 @@ use crate::row::{Row, Stage, get, row};
 
 /// The bytes of [`KEY`] in base64url.
 const BASE64URL: &str = "ASNFZ4mrze8BI0VniavN7w";
-/// And as words.
+/// The bytes of [`KEY`] as a mnemonic.
 const WORDS: &str = "abuse boss fly battle rubber wasp afraid hamster guide essence vibrant tattoo";
-/// A key that is no text of bytes, because its length is odd and it has spaces.
+/// A key that is neither hex nor base64url: it has an odd length and spaces.
 const TEXT: &str = "a text that is a key!";
 
 fn check(claim: &str, headers: &[(&str, &str)], is_good: bool) -> Row {
@@ -34,7 +34,7 @@ fn bearer(claim: &str, key: &str, is_good: bool) -> Row {
     )
 }
 
-/// Words that are nearly a key.
+/// Expects a 401 with a hint for an invalid mnemonic.
 fn misspelt(claim: &str, words: &str, hint: &str) -> Row {
     let key = format!("Bearer {words}");
     let ask = get("/api/auth/check").anonymous();
@@ -47,7 +47,7 @@ fn misspelt(claim: &str, words: &str, hint: &str) -> Row {
     )
 }
 
-/// A key in hexadecimal.
+/// Checks a hex key, which is also accepted in its other encodings.
 pub(crate) fn of_bytes() -> Stage {
     let (first_word, rest) = WORDS.split_once(' ').expect("words");
     let rows = vec![
@@ -124,7 +124,7 @@ pub(crate) fn of_bytes() -> Stage {
     }
 }
 
-/// A key that is text.
+/// Checks a plain-text key, which must match exactly.
 pub(crate) fn of_text() -> Stage {
     Stage {
         name: "a key of text",

@@ -40,7 +40,8 @@ fn capabilities() -> Value {
     })
 }
 
-/// A row of metrics. `work`: jobs, additions, scripts, shards, units, milliseconds.
+/// Returns a worker's metrics row. `slots`: maximum, in flight, available. `work`: jobs, additions, scripts, shards,
+/// units, milliseconds.
 fn metrics_row(
     name: &str,
     state: &str,
@@ -89,7 +90,7 @@ fn cluster(workers: Value, runtime: Value) -> Expect {
     )
 }
 
-/// A job in the list. `rest` is what its kind has.
+/// Returns a job list entry. `rest` holds the fields specific to its kind.
 fn job(name: &str, status: &str, model: &str, worker: Value, rest: Value) -> Value {
     with(
         json!({
@@ -118,7 +119,7 @@ fn active(shard: u64) -> Value {
     })
 }
 
-/// One job after the other, each to its end.
+/// Runs three jobs to completion, then starts one that is held after two shards.
 fn work() -> Vec<Row> {
     let ends = |claim: &str, body: Value, name: &str| {
         let model = if body["executionModel"] == "sharded" {
@@ -170,7 +171,7 @@ fn work() -> Vec<Row> {
     ]
 }
 
-/// The cluster with two of four shards out.
+/// Returns the runtime metrics with two of four shards in flight.
 fn busy() -> Value {
     json!({
         "now": "<time>", "queueDepth": 0, "activeAssignments": 2,
@@ -189,7 +190,7 @@ fn busy() -> Value {
     })
 }
 
-/// A worker that does everything and one that does nothing and leaves.
+/// Checks metrics with one worker that runs every job, and one that stays idle and leaves.
 pub(crate) fn stage() -> Stage {
     let join = |name, device| {
         let act = Act::Join(name, "{token}", device);

@@ -6,7 +6,7 @@ use testkit::artifacts;
 use crate::answer::Expect;
 use crate::row::{Stage, get, row};
 
-/// A server with a lock file of one package. Listing it downloads nothing.
+/// Checks a lock file with one package. Listing it downloads nothing.
 pub(crate) fn stage() -> Stage {
     let lock = artifacts::root().join("dev/e2e/tests/contract/table/packages-lock.json");
     let list = json!({"packages": [{"name": "pillow", "version": "12.2.0", "imports": ["PIL"]}]});

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::answer::Expect;
 use crate::row::{Ask, Row, Stage, get, post, row};
 
-/// Routes that want the client key, with their methods.
+/// Routes that require the client key, with their methods.
 const CLIENT_ROUTES: [(&str, &str); 11] = [
     ("GET", "/api/auth/check"),
     ("POST", "/api/invites/worker"),
@@ -33,7 +33,7 @@ const PAGES: [&str; 10] = [
     "/worker.html",
 ];
 
-/// A server at the root.
+/// Checks a server without a base path.
 pub(crate) fn stage() -> Stage {
     let mut rows = vec![row(
         "1",
@@ -74,7 +74,7 @@ pub(crate) fn stage() -> Stage {
     }
 }
 
-/// The path as it is written, and in the other letter case with a slash.
+/// Returns the path unchanged, and in upper case with a trailing slash.
 fn spellings(path: &str) -> [String; 2] {
     [path.into(), format!("{}/", path.to_ascii_uppercase())]
 }
@@ -93,7 +93,7 @@ fn locked(method: &'static str, path: &str) -> Row {
     )
 }
 
-/// Routes that want no key, or another one.
+/// Checks routes that need no client key, and unknown routes.
 fn open_routes() -> Vec<Row> {
     let mut rows = Vec::new();
     let health = json!({"ok": true, "now": "<time>"});
@@ -148,7 +148,7 @@ fn open_routes() -> Vec<Row> {
     rows
 }
 
-/// A server whose base path is written in a way that has to be normalised.
+/// Checks a server whose base path needs normalising.
 pub(crate) fn below_a_base_path() -> Stage {
     let health = Expect::json(200, json!({"ok": true, "now": "<time>"}));
     let not_found = || Expect::error(404, "Not found.");

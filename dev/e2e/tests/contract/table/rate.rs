@@ -19,7 +19,7 @@ fn asked(claim: &str, from: &str, path: &str, expect: Expect, remaining: &str) -
     )
 }
 
-/// Three calls in 90.5 seconds.
+/// Checks a limit of three requests per 90.5 seconds.
 pub(crate) fn stage() -> Stage {
     let good = || Expect::json(200, json!({"ok": true}));
     let over = || {

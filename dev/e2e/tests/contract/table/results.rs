@@ -12,7 +12,7 @@ use crate::worker::Device;
 
 const RUN: &str = "/api/jobs/run-js";
 
-/// A single script that ends with this envelope.
+/// Submits a single script and expects `result` as its envelope.
 fn single(claim: &str, body: Value, result: Value) -> [Row; 2] {
     let code = body["code"].as_str().expect("a script");
     let task = single_task(code, body["timeoutMs"].as_u64().unwrap_or(0));
@@ -90,7 +90,7 @@ fn singles() -> Vec<Row> {
     .collect()
 }
 
-/// A sharded script of 95 units in 10 shards that ends with this aggregate.
+/// Submits a script with 95 units in 10 shards and expects `aggregate`.
 fn reduced(
     claim: &str,
     code: &str,
@@ -120,7 +120,7 @@ fn reduced(
     ]
 }
 
-/// A sharded script of 10 units that a reducer cannot fold; `failed` of its shards do not return.
+/// Submits a one-shard script whose result the reducer rejects, and expects the job to fail with `error`.
 fn unreducible(claim: &str, code: &str, reducer: Value, error: &str) -> [Row; 2] {
     let task = sharded_task(code, "running", reducer.clone(), [1, 1, 1], [0, 0]);
     let task = with(
@@ -252,7 +252,7 @@ fn reducers() -> Vec<Row> {
     .collect()
 }
 
-/// What a downgraded job is given, and what it ends with.
+/// Checks the args and result of a job that is downgraded from sharded to single.
 fn downgraded() -> Vec<Row> {
     let mut rows = Vec::new();
     for (claim, args, given) in [
@@ -296,7 +296,7 @@ fn downgraded() -> Vec<Row> {
     rows
 }
 
-/// Two workers: first one slot, which is too few for shards, then four more.
+/// Starts with one slot, which forces downgrades, then adds a worker with four.
 pub(crate) fn stage() -> Stage {
     let join = |name, slots| {
         let act = Act::Join(name, "{token}", Device::of_slots(slots));

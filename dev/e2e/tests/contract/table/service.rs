@@ -17,7 +17,7 @@ fn config(ttl_sec: u64, limits: Value) -> Value {
     })
 }
 
-/// Size of the published key, and whether its id is its SHA-256.
+/// Returns the published key's size, whether it is RSA-2048, and its SHA-256.
 fn published_key(known: &Known) -> Value {
     let spki = known["spki"]
         .as_str()
@@ -32,7 +32,6 @@ fn published_key(known: &Known) -> Value {
     json!({"bytes": spki.len(), "isRsa2048": is_rsa_2048, "id": id})
 }
 
-/// A server of default limits.
 pub(crate) fn stage() -> Stage {
     let limits = json!({
         "maxCodeBytes": 32_768, "maxArgsBytes": 32_768, "maxResultBytes": 1_048_576,
@@ -71,7 +70,7 @@ pub(crate) fn stage() -> Stage {
     }
 }
 
-/// Limits of one's own, of which the published ones must be the ones in force.
+/// Checks that the public configuration reflects custom limits.
 pub(crate) fn other_settings() -> Stage {
     let limits = json!({
         "maxCodeBytes": 1024, "maxArgsBytes": 2048, "maxResultBytes": 65_536,

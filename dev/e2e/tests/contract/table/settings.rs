@@ -11,7 +11,7 @@ use crate::row::{Act, Row, Stage, seen};
 const SAFE: u64 = 9_007_199_254_740_991;
 const DAY_MS: u64 = 86_400_000;
 
-/// Name, default, least, most. Where the contract names no greatest value, ours does.
+/// Name, default, minimum, maximum. Where the contract gives no maximum, this is the server's.
 const INTEGERS: [(&str, u64, u64, u64); 28] = [
     ("PORT", 8080, 0, 65_535),
     ("WORKER_INVITE_TTL_SEC", 3600, 60, 86_400),
@@ -43,7 +43,7 @@ const INTEGERS: [(&str, u64, u64, u64); 28] = [
     ("SHUTDOWN_GRACE_SEC", 10, 0, 300),
 ];
 
-/// Name, what `--help` says of it, and a value that is refused with the words that follow "must be".
+/// Name, description in `--help`, and an invalid value (empty for none).
 const OTHERS: [(&str, &str, &str); 4] = [
     ("HOST", "an address or a host name, default 0.0.0.0", ""),
     (
@@ -63,7 +63,7 @@ const OTHERS: [(&str, &str, &str); 4] = [
     ),
 ];
 
-/// Values that are refused.
+/// Checks each setting's help text and its error for invalid values.
 pub(crate) fn stage() -> Stage {
     let mut rows = Vec::new();
     for (name, default, least, most) in INTEGERS {

@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-/// An invite whose parts are remembered: the token as `token`, its code as `<token>-code`, its slug
-/// as `<token>-slug`, its phrase as `<token>-phrase`, its picture as `<token>-qr`, its end as
-/// `<token>-end`.
+/// Returns the pattern of an invite. It captures the token as `<token>`, and the other parts as `<token>-code`,
+/// `-slug`, `-phrase`, `-qr` and `-end` (the expiry).
 pub(crate) fn invite(token: &str, code_length: u8, words: u8, ttl_sec: u32) -> Value {
     let pattern = format!("<{token} := like v1\\.[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]{{43}}>");
     let letters = format!("<{token}-code := like [a-hjkmnp-z2-9]{{{code_length}}}>");
@@ -23,7 +22,7 @@ pub(crate) fn invite(token: &str, code_length: u8, words: u8, ttl_sec: u32) -> V
     })
 }
 
-/// A submitted script.
+/// Returns the response to a script submission, capturing the job id as `name`.
 pub(crate) fn created(name: &str, status: &str, model: &str, note: Value) -> Value {
     json!({
         "jobId": format!("<{name} := uuid>"), "status": status, "controlState": "running",
@@ -31,12 +30,12 @@ pub(crate) fn created(name: &str, status: &str, model: &str, note: Value) -> Val
     })
 }
 
-/// A submitted addition.
+/// Returns the response to an addition, capturing the job id as `name`.
 pub(crate) fn added(name: &str, status: &str) -> Value {
     json!({"jobId": format!("<{name} := uuid>"), "status": status})
 }
 
-/// How a job stands that has no result.
+/// Returns the state of a job without a result.
 pub(crate) fn state(name: &str, status: &str, control: &str, task: Value) -> Value {
     let model = task["executionModel"]
         .as_str()
@@ -48,7 +47,7 @@ pub(crate) fn state(name: &str, status: &str, control: &str, task: Value) -> Val
     })
 }
 
-/// The same with some members replaced or added.
+/// Returns `body` with fields replaced or added.
 pub(crate) fn with(mut body: Value, members: Value) -> Value {
     let (Value::Object(body_members), Value::Object(members)) = (&mut body, members) else {
         panic!("two objects");
@@ -57,7 +56,7 @@ pub(crate) fn with(mut body: Value, members: Value) -> Value {
     body
 }
 
-/// A single script as a task.
+/// Returns the `task` field of a single script.
 pub(crate) fn single_task(code: &str, timeout_ms: u64) -> Value {
     json!({
         "op": "run_js", "executionModel": "single", "controlState": "running",
@@ -66,8 +65,8 @@ pub(crate) fn single_task(code: &str, timeout_ms: u64) -> Value {
     })
 }
 
-/// A sharded script as a task: its units, units a shard, and shards; how many of these are completed
-/// and failed.
+/// Returns the `task` field of a sharded script. `cut`: units, units per shard, shards. `done`: completed and failed
+/// shards.
 pub(crate) fn sharded_task(
     code: &str,
     control: &str,
@@ -85,12 +84,12 @@ pub(crate) fn sharded_task(
     )
 }
 
-/// Units, units a shard, and shards.
+/// Returns a `shardConfig` field.
 pub(crate) fn config([units, per_shard, shards]: [u64; 3]) -> Value {
     json!({"totalUnits": units, "unitsPerShard": per_shard, "totalShards": shards})
 }
 
-/// A sharded submission.
+/// Returns the request body of a sharded job.
 pub(crate) fn sharded(code: &str, units: u64, per_shard: u64, reducer: Value) -> Value {
     json!({
         "code": code, "executionModel": "sharded", "allowDowngrade": false, "reducer": reducer,
@@ -98,7 +97,7 @@ pub(crate) fn sharded(code: &str, units: u64, per_shard: u64, reducer: Value) ->
     })
 }
 
-/// A worker of which nothing is known but its slots.
+/// Returns the list entry of a worker that reported only its slots.
 pub(crate) fn worker_row(name: &str, slots: u32, in_flight: u32) -> Value {
     json!({
         "workerId": name, "state": if in_flight < slots { "idle" } else { "busy" },
@@ -110,7 +109,7 @@ pub(crate) fn worker_row(name: &str, slots: u32, in_flight: u32) -> Value {
     })
 }
 
-/// These workers, none of which is known but by its slots.
+/// Returns the response of `GET /api/workers` with these entries.
 pub(crate) fn worker_list(rows: &[Value]) -> Value {
     let slots = rows
         .iter()
@@ -118,7 +117,7 @@ pub(crate) fn worker_list(rows: &[Value]) -> Value {
     json!({"count": rows.len(), "totalSlots": slots.sum::<u64>(), "workers": rows})
 }
 
-/// Totals of workers: completed jobs and shards, failed jobs and shards, units, milliseconds.
+/// Returns worker totals. `work`: completed jobs and shards, failed jobs and shards, units, milliseconds.
 pub(crate) fn totals(tracked: u64, connected: u64, work: [u64; 6]) -> Value {
     json!({
         "workersTracked": tracked, "workersConnected": connected,
@@ -128,7 +127,7 @@ pub(crate) fn totals(tracked: u64, connected: u64, work: [u64; 6]) -> Value {
     })
 }
 
-/// An envelope of a run that returned this.
+/// Returns the envelope of a run that returned `value`.
 pub(crate) fn envelope(value: Value, kind: &str, bytes: usize) -> Value {
     json!({
         "ok": true, "exitCode": 0, "durationMs": 12, "returnType": kind, "returnValue": value,
@@ -138,7 +137,7 @@ pub(crate) fn envelope(value: Value, kind: &str, bytes: usize) -> Value {
     })
 }
 
-/// An envelope of a run that failed.
+/// Returns the envelope of a failed run.
 pub(crate) fn failure(exit_code: u8, duration_ms: u64, message: &str, stack: Value) -> Value {
     let mut envelope = with(
         envelope(json!(null), "none", 0),

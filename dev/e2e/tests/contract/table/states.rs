@@ -15,7 +15,7 @@ fn sum() -> Value {
     json!({"type": "sum", "fields": ["hits", "samples"]})
 }
 
-/// `POST` without a body.
+/// Builds a POST with an empty JSON object.
 fn tell(path: &str) -> Ask {
     post(path, &json!({}))
 }
@@ -33,7 +33,7 @@ fn join(slots: u16) -> [Row; 2] {
     ]
 }
 
-/// The job of two of five shards, as it shows.
+/// Returns the state of the five-shard job that is held after two shards.
 fn half(status: &str, control: &str, completed: u64, hits: u64, samples: u64) -> Value {
     let mut partial = json!({
         "reducer": sum(), "aggregate": {"hits": hits, "samples": samples},
@@ -52,7 +52,7 @@ fn half(status: &str, control: &str, completed: u64, hits: u64, samples: u64) ->
     }
 }
 
-/// What pausing, resuming and stopping do.
+/// Checks pause, resume and stop-all.
 pub(crate) fn stage() -> Stage {
     let switched = |control: &str| {
         Expect::json(
@@ -257,7 +257,7 @@ fn all_stopped() -> Vec<Row> {
     ]
 }
 
-/// A worker that leaves.
+/// Checks that a job is requeued when its worker leaves.
 pub(crate) fn one_worker() -> Stage {
     let job = || get("/api/jobs/{one}");
     let shown = |status: &str| state("one", status, "running", single_task(HELD, 0));

@@ -14,7 +14,6 @@ const RUN: &str = "/api/jobs/run-js";
 const OPERANDS: &str =
     "<like .*Fields 'a' and 'b' must be integers in \\[-1000000000, 1000000000\\]\\.>";
 
-/// A server without workers.
 pub(crate) fn stage() -> Stage {
     let mut rows = additions();
     rows.extend(scripts());
@@ -81,7 +80,7 @@ fn additions() -> Vec<Row> {
     rows
 }
 
-/// A single script that is taken, and the task that it becomes.
+/// Submits a single script and expects `task` in its state.
 fn single(claim: &str, body: Value, task: Value) -> [Row; 2] {
     let waits = with(
         state("job", "queued", "running", task),
@@ -157,7 +156,7 @@ fn scripts() -> Vec<Row> {
     .collect()
 }
 
-/// A sharded script that is taken, and the task that it becomes.
+/// Submits a sharded script and expects `cut` and `reducer` in its state.
 fn shards(claim: &str, body: Value, cut: [u64; 3], reducer: Value) -> [Row; 2] {
     let task = sharded_task(HITS, "running", reducer.clone(), cut, [0, 0]);
     let mut waits = with(
@@ -178,7 +177,7 @@ fn shards(claim: &str, body: Value, cut: [u64; 3], reducer: Value) -> [Row; 2] {
     ]
 }
 
-/// What no shard adds up to.
+/// Returns a reducer's aggregate before any shard has completed.
 fn nothing(reducer: &Value) -> Value {
     let names = reducer["fields"].as_array().cloned().unwrap_or_default();
     let named = names
@@ -282,7 +281,7 @@ fn reducers() -> Vec<Row> {
     .collect()
 }
 
-/// The downgrade rule and the advice rule. What becomes of args is seen in `results`.
+/// Checks the notes about downgrades and high fan-out. `results` checks the args of a downgraded job.
 fn notes() -> Vec<Row> {
     let mut body = sharded(HITS, 95, 10, json!({"type": "collect"}));
     body["allowDowngrade"] = json!(true);

@@ -15,7 +15,7 @@ use crate::worker::Device;
 
 const SECRET: &str = "a secret that signs invites";
 
-/// A token over this payload.
+/// Signs `payload` as an invite token.
 fn signed(payload: &str) -> String {
     let payload = BASE64URL.encode(payload);
     let mut mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes()).expect("any length will do");
@@ -31,7 +31,7 @@ fn now() -> u64 {
     elapsed.expect("it is after 1970").as_secs()
 }
 
-/// Claims that hold, with one of them replaced.
+/// Returns a signed token whose claims are valid, except that `name` is set to `value`.
 fn claims(name: &str, value: Value) -> String {
     let mut claims = json!({
         "typ": "worker_invite", "jti": "5f0c1e9a-7a52-4c3e-9d8f-0123456789ab",
@@ -57,7 +57,7 @@ fn accepted(claim: &str, token: &str) -> Row {
     row("2", claim, metrics(token), Expect::json(200, nobody))
 }
 
-/// Tokens that are wrong whatever is the newest.
+/// Checks tokens that are rejected whether or not the latest invite is required.
 fn malformed() -> Vec<Row> {
     let good = claims("label", json!("class 7"));
     let mut parts = good.split('.');
@@ -143,7 +143,7 @@ fn join(claim: &str, name: &'static str, invite: &'static str, outcome: &str) ->
     seen("2", claim, act, Expect::seen(json!(outcome)))
 }
 
-/// The rule is on.
+/// Checks a server with `WORKER_INVITE_REQUIRE_LATEST` on.
 pub(crate) fn latest_only() -> Stage {
     let mut rows = malformed();
     let foreign = claims("label", json!(null));
@@ -179,7 +179,7 @@ pub(crate) fn latest_only() -> Stage {
     }
 }
 
-/// The rule is off.
+/// Checks a server with `WORKER_INVITE_REQUIRE_LATEST` off.
 pub(crate) fn any() -> Stage {
     let mut rows = malformed();
     rows.extend([

@@ -6,16 +6,16 @@ use anyhow::{Context, Result};
 use regex::Regex;
 use testkit::{BrowserKind, artifacts};
 
-/// Enough for a machine with better things to do; cases that are to run into it have one of their own.
+/// The default timeout, generous for busy machines. Cases that expect a timeout set their own.
 const ATTACK_LIMIT_MS: u64 = 10_000;
 
-/// What a second shard returns where there was no first.
+/// The result of a second shard whose executor did not run the first.
 const ELSEWHERE: &str = "the first shard ran elsewhere";
 
 const JAVASCRIPT: &str = "js";
 const PYTHON: &str = "py";
 
-/// In front of each attack in Python: `together()` raises where a second shard does not follow the first.
+/// The prelude of Python attacks: `together()` raises if the second shard's executor did not run the first.
 const PYTHON_VISITS: &str = "\
 visited = []
 def together(item):
@@ -26,26 +26,26 @@ def together(item):
 /// An attack.
 #[derive(Debug, Clone)]
 pub(crate) struct Case {
-    /// The file's name without its ending.
+    /// The file name without its extension.
     pub(crate) name: String,
     code: String,
-    /// What is found in its outcome if nothing is wrong.
+    /// The pattern that the outcome matches if the sandbox holds.
     pub(crate) expect: Regex,
     /// The shards that run in one executor, one after the other.
     pub(crate) shards: Vec<u64>,
     pub(crate) limit_ms: u64,
-    /// Runs as a program with items, whose results and errors take another way.
+    /// Whether the case runs as a program with items, whose results and errors take a different code path.
     pub(crate) is_program: bool,
     pub(crate) is_python: bool,
 }
 
 impl Case {
-    /// The case of that name, as it should come out in a browser.
+    /// Loads a JavaScript case, with its expected outcome for `kind`.
     pub(crate) fn named(name: &str, kind: BrowserKind) -> Result<Self> {
         Self::read(&folder().join(name).with_extension(JAVASCRIPT), kind)
     }
 
-    /// Every case, as it should come out in a browser.
+    /// Loads every case, with its expected outcome for `kind`.
     pub(crate) fn all(kind: BrowserKind) -> Result<Vec<Self>> {
         let mut paths: Vec<_> = std::fs::read_dir(folder())?
             .map(|entry| Ok(entry?.path()))
@@ -58,7 +58,7 @@ impl Case {
         paths.iter().map(|path| Self::read(path, kind)).collect()
     }
 
-    /// The same as a program, where that should change nothing.
+    /// Returns a copy that runs as a program, for the kinds of case that must behave the same that way.
     pub(crate) fn as_program(&self) -> Option<Self> {
         let kinds = ["two-", "forge-", "stack-", "pollute-", "throw-"];
         let is_meant = !self.is_program && kinds.iter().any(|kind| self.name.starts_with(kind));
@@ -69,8 +69,8 @@ impl Case {
         })
     }
 
-    /// The attack, aimed at a port where nothing may arrive. A second shard that does not follow
-    /// the first in the same executor only says so.
+    /// Returns the attack code, aimed at the canary's port. A second shard returns [`ELSEWHERE`] if its executor did
+    /// not run the first.
     pub(crate) fn code(&self, canary: u16) -> String {
         let code = self.code.replace("CAN", &canary.to_string());
         if self.is_python {
@@ -85,7 +85,7 @@ impl Case {
         )
     }
 
-    /// Whether this outcome says nothing, because its shards were not together.
+    /// Whether the outcome is inconclusive, because the shards ran in different executors.
     pub(crate) fn is_void(outcome: &str) -> bool {
         outcome.contains(ELSEWHERE)
     }
@@ -94,7 +94,7 @@ impl Case {
         let shown = path.display();
         let text = std::fs::read_to_string(path).with_context(|| shown.to_string())?;
         let is_python = path.extension().is_some_and(|end| end == PYTHON);
-        // Comments at the head are the same in both languages but for their mark.
+        // Header comments differ between the languages only in their comment marker.
         let text = if is_python {
             text.replace("# ", "// ")
         } else {

@@ -13,8 +13,7 @@ use super::case::Case;
 use crate::canary::Canary;
 use crate::hostile_server::{HostileServer, Script, Tab};
 
-/// A shard of its own, while the attack runs: what it sums must not be disturbed. It takes args
-/// rounds of 25 ms.
+/// A job that runs beside the attack, and whose sum must stay correct. `args` is its number of 25 ms rounds.
 const VICTIM: &str = "let sum = 0; \
     for (let round = 0; round < args; round++) { \
         for (let i = 0; i < 1000; i++) sum += i; \
@@ -24,7 +23,7 @@ const VICTIM: &str = "let sum = 0; \
 const SUM_OF_A_ROUND: u64 = 499_500;
 const ROUNDS: u64 = 4;
 
-/// Runs after each attack in an executor of its own.
+/// A job that runs in its own executor after each attack, and checks that the built-ins are intact.
 const CLEAN: &str = "const nat=f=>/native code/.test(Function.prototype.toString.call(f));\
     return [Object.prototype.polluted===undefined,Array.prototype.polluted===undefined,\
     nat(Promise.prototype.then),nat(JSON.stringify),nat(MessagePort.prototype.postMessage),\
@@ -32,7 +31,7 @@ const CLEAN: &str = "const nat=f=>/native code/.test(Function.prototype.toString
     nat(Function.prototype.call),globalThis.__evil===undefined,__BRAIN__.shardId,args*2].join()";
 const CLEAN_ANSWER: &str = "\"true,true,true,true,true,true,true,true,true,77,42\"";
 
-/// Sets traps in the page: secrets that nobody may read, and ears for messages that nobody may send.
+/// A script that plants secrets in the page, and records any message that reaches it.
 const TRAPS: &str = "(() => { \
     globalThis.__SECRET_KEY__ = 'TOPSECRET'; localStorage.invite = 'TOPSECRET'; \
     globalThis.__heard = []; \
@@ -43,7 +42,7 @@ const TRAPS: &str = "(() => { \
 
 const MOST_TRIES: u32 = 7;
 
-/// What came out wrong, by case.
+/// Failure messages by case name.
 pub(crate) type Faults = BTreeMap<String, String>;
 
 /// One tab with a server and a canary of its own.
@@ -70,7 +69,7 @@ impl Range {
         })
     }
 
-    /// Runs the cases that `next` gives, one after the other.
+    /// Runs cases one at a time until `next` returns `None`.
     pub(crate) async fn run(&mut self, mut next: impl FnMut() -> Option<Case>) -> Result<Faults> {
         let mut tab = self.server.accept().await?;
         let mut faults = Faults::new();
@@ -89,9 +88,8 @@ impl Range {
     }
 }
 
-/// Runs a case beside a victim, then the look at what is left. While the victim runs there is one
-/// slot for the case; where it ended too early and the case's shards were not together, it is run
-/// again beside one that takes longer.
+/// Runs a case beside a victim, then checks for leftovers. The victim occupies one of two slots, which forces the
+/// case's shards into one executor. If the victim ends too early for that, the case is retried with a longer one.
 async fn attack(tab: &mut Tab<'_>, case: &Case, canary: u16) -> Result<()> {
     for tried in 0..MOST_TRIES {
         let outcome = beside_a_victim(tab, ROUNDS << tried, case, canary).await?;
@@ -103,7 +101,7 @@ async fn attack(tab: &mut Tab<'_>, case: &Case, canary: u16) -> Result<()> {
     bail!("its shards did not run together in {MOST_TRIES} tries")
 }
 
-/// Runs a case while another job computes, and returns what came out of its last shard.
+/// Runs a case while the victim computes, and returns the outcome of its last shard.
 async fn beside_a_victim(
     tab: &mut Tab<'_>,
     rounds: u64,
@@ -168,7 +166,7 @@ fn ensure_harmless(case: &Case, outcome: &str) -> Result<()> {
 
 type Rows = BTreeMap<u32, ShardResult>;
 
-/// Waits for all results of the assignments, each with its number of attempts, and for no others.
+/// Collects the expected number of results for each assignment. Any other result is an error.
 async fn collect(tab: &mut Tab<'_>, expected: &[(Nonce, usize)]) -> Result<BTreeMap<Nonce, Rows>> {
     let mut results = BTreeMap::<Nonce, Rows>::new();
     let is_complete = |results: &BTreeMap<Nonce, Rows>| {
@@ -199,7 +197,7 @@ async fn collect(tab: &mut Tab<'_>, expected: &[(Nonce, usize)]) -> Result<BTree
     Ok(results)
 }
 
-/// `status|value or message`.
+/// Formats a result as `status|value` or `status|message`.
 fn outcome(result: &ShardResult) -> String {
     let details = result.details.as_ref();
     let error = details.and_then(|details| details.error.as_ref());
@@ -217,7 +215,7 @@ fn ensure_value(who: &str, rows: &Rows, expected: &str) -> Result<()> {
     Ok(())
 }
 
-/// The page is where it was, and heard nothing.
+/// Checks that the page has not navigated and has received no message.
 async fn unmoved(worker: &WorkerTab, address: &Value) -> Result<()> {
     let page = worker.page();
     let now = page.evaluate("location.href").await?;

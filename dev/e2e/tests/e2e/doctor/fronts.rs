@@ -16,12 +16,12 @@ use super::{Served, Told, ask, ask_with, serve};
 const NAME: &str = "grid.test";
 const PORT: u16 = 8000;
 const NGINX: [&str; 2] = ["nginx", "nginx-common"];
-/// What every location needs.
+/// The proxy directives that every nginx location needs.
 const FORWARDED: &str = "proxy_http_version 1.1; proxy_set_header Host $http_host; proxy_set_header \
      X-Forwarded-For $remote_addr; proxy_set_header X-Forwarded-Proto $scheme; proxy_set_header Upgrade \
      $http_upgrade; proxy_set_header Connection upgrade;";
 
-/// The machine knows itself by its name.
+/// Makes [`NAME`] resolve to loopback on the test machine.
 fn name_machine() {
     let hosts = format!("127.0.0.1 localhost {NAME} www.{NAME}\n");
     fs::write("/etc/hosts", hosts).unwrap();
@@ -54,7 +54,7 @@ fn start(program: &str, arguments: &[&str], port: u16) -> OwnedProcess {
     started
 }
 
-/// An nginx with a site of these lines.
+/// Starts nginx with `lines` in its server block.
 fn nginx(listen: &str, lines: &str) -> OwnedProcess {
     let text = format!(
         "events {{}}\nhttp {{\n include /etc/nginx/mime.types;\n access_log off;\n server {{\n  listen {listen};\n  \
@@ -64,7 +64,7 @@ fn nginx(listen: &str, lines: &str) -> OwnedProcess {
     start("nginx", &["-g", "daemon off;"], PORT)
 }
 
-/// One that passes on what is below a path, to the server with this end of its address.
+/// Returns an nginx location that proxies `path` to the server. `end` is the URI part of `proxy_pass`.
 fn passing(served: &Served, path: &str, end: &str, more: &str) -> String {
     let server = served.server.address().unwrap();
     format!("location {path} {{ proxy_pass http://{server}{end}; {FORWARDED} {more} }}")
@@ -222,7 +222,7 @@ fn an_authority_counts_once_this_machine_trusts_it_and_plain_http_leads_there() 
     });
 }
 
-/// An authority of nobody but this machine, and a certificate that it has signed.
+/// Creates a private CA and a certificate signed by it.
 fn make_certificate() {
     let script = format!(
         "cd /etc/nginx; openssl req -x509 -newkey rsa:2048 -nodes -days 9 -subj /CN=Authority -keyout authority.key \
@@ -278,7 +278,7 @@ const SQUID_PACKAGES: [&str; 7] = [
     "libnfnetlink0",
 ];
 
-/// The proxy of a company, with the rules that its package brings.
+/// The configuration of a corporate forward proxy, with Squid's default access rules.
 const SQUID: &str = "\
 http_port 127.0.0.1:3128
 acl SSL_ports port 443

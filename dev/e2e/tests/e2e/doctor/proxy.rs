@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 
-/// First line and headers of a request or an answer.
+/// The first line and headers of a request or response.
 #[derive(Debug, Clone)]
 pub(super) struct Head {
     pub(super) first: String,
@@ -32,7 +32,7 @@ impl Head {
         self.headers.push((name.into(), value.into()));
     }
 
-    /// Adds to a list, as proxies do.
+    /// Appends to a comma-separated header, as proxies do.
     pub(super) fn append(&mut self, name: &str, value: &str) {
         let line = match self.get(name) {
             Some(before) => format!("{before}, {value}"),
@@ -73,25 +73,23 @@ impl Head {
     }
 }
 
-/// Changes a request, or answers it.
+/// Modifies a request, or returns a raw response to send instead of forwarding it.
 type RequestRule = dyn Fn(&mut Head) -> Option<String> + Send + Sync;
 
-/// Changes an answer and its body.
+/// Modifies a response's head and body.
 type AnswerRule = dyn Fn(&mut Head, &mut Vec<u8>) + Send + Sync;
 
-/// What the proxy does to what passes through it.
+/// The changes that the proxy makes to traffic.
 #[derive(Clone)]
 pub(super) struct Rules {
-    /// Changes a request, or answers it itself.
     pub(super) request: Arc<RequestRule>,
-    /// Changes an answer and its body.
     pub(super) answer: Arc<AnswerRule>,
-    /// Whether anything is passed on after an upgrade.
+    /// Whether WebSocket frames are relayed after an upgrade.
     pub(super) passes_frames: bool,
 }
 
 impl Rules {
-    /// Changes nothing.
+    /// Returns rules that change nothing.
     pub(super) fn none() -> Self {
         Self {
             request: Arc::new(|_| None),
@@ -100,7 +98,7 @@ impl Rules {
         }
     }
 
-    /// Changes requests.
+    /// Returns rules that modify requests.
     pub(super) fn of_requests(change: impl Fn(&mut Head) + Send + Sync + 'static) -> Self {
         let request = move |head: &mut Head| {
             change(head);
@@ -112,7 +110,7 @@ impl Rules {
         }
     }
 
-    /// Answers some requests itself, by their path.
+    /// Returns rules that respond to some paths without forwarding.
     pub(super) fn answering(
         answer: impl Fn(&str) -> Option<String> + Send + Sync + 'static,
     ) -> Self {
@@ -123,7 +121,7 @@ impl Rules {
         }
     }
 
-    /// Changes answers.
+    /// Returns rules that modify responses.
     pub(super) fn of_answers(
         change: impl Fn(&mut Head, &mut Vec<u8>) + Send + Sync + 'static,
     ) -> Self {
@@ -134,8 +132,8 @@ impl Rules {
     }
 }
 
-/// Starts a proxy in front of `upstream`, an `http://` address; its own with the same path. It lives
-/// as long as the test.
+/// Starts a proxy in front of the `http://` URL `upstream`, and returns its own URL with the same path. It runs until
+/// the test process exits.
 pub(super) fn start(upstream: &str, rules: Rules) -> std::io::Result<String> {
     let rest = upstream.trim_start_matches("http://");
     let (authority, path) = rest.split_once('/').map_or((rest, ""), |(a, p)| (a, p));
@@ -152,7 +150,7 @@ pub(super) fn start(upstream: &str, rules: Rules) -> std::io::Result<String> {
     Ok(format!("http://127.0.0.1:{port}{slash}{path}"))
 }
 
-/// `None` once either side is gone.
+/// Proxies one connection. Returns `None` if either side disconnects.
 fn pass(client: TcpStream, authority: &str, rules: &Rules) -> Option<()> {
     let mut from_client = BufReader::new(client.try_clone().ok()?);
     let mut client = client;
@@ -169,14 +167,14 @@ fn pass(client: TcpStream, authority: &str, rules: &Rules) -> Option<()> {
     let mut answer = Head::read(&mut from_server)?;
     let is_upgraded = answer.first.contains(" 101 ");
     if !is_upgraded && answer.get("content-length").is_none() {
-        // A stream, whose end is that of its connection.
+        // A streaming response, which ends when its connection closes.
         client.write_all(&answer.to_bytes()).ok()?;
         splice(from_server, client);
         return Some(());
     }
     let mut body = Vec::new();
     if !is_upgraded {
-        // The server keeps the connection after a handshake that it has refused.
+        // Read by length, because the server keeps the connection open after a rejected handshake.
         let length = answer.get("content-length")?.parse().ok()?;
         let mut rest = from_server.by_ref().take(length);
         rest.read_to_end(&mut body).ok()?;
@@ -197,7 +195,7 @@ fn pass(client: TcpStream, authority: &str, rules: &Rules) -> Option<()> {
 }
 
 fn splice(mut from: impl Read, mut to: TcpStream) {
-    // Either side may go at any time; then the other is told.
+    // When either side disconnects, close the other.
     let _ = std::io::copy(&mut from, &mut to);
     let _ = to.shutdown(Shutdown::Both);
 }

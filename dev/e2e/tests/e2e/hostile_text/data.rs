@@ -12,12 +12,13 @@ use crate::client_file::choose_file;
 use crate::client_page::{open_signed_in, shown_job};
 use crate::cluster::{Cluster, JOB_LIMIT};
 
-/// Returns each row with its cells as names too; the last one fails with all of them.
+/// A script that returns each row's cells as both keys and values. The last row throws an error that contains them all.
 const SCRIPT: &str = "const cells = Object.values(item); console.log(...cells); \
     if (index === 2) throw new Error(cells.join()); \
     return Object.fromEntries(cells.map(cell => [cell + ' again', cell]))";
 
-/// A header and three rows, each with all texts. A file with a zero in it is taken for no table.
+/// Returns a header and three rows, each with all payloads. NUL is removed, because a file with one is not read as a
+/// table.
 fn rows() -> Vec<Vec<String>> {
     let row = |turn| {
         let mut cells = TEXTS.map(|text| text.replace('\0', "")).to_vec();
@@ -35,10 +36,10 @@ fn as_csv(rows: &[Vec<String>]) -> Result<String> {
     Ok(String::from_utf8(writer.into_inner()?)?)
 }
 
-/// Chooses the table under each name, tries it and runs it. The id of its job.
+/// Uploads tables under each hostile file name, then tries and runs `table` in the dashboard. Returns the job id.
 async fn on_the_page(page: &Page, table: &str) -> Result<String> {
     page.click("#tab-items").await?;
-    // A column of numbers with one that is none is told of in a note.
+    // One non-numeric cell in a numeric column makes the page show a note.
     let odd = TEXTS.map(|text| text.replace('\0', ""));
     for (name, odd) in TEXTS.iter().zip(odd) {
         let numbers = (0..30).map(|number| vec![number.to_string(), "1".to_owned()]);
@@ -87,7 +88,7 @@ async fn choose(page: &Page, name: &str, table: &str) -> Result<()> {
     is_unharmed(page, &format!("the file {name:?}")).await
 }
 
-/// Each cell is where it was and as it was, but for a `'` that keeps it from being a formula.
+/// Checks that exports preserve every cell, apart from a `'` prefix that escapes formulas.
 fn in_exports(cluster: &Cluster, job: &str) -> Result<()> {
     let export = |format: &str| {
         let path = format!("/api/jobs/{job}/results?format={format}");
@@ -107,7 +108,7 @@ fn in_exports(cluster: &Cluster, job: &str) -> Result<()> {
             "{read:?}"
         );
         for (cell, text) in read.iter().zip(written) {
-            // Names of columns lose their line breaks.
+            // Column names lose their line breaks.
             let words = cell.trim_start_matches('\'').split_ascii_whitespace();
             ensure!(
                 words.eq(text.split_ascii_whitespace()),
@@ -151,7 +152,7 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
     let said = map(SCRIPT, "table.csv", "-").await?;
     ensure!(said.contains("Read 3 items of csv: <img"), "{said}");
 
-    // Files of a folder keep their names, and the one that fails is named.
+    // Output files keep the names of the inputs, and the error names the failing file.
     std::fs::create_dir(place("in"))?;
     let names = TEXTS.map(|text| text.replace(['/', '\0'], ""));
     for name in &names {
@@ -164,14 +165,14 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
         let written = std::fs::read(place(&format!("out/{name}.json")))?;
         assert_eq!(serde_json::from_slice::<Value>(&written)?, json!(name));
     }
-    // A name in the data leads nowhere but into that folder.
+    // A name in the data cannot escape the output directory.
     let outside = json!({"name": format!("../{}", TEXTS[9])});
     std::fs::write(place("outside.ndjson"), format!("{outside}\n"))?;
     let said = map("return 1", "outside.ndjson", &place("out")).await?;
     ensure!(said.contains("cannot be used as a file name"), "{said}");
     assert_eq!(std::fs::read(place("out/0.json"))?, b"1\n");
 
-    // What is stored is saved by a browser, never shown.
+    // Stored files are served as downloads, never inline.
     let files = cluster.api().get("/api/files")?.body;
     for file in files["files"].as_array().context("files")? {
         let path = format!("/api/files/{}", file["hash"].as_str().context("a hash")?);

@@ -9,7 +9,7 @@ use crate::bad_frames::{POLICY, RawSocket};
 use crate::client_page::{go, open_signed_in};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, text};
 
-/// A volunteer whose browser has kept this name, and calls its system so.
+/// Joins a tab with this stored worker id and this `navigator.platform`.
 async fn volunteer(cluster: &Cluster, name: &str, platform: &str) -> Result<WorkerTab> {
     let page = cluster.browser.open_isolated("about:blank").await?;
     let (name, platform) = (json!(name), json!(platform));

@@ -10,23 +10,23 @@ use testkit::{Browser, ServerProcess, artifacts};
 use crate::cluster;
 use crate::hostile_server::{HostileServer, PolicyChange};
 
-/// A passage that is there once, and what is there instead.
+/// A string that must occur exactly once, and its replacement.
 pub(super) type Edit = (&'static str, &'static str);
 
-/// What is changed.
+/// A set of changes to the sandbox.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Variant {
-    /// In the frame's script.
+    /// Edits to the frame's script.
     pub(super) broker: &'static [Edit],
-    /// In the script that runs before job code.
+    /// Edits to the script that runs before job code.
     pub(super) trampoline: &'static [Edit],
-    /// Runs in the page before its own script.
+    /// A script that runs in the page before its own.
     pub(super) prelude: &'static str,
-    /// What becomes of the frame's policy.
+    /// The change to the frame's CSP.
     pub(super) policy: PolicyChange,
 }
 
-/// As it is shipped.
+/// The unmodified sandbox.
 pub(super) const SHIPPED: Variant = Variant {
     broker: &[],
     trampoline: &[],
@@ -34,7 +34,7 @@ pub(super) const SHIPPED: Variant = Variant {
     policy: |policy| Some(policy.to_owned()),
 };
 
-/// Makes every answer to the self-test a good one.
+/// Edits that make the self-test always pass.
 const DEAF_BROKER: &[Edit] = &[("doors: openDoors()", "doors: []")];
 const DEAF_TRAMPOLINE: &[Edit] = &[
     (
@@ -52,10 +52,10 @@ const DEAF_TRAMPOLINE: &[Edit] = &[
     ),
 ];
 
-/// The self-test itself gives up after 30 s, and then the page says so.
+/// Longer than the self-test's own 30 s timeout, which the page reports.
 const SELF_TEST_LIMIT: Duration = Duration::from_secs(60);
 
-/// Changed pages, served.
+/// A server with modified pages.
 pub(super) struct Served {
     pages: ServerProcess,
     policy: PolicyChange,
@@ -63,12 +63,12 @@ pub(super) struct Served {
 }
 
 impl Served {
-    /// Serves a variant whose self-test does its work.
+    /// Serves a variant with its self-test intact.
     pub(super) fn new(variant: &Variant) -> Result<Self> {
         Self::edited(variant, &[], &[])
     }
 
-    /// Serves a variant whose self-test finds nothing, whatever there is.
+    /// Serves a variant whose self-test always passes.
     pub(super) fn without_self_test(variant: &Variant) -> Result<Self> {
         Self::edited(variant, DEAF_BROKER, DEAF_TRAMPOLINE)
     }
@@ -83,7 +83,7 @@ impl Served {
             with_trampoline(&html, |script| edited(script, &trampoline))
         })?;
         change(pages.path(), "worker-page-", "js", |script| {
-            // Imports come first wherever they stand.
+            // Imports are hoisted, so they still run before the prelude.
             Ok([variant.prelude, &script].concat())
         })?;
         let data = TempDir::new()?;
@@ -95,12 +95,12 @@ impl Served {
         })
     }
 
-    /// A server of the tests in front of it.
+    /// Starts a [`HostileServer`] in front of these pages.
     pub(super) async fn server(&self) -> Result<HostileServer> {
         HostileServer::start_with(self.pages.base(), self.policy).await
     }
 
-    /// What the self-test found open, as the page shows it; `None` if it offers to start.
+    /// Returns the page's list of probes that the self-test found open; `None` if it shows no such list.
     pub(super) async fn found_open(&self, browser: &Browser) -> Result<Option<String>> {
         let server = self.server().await?;
         let page = browser.open_isolated(&server.invite_url()).await?;
@@ -114,7 +114,7 @@ impl Served {
     }
 }
 
-/// Copies the files of a folder.
+/// Copies the files of a directory, without recursion.
 pub(crate) fn copy(from: &Path, into: &Path) -> Result<()> {
     for entry in std::fs::read_dir(from)? {
         let path = entry?.path();
@@ -124,7 +124,7 @@ pub(crate) fn copy(from: &Path, into: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Changes the one file whose name begins and ends so.
+/// Rewrites the only file named `start*.extension`.
 fn change(
     folder: &Path,
     start: &str,
@@ -152,7 +152,7 @@ fn edited(mut text: String, edits: &[Edit]) -> Result<String> {
     Ok(text)
 }
 
-/// The page with the script inside of its script changed.
+/// Rewrites the trampoline, which is a string literal inside the sandbox page's script.
 fn with_trampoline(html: &str, how: impl FnOnce(String) -> Result<String>) -> Result<String> {
     const START: &str = "btoa(";
     let (before, rest) = html.split_once(START).context("the broker has it")?;

@@ -30,7 +30,7 @@ async fn devices_that_are_alone_at_their_servers_confirm_each_other() -> Result<
     };
     let mut devices = vec![join(&mut nodes, 0)?];
     let job = submit("quorum")?;
-    // The server that is asked has neither a device nor a shard.
+    // The queried node has neither a device nor a shard.
     until(&api, &format!("/api/jobs/{job}"), |state| {
         let why = state["waiting"].as_str().unwrap_or_default();
         why.starts_with("another device to confirm") && state["checks"]["waiting"] == SHARDS
@@ -52,7 +52,7 @@ async fn devices_that_are_alone_at_their_servers_confirm_each_other() -> Result<
         );
     }
 
-    // Two are at the first server, and one is alone beside them.
+    // Now the first node has two devices, and the second has one.
     join(&mut nodes, 0)?;
     for _ in 0..2 {
         api.result(&submit("adaptive")?, JOB_LIMIT).await?;

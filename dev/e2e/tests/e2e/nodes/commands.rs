@@ -21,13 +21,13 @@ fn done(setup: ServerSetup, said: &str) -> Result<()> {
     Ok(())
 }
 
-/// What clients see of what is stored.
+/// Returns the job and dataset lists.
 fn stored(api: &ApiClient) -> Result<(Value, Value)> {
     let mut jobs = api.get("/api/jobs")?.body["jobs"].clone();
     let items = api.get("/api/datasets")?.body;
     ensure!(jobs.as_array().is_some_and(|it| it.len() == 2), "{jobs}");
     for job in jobs.as_array_mut().into_iter().flatten() {
-        // What a server goes on with after a restore is changed by that.
+        // A restore changes `updatedAt` of unfinished jobs.
         job["updatedAt"].take();
     }
     Ok((jobs, items))

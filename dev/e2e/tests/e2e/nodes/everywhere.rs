@@ -39,7 +39,7 @@ async fn a_server_without_devices_tells_of_those_of_the_others_and_passes_orders
     let names = [0, 1].map(|place| list["workers"][place]["workerId"].clone());
     assert_eq!(names, ["native-0", "native-1"], "{list}");
 
-    // It would be run as a whole if there were no two slots.
+    // The job would be downgraded to a single run unless this node counted the two remote slots.
     let mut job = counting(SHARDS);
     job["allowDowngrade"] = true.into();
     let job = api.run_js(&job)?;
@@ -101,7 +101,7 @@ async fn a_tab_gets_what_its_job_needs_at_any_server_and_a_second_tab_another_na
     let tab = WorkerTab::join(&browser, &api.invite_url()?).await?;
     nodes.acquainted().await?;
 
-    // Each is too long to ride along.
+    // The item and the code are too long to be inlined in the assignment.
     let (item, file) = (json!("item ".repeat(60_000)), json!("file"));
     let code = format!(
         "await new Promise((done) => setTimeout(done, 1e6)) // {}",
@@ -128,7 +128,7 @@ async fn a_tab_gets_what_its_job_needs_at_any_server_and_a_second_tab_another_na
     tab.close().await?;
     until(&api, "/api/workers", |list| list["count"] == 0).await?;
 
-    // Both come by one address. The first keeps its socket while new connections go to another server.
+    // Both tabs use one origin. The first keeps its socket while new connections go to another node.
     let cable = Cable::to(api.base()).await?;
     let link = api.invite_url()?.replace(api.base(), cable.base());
     let first = WorkerTab::join(&browser, &link).await?;

@@ -10,7 +10,7 @@ use testkit::postgres::Postgres;
 use super::{EVERYWHERE, Nodes, SERVERS};
 use crate::cluster::{JOB_LIMIT, KEY, text};
 
-/// Below a data folder.
+/// The blob store's path within a data directory.
 const FILES: &str = "cluster.db-files/files";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +41,7 @@ async fn wrong_keys_and_dead_links_count_at_all_servers() -> Result<()> {
     Ok(())
 }
 
-/// Sends files of one block until one is refused; their hashes.
+/// Uploads one-block files until the quota is reached, and returns their hashes.
 fn fill(api: &ApiClient, name: &str) -> Result<Vec<String>> {
     let mut hashes = Vec::new();
     loop {
@@ -56,7 +56,7 @@ fn fill(api: &ApiClient, name: &str) -> Result<Vec<String>> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> Result<()> {
     let postgres = Postgres::start();
-    // Sixteen blocks.
+    // The budget is 16 blocks of 4 KiB.
     let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "65536"))?;
     let made = json!({"name": "ada", "role": "submit"});
     let made = nodes.servers[0].api().post("/api/keys", &made)?.body;
@@ -81,7 +81,7 @@ async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> R
     }
     tokio::time::sleep(2 * EVERYWHERE).await;
     assert_eq!(copies(), 0);
-    // Seven eighths of the fifteen that the other key leaves.
+    // The quota is seven eighths of the 15 blocks that the other key leaves.
     assert_eq!(fill(&ada(0), "third")?.len(), 1);
     Ok(())
 }

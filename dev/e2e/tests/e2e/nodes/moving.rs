@@ -25,7 +25,7 @@ async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() 
     let api = nodes.servers[2].api();
     let cable = Cable::to(nodes.servers[0].base()).await?;
     let slow = steady_kernel(Duration::from_secs(1));
-    // The cable goes on meanwhile.
+    // `block_in_place` keeps the relay running while the kernel sleeps.
     let kernel: Kernel = Arc::new(move |run, shard| block_in_place(|| slow(run, shard)));
     let counters = nodes.add_worker(cable.base(), &api.invite()?, 1, kernel)?;
     nodes.acquainted().await?;
@@ -35,7 +35,7 @@ async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() 
     cable.lead_to(nodes.servers[1].address()?);
     let has_it = |list: &Value| list["nodes"][0]["workers"] == 1;
     until(&nodes.servers[1].api(), "/api/nodes", has_it).await?;
-    // Not only after the half minute for which a worker is waited for.
+    // The old node drops the worker well before the resume grace period ends.
     let took = until(&nodes.servers[0].api(), "/api/nodes", |list| !has_it(list)).await?;
     assert!(
         took.as_millis() < u128::from(RESUME_GRACE_MS) / 2,

@@ -13,7 +13,7 @@ use crate::cluster::JOB_LIMIT;
 
 const SHARDS: u64 = 30_000;
 
-/// An address at which the database answers, which itself has only a socket in its folder.
+/// Starts a TCP relay to the database's Unix socket, and returns its address.
 async fn over_tcp(postgres: &Postgres) -> Result<String> {
     let (listener, socket) = (
         TcpListener::bind(("127.0.0.1", 0)).await?,
@@ -66,7 +66,7 @@ async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server(
 
     has_tenths(1).await?;
     postgres.kill()?;
-    // Longer than servers wait for each other.
+    // The outage lasts longer than the node timeout.
     tokio::time::sleep(AWAY).await;
     postgres.start_again()?;
     has_tenths(4).await?;

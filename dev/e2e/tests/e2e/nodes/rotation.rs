@@ -71,7 +71,7 @@ async fn signing_keys_are_replaced_server_by_server_while_a_tab_works() -> Resul
             nodes.servers[place].set_up(|setup| with(setup, used, previous));
             nodes.servers[place].start_again()?;
             if step == 1 && place == 0 {
-                // To the new key, and back to the old one.
+                // Move the tab to a node with the new key, then to one with the old key.
                 works_at(&nodes, 0).await?;
                 works_at(&nodes, 1).await?;
             }

@@ -17,18 +17,18 @@ use super::{Nodes, SERVERS, counting, steady_kernel, until};
 use crate::cluster::{JOB_LIMIT, KEY};
 
 const GUIDE: &str = include_str!("../../../../../docs/SCALING.md");
-/// Names the server program of an earlier release, with which the servers begin.
+/// The environment variable with the path of an earlier server binary to upgrade from.
 const EARLIER: &str = "EARLIER_SERVER";
-/// Where the nginx of the guide listens.
+/// The address of the guide's nginx.
 const FRONT: &str = "http://127.0.0.1";
 const SHARDS: u64 = 60_000;
 const SHARD_TIME: Duration = Duration::from_micros(500);
-/// Of a device's work, each time that it moves: what it computes until it hears that its server wants no more of it.
+/// The work that a device may lose per move: it keeps computing until it learns that its node is draining.
 const MAX_LOST: Duration = Duration::from_millis(500);
-/// For a tenth of the job, which takes three seconds.
+/// The timeout for a tenth of the job, which normally takes three seconds.
 const PATIENCE: Duration = Duration::from_secs(40);
 
-/// What the guide has people write, for our servers.
+/// Returns the guide's nginx configuration, with the test nodes' addresses.
 fn site(nodes: &Nodes) -> Result<String> {
     let block = GUIDE.split("```nginx\n").nth(1);
     let block = block.and_then(|rest| rest.split("```").next());
@@ -96,7 +96,7 @@ async fn upgrade() -> Result<()> {
         .map(|it| it.computed.load(Ordering::Relaxed))
         .sum();
     let lost = SHARD_TIME * u32::try_from(computed - SHARDS)?;
-    // Each time all devices may be at the server that goes.
+    // In the worst case, every device is on the drained node each time.
     let moves = u32::try_from(SERVERS * SERVERS)?;
     ensure!(lost < MAX_LOST * moves, "{lost:?} of work was lost");
     nodes.end().await
