@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_page_returns_is_read_as_json() {
+    fn remote_values_convert_to_plain_json() {
         let remote = json!({"type": "object", "value": [
             ["list", {"type": "array", "value": [
                 {"type": "number", "value": 2.5}, {"type": "number", "value": "NaN"},

@@ -34,7 +34,7 @@ mod tests {
     use super::{is_inside, pi_hits};
 
     #[test]
-    fn hits_do_not_depend_on_the_cut() {
+    fn pi_hits_are_independent_of_sharding() {
         let whole = pi_hits(0, 100_000);
         assert_eq!(
             whole,
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn the_grid_of_points_favours_no_side() {
+    fn pi_sample_grid_is_unbiased() {
         let rows: Vec<u32> = (0..32_768).collect();
         let inside: u64 = (0..32_768)
             .map(|x| rows.partition_point(|&y| is_inside(x, y)) as u64)
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn the_script_counts_the_same_hits() {
+    fn pi_hits_match_the_javascript_example() {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/pi-sharded.js");
         for (offset, units) in [(0, 50_000), (123_456, 10_000), ((1 << 40) + 5, 10_000)] {
             let program = format!(

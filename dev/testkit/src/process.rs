@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn dropping_a_process_ends_what_it_started() {
+    fn dropping_a_process_kills_its_descendants() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let path = file.path().display();
         let process = shell(&format!("sleep 600 & echo $! > {path}; wait"));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn processor_time_is_read_of_a_group_whatever_its_programs_are_called() {
+    fn stat_parser_handles_parentheses_in_command_names() {
         let stat = "12 (a) b) S 1 34 34 0 -1 4 1 2 3 4 50 7 9 9 20 0 1";
         assert_eq!(ticks_in_group(stat, 34), Some(57));
         assert_eq!(ticks_in_group(stat, 35), None);
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_polite_process_ends_with_its_own_status() {
+    fn stop_returns_exit_code_of_sigterm_handler() {
         let mut command = Command::new("sh");
         command.args([
             "-c",

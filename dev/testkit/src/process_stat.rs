@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_process_uses_memory_and_time() {
+    fn reads_memory_and_cpu_time_of_own_process() {
         let pid = std::process::id();
         assert!(resident_bytes(pid).unwrap() > 100_000);
         let before = CpuTime::of(pid).unwrap();

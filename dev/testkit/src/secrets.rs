@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_found_in_every_form() {
+    fn secrets_are_found_in_every_encoding() {
         let hex: String = (0..32).map(|byte| format!("{byte:02x}")).collect();
         let invite = format!("v1.{}.{}", "e".repeat(40), "m".repeat(43));
         let frame: String = invite.bytes().map(|byte| format!("{byte:02x}")).collect();
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_public_is_not_taken_for_a_secret() {
+    fn log_scan_flags_links_and_queries_but_not_public_values() {
         for line in [
             "Listening on http://127.0.0.1:8080",
             "DEBUG server::app: answered method=GET path=\"/j/{invite}\" status=302 took_us=10",
