@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn a_compiled_program_is_taken_apart_as_one_or_not_at_all() {
+fn fuzzed_wasm_modules_are_rewritten_correctly_or_left_alone() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/modules.mjs");
     let ran = Command::new("node").arg(script).arg("50000").output();
     let ran = ran.expect("Node is there, as other tests need it");

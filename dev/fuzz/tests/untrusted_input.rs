@@ -26,7 +26,7 @@ const COUNTING: &str = "COUNTING_INSTRUCTIONS";
 static ALONE: Mutex<()> = Mutex::new(());
 
 #[test]
-fn no_kept_or_changed_input_breaks_a_parser() {
+fn parsers_survive_corpus_and_mutated_inputs() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for target in &TARGETS {
         let known = corpus::of(target);
@@ -48,7 +48,7 @@ fn no_kept_or_changed_input_breaks_a_parser() {
 }
 
 #[test]
-fn ten_times_the_input_takes_ten_times_the_memory() {
+fn memory_grows_linearly_with_input() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for (target, index, [small, large]) in worst_cases() {
         let (one, ten) = (target.check(&small), target.check(&large));
