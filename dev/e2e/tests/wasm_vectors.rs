@@ -25,7 +25,7 @@ fn golden_vectors_hold_as_wasm32() {
 }
 
 #[test]
-fn a_vector_that_does_not_hold_traps() {
+fn tampered_vector_traps() {
     let error = run("vectors_tampered").expect_err("the check must notice");
     assert_eq!(
         error.as_trap_code(),

@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_looks_at_survives() {
+    fn lax_patterns_leave_surviving_mutations() {
         let strict = figures(json!({"n": "<int>", "list": [null]}));
         assert_eq!(strict.survivors, Vec::<String>::new());
         assert_eq!(

@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_take_what_they_stand_for_and_nothing_else() {
+    fn patterns_accept_matching_values_and_reject_others() {
         for (pattern, good, bad) in [
             (json!(1), json!(1), json!(2)),
             (json!(null), json!(null), json!("")),

@@ -17,7 +17,7 @@ const HOME: &str = "/home/builder";
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_clean_debian_builds_from_a_clone() -> Result<()> {
+fn clean_debian_builds_from_a_clone() -> Result<()> {
     let vps = Vps::serving(BootedMachine::boot_from(&artifacts::clean_debian()?)?)?;
     vps.machine.shell("useradd --create-home builder")?;
     bring_toolchain(&vps)?;

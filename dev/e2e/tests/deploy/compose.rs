@@ -30,7 +30,7 @@ fn command() -> Vec<String> {
 }
 
 #[test]
-fn what_compose_starts_needs_no_file_system_that_it_may_not_write() {
+fn compose_caddy_runs_on_read_only_root() {
     run_on_machine(&["caddy"], || {
         fs::write("/etc/hosts", "127.0.0.1 localhost server grid.test\n").unwrap();
         let data = tempfile::tempdir().unwrap();

@@ -94,7 +94,7 @@ const FAULTS: [Fault; 10] = [
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_step_that_fails_leaves_the_machine_as_it_was() -> Result<()> {
+fn failed_step_leaves_the_machine_unchanged() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
     for fault in &FAULTS {

@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn who_tries_client_keys_is_shut_out() -> Result<()> {
+fn fail2ban_bans_key_guessing() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.install(&["--install-fail2ban", "1"])?;
     for _ in 0..GUESSES {
@@ -43,7 +43,7 @@ fn who_tries_client_keys_is_shut_out() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn ufw_keeps_ssh_and_the_rules_that_are_there() -> Result<()> {
+fn ufw_keeps_ssh_access_and_existing_rules() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let rules = || vps.machine.shell("ufw status verbose");
     // No SSH daemon is listening, so enabling ufw could lock out an operator who connects another way.

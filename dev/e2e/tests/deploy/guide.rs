@@ -10,7 +10,7 @@ const KEEP_KEY: [&str; 2] = ["--rotate-client-key", "0"];
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_backup_is_made_and_put_back_and_the_doctor_agrees() -> Result<()> {
+fn documented_backup_restore_and_doctor_commands_work() -> Result<()> {
     let vps = Vps::installed()?;
     let api = vps.api()?;
     let early = api.add(1, 2)?;
@@ -35,7 +35,7 @@ fn a_backup_is_made_and_put_back_and_the_doctor_agrees() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn every_secret_can_be_replaced() -> Result<()> {
+fn every_secret_can_be_rotated() -> Result<()> {
     let vps = Vps::installed()?;
     let env = format!("{APP_DIR}/.env");
     let without = |name: &str| vps.machine.shell(&format!("sed -i /^{name}/d {env}"));
@@ -96,7 +96,7 @@ fn every_secret_can_be_replaced() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn nginx_is_given_room_for_thousands_of_workers() -> Result<()> {
+fn raising_nginx_worker_connections_clears_the_warning() -> Result<()> {
     let vps = Vps::installed()?;
     vps.machine.shell(
         "cd /etc/nginx; sed -i 's/worker_connections .*/worker_connections 20000;/' nginx.conf

@@ -50,7 +50,7 @@ fn check_taken_back(report: &Value) {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn ctrl_c_takes_an_uninstallation_back_until_nothing_can_be() -> Result<()> {
+fn ctrl_c_reverts_uninstall_until_point_of_no_return() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let clean = vps.traces()?;
     vps.install(&[])?;
@@ -70,7 +70,7 @@ fn ctrl_c_takes_an_uninstallation_back_until_nothing_can_be() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn ctrl_c_takes_a_rollback_back() -> Result<()> {
+fn ctrl_c_reverts_a_rollback() -> Result<()> {
     let vps = Vps::installed()?;
     let newer = "/root/cluster-server";
     other_version(&vps, newer)?;
@@ -92,7 +92,7 @@ fn ctrl_c_takes_a_rollback_back() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn who_gives_no_answer_has_agreed_to_nothing() -> Result<()> {
+fn eof_at_confirmation_prompt_changes_nothing() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let clean = vps.traces()?;
     let server = vps.binary();
@@ -107,7 +107,7 @@ fn who_gives_no_answer_has_agreed_to_nothing() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn who_loses_the_line_finds_the_work_done() -> Result<()> {
+fn deploy_finishes_after_terminal_hangup() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let server = vps.binary();
     vps.machine.shell(&format!(

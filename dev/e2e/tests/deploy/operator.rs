@@ -7,7 +7,7 @@ use testkit::{ApiClient, Browser, BrowserKind, WorkerTab};
 use crate::vps::{APP_DIR, JOB_LIMIT, SERVICE, URL, Vps, other_version};
 
 #[tokio::test]
-async fn an_operator_installs_works_rotates_updates_rolls_back_and_uninstalls() -> Result<()> {
+async fn install_rotate_upgrade_rollback_and_uninstall() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
 

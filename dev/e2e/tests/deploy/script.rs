@@ -10,7 +10,7 @@ const PLACE: &str = "/srv/clone/deploy/setup_vps.sh";
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn the_script_says_what_is_missing_or_takes_a_binary() -> Result<()> {
+fn setup_script_reports_missing_tools_or_uses_a_binary() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.machine.shell("mkdir -p /srv/clone/deploy")?;
     std::fs::write(vps.machine.file(PLACE), SCRIPT)?;

@@ -71,7 +71,7 @@ fn told(report: &Value, step: &str) -> String {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
+fn clone_is_pulled_and_built_as_its_owner() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.machine.shell(&format!(
         "cp {} /usr/local/lib/real\n{REPOSITORY}",
@@ -119,7 +119,7 @@ fn a_clone_is_brought_up_to_date_and_built_by_its_owner() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_token_in_the_address_of_a_repository_is_seen_nowhere() -> Result<()> {
+fn token_in_repository_url_is_not_leaked() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.machine.shell(&format!(
         "cp {} /usr/local/lib/real\n{REPOSITORY}\n{GIT_SERVER}
@@ -161,7 +161,7 @@ fn a_token_in_the_address_of_a_repository_is_seen_nowhere() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn the_client_key_is_shown_at_a_terminal_and_written_nowhere() -> Result<()> {
+fn client_key_is_shown_on_terminal_but_not_logged() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let server = vps.binary();
     let shown = vps.machine.shell(&format!(

@@ -35,7 +35,7 @@ fn write_program(vps: &Vps, path: &str, text: &str) -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn an_update_that_is_not_well_is_taken_back_by_itself() -> Result<()> {
+fn failed_upgrade_rolls_back() -> Result<()> {
     let vps = installed()?;
     let api = vps.api()?;
     let job = api.add(2, 3)?;
@@ -65,7 +65,7 @@ fn an_update_that_is_not_well_is_taken_back_by_itself() -> Result<()> {
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_version_that_cannot_read_the_jobs_gets_those_of_before_the_update() -> Result<()> {
+fn rollback_past_schema_change_restores_pre_upgrade_backup() -> Result<()> {
     let vps = installed()?;
     let api = vps.api()?;
     let early = api.add(1, 2)?;
@@ -97,7 +97,7 @@ fn a_version_that_cannot_read_the_jobs_gets_those_of_before_the_update() -> Resu
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
-fn a_rollback_that_fails_brings_the_newer_jobs_back() -> Result<()> {
+fn failed_rollback_restores_the_newer_database() -> Result<()> {
     let vps = installed()?;
     vps.machine.shell(&format!(
         "cd {APP_DIR}; mkdir releases/old; ln -s releases/old previous; install -d -o cluster -m 700 backups

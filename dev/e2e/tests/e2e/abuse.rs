@@ -114,7 +114,7 @@ async fn add(cluster: &Cluster) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_heads_and_silent_connections_are_ended_and_disturb_nobody() -> Result<()> {
+async fn slowloris_and_idle_connections_are_closed() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = cluster.server.address()?;
@@ -171,7 +171,7 @@ fn passed_on(cluster: &Cluster, invented: &str, key: &str) -> Result<u16> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invented_addresses_get_nobody_past_a_limit() -> Result<()> {
+async fn spoofed_addresses_do_not_evade_rate_limit() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("TRUST_PROXY", "1")).await?;
     let tab = cluster.join().await?;
     let invented = |number: u8| match number % 4 {
@@ -194,7 +194,7 @@ async fn invented_addresses_get_nobody_past_a_limit() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_handshakes_gets_few_seats_and_disturbs_nobody() -> Result<()> {
+async fn handshake_flood_is_capped_by_connection_limit() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = cluster.server.address()?;
@@ -243,7 +243,7 @@ fn open_files(server: &ServerProcess) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_does_not_read_is_given_up() -> Result<()> {
+async fn stalled_readers_are_disconnected() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = cluster.server.address()?;
@@ -297,7 +297,7 @@ async fn is_answered(socket: &mut TcpStream) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn at_the_file_limit_newcomers_wait_and_all_else_goes_on() -> Result<()> {
+async fn new_connections_wait_at_file_descriptor_limit() -> Result<()> {
     const FILES: usize = 96;
     let data = TempDir::new()?;
     let program = artifacts::program("cluster-server")?;
@@ -336,7 +336,7 @@ async fn at_the_file_limit_newcomers_wait_and_all_else_goes_on() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_system_without_files_to_spare_makes_newcomers_wait_and_nothing_end() -> Result<()> {
+async fn server_survives_file_descriptor_exhaustion() -> Result<()> {
     let data = TempDir::new()?;
     let server = crate::cluster::setup(&data)?.start()?;
     let address = server.address()?;

@@ -64,7 +64,7 @@ pub(crate) async fn check(page: &Page, state: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_main_state_of_the_worker_page_keeps_the_rules() -> Result<()> {
+async fn worker_page_states_pass_wcag_checks() -> Result<()> {
     let mut cluster = Cluster::start().await?;
     let invite = cluster.api().invite_url()?;
     let tab = WorkerTab::open(&cluster.browser, &invite).await?;
@@ -115,7 +115,7 @@ async fn every_main_state_of_the_worker_page_keeps_the_rules() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_main_state_of_the_client_page_keeps_the_rules() -> Result<()> {
+async fn dashboard_states_pass_wcag_checks() -> Result<()> {
     let cluster = Cluster::start().await?;
     let client = format!("{}/client", cluster.server.base());
     let page = cluster.browser.open_isolated(&client).await?;

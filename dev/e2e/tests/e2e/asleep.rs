@@ -46,7 +46,7 @@ async fn known(api: &ApiClient, is_so: impl Fn(&Value) -> bool) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_server_knows_which_pages_are_out_of_view() -> Result<()> {
+async fn tab_visibility_is_reported_to_the_server() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     for visibility in ["hidden", "visible"] {
@@ -59,7 +59,7 @@ async fn the_server_knows_which_pages_are_out_of_view() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_that_is_put_to_sleep_hands_back_what_it_runs_and_goes_on_later() -> Result<()> {
+async fn frozen_tab_returns_its_shards_and_resumes_later() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let job = cluster.api().run_js(&single("for (;;);"))?;
@@ -77,7 +77,7 @@ async fn a_page_that_is_put_to_sleep_hands_back_what_it_runs_and_goes_on_later()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_that_works_asks_not_to_be_put_to_sleep() -> Result<()> {
+async fn joined_tab_holds_a_web_lock_against_freezing() -> Result<()> {
     let cluster = Cluster::start().await?;
     let invite = cluster.api().invite_url()?;
     let first = WorkerTab::open(&cluster.browser, &invite).await?;

@@ -195,7 +195,7 @@ async fn add(cluster: &Cluster) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_frame_of_no_kind_ends_its_own_socket_and_a_tab_works_on() -> Result<()> {
+async fn malformed_frame_closes_only_its_own_socket() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = cluster.server.address()?;
@@ -234,7 +234,7 @@ async fn a_frame_of_no_kind_ends_its_own_socket_and_a_tab_works_on() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_messages_ends_its_own_socket_and_a_tab_works_on() -> Result<()> {
+async fn message_flood_closes_only_its_own_socket() -> Result<()> {
     let most = ("WS_MAX_MESSAGES_PER_WINDOW", "5000");
     let cluster = Cluster::start_with(|setup| setup.env(most.0, most.1)).await?;
     let tab = cluster.join().await?;

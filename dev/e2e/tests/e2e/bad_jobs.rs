@@ -7,7 +7,7 @@ use testkit::kernels::pi_hits;
 use crate::cluster::{Cluster, JOB_LIMIT, pi_script, sharded, single};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn misbehaving_jobs_end_as_documented_beside_an_unharmed_neighbour() -> Result<()> {
+async fn misbehaving_jobs_end_without_affecting_other_jobs() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let api = cluster.api();

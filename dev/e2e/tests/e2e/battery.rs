@@ -27,13 +27,13 @@ const TABS: usize = 3;
 const LEAST_CASES: usize = 120;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_attack_on_the_sandbox_gets_anywhere_in_chromium() -> Result<()> {
+async fn no_attack_escapes_the_sandbox_in_chromium() -> Result<()> {
     battery(BrowserKind::Chromium).await
 }
 
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
-async fn no_attack_on_the_sandbox_gets_anywhere_in_webkit() -> Result<()> {
+async fn no_attack_escapes_the_sandbox_in_webkit() -> Result<()> {
     battery(BrowserKind::WebKit).await
 }
 

@@ -20,7 +20,7 @@ async fn measured(net: &Cluster, scale: &str, flags: &[&str]) -> Result<Vec<Valu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn this_machine_and_a_tab_count_the_same_however_the_work_is_cut() -> Result<()> {
+async fn local_and_cluster_results_match_for_any_sharding() -> Result<()> {
     let net = Cluster::start().await?;
     let tab = net.join().await?;
 

@@ -22,7 +22,7 @@ async fn console_of(browser: &Browser, body: &str) -> Result<Page> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_page_or_its_worker_prints_or_throws_is_a_problem() -> Result<()> {
+async fn console_check_catches_page_and_worker_errors() -> Result<()> {
     for kind in BrowserKind::USUAL {
         problems_are_seen(kind).await?;
     }
@@ -60,7 +60,7 @@ async fn problems_are_seen(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_click_reaches_only_what_a_person_could_click() -> Result<()> {
+async fn click_is_trusted_and_fails_on_covered_elements() -> Result<()> {
     for kind in BrowserKind::USUAL {
         a_click_reaches(kind).await?;
     }
@@ -86,7 +86,7 @@ async fn a_click_reaches(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_click_follows_what_moves_away_and_hits_nothing_else() -> Result<()> {
+async fn click_follows_layout_shift_without_hitting_other_elements() -> Result<()> {
     for kind in BrowserKind::USUAL {
         a_click_follows(kind).await?;
     }
@@ -115,7 +115,7 @@ async fn a_click_follows(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_leaves_neither_processes_nor_its_profile() -> Result<()> {
+async fn closed_browser_leaves_no_processes_or_profile() -> Result<()> {
     for kind in BrowserKind::USUAL {
         a_browser_leaves_nothing(kind).await?;
     }

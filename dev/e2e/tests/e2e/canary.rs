@@ -52,7 +52,7 @@ fn both() -> Result<(TcpListener, UdpSocket)> {
 }
 
 #[test]
-fn the_canary_hears_tcp_and_udp() -> Result<()> {
+fn canary_records_tcp_and_udp() -> Result<()> {
     let canary = Canary::listen()?;
     std::net::TcpStream::connect(("127.0.0.1", canary.port()))?;
     while canary.heard().is_empty() {

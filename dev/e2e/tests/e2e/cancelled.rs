@@ -10,7 +10,7 @@ use crate::spinning::becomes_calm;
 const SHARDS: u64 = 8;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tabs_are_free_for_others_once_a_job_that_never_ends_is_cancelled() -> Result<()> {
+async fn cancelling_an_endless_job_frees_its_tabs() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tabs = cluster.join_two().await?;
     let api = cluster.api();

@@ -29,7 +29,7 @@ pub(crate) async fn choose_file(page: &Page, name: &str, content: &str) -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_script_runs_over_the_rows_of_a_file() -> Result<()> {
+async fn dashboard_maps_a_script_over_csv_rows() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -93,7 +93,7 @@ async fn a_script_runs_over_the_rows_of_a_file() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_runs_over_a_file_and_is_changed_to_run_over_it_again() -> Result<()> {
+async fn dashboard_maps_python_and_reruns_a_cloned_job() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;

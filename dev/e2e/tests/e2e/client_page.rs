@@ -163,7 +163,7 @@ async fn value_of(page: &Page, selector: &str) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_signs_in_adds_devices_and_runs_jobs() -> Result<()> {
+async fn user_signs_in_adds_devices_and_runs_jobs() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster).await?;
     sign_in(&page, "not the key").await?;
@@ -217,7 +217,7 @@ async fn a_client_signs_in_adds_devices_and_runs_jobs() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_words_of_the_key_sign_in() -> Result<()> {
+async fn key_mnemonic_signs_in() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster).await?;
     sign_in(&page, &WORDS.replacen(' ', "s ", 1)).await?;
@@ -233,7 +233,7 @@ async fn the_words_of_the_key_sign_in() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_shows_its_value_its_console_and_how_it_failed() -> Result<()> {
+async fn single_run_shows_value_console_and_errors() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -279,7 +279,7 @@ async fn a_run_shows_its_value_its_console_and_how_it_failed() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sharded_job_shows_what_there_is_before_its_end() -> Result<()> {
+async fn running_job_shows_partial_results() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tabs = cluster.join_two().await?;
     let page = open_signed_in(&cluster).await?;
@@ -326,7 +326,7 @@ async fn a_sharded_job_shows_what_there_is_before_its_end() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_is_held_stopped_and_found_again_with_what_it_had_added_up() -> Result<()> {
+async fn paused_and_stopped_job_keeps_its_partial_result() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -382,7 +382,7 @@ async fn a_job_is_held_stopped_and_found_again_with_what_it_had_added_up() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_key_that_is_meant_to_sends_a_script() -> Result<()> {
+async fn ctrl_enter_submits_but_enter_does_not() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     let key = async |name: &str, ctrl: bool| {
@@ -412,7 +412,7 @@ async fn only_a_key_that_is_meant_to_sends_a_script() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_few_jobs_need_is_folded_away_and_reaches_the_job() -> Result<()> {
+async fn collapsed_advanced_options_reach_the_job() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     let is_seen = "document.querySelector('#priority').checkVisibility()";
@@ -451,7 +451,7 @@ async fn what_few_jobs_need_is_folded_away_and_reaches_the_job() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn collected_results_are_listed_and_the_file_has_all() -> Result<()> {
+async fn collected_results_are_listed_and_downloadable() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -521,7 +521,7 @@ async fn saved_json(path: &std::path::Path) -> Result<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_that_waits_for_a_device_says_so_and_outlives_a_reload() -> Result<()> {
+async fn waiting_job_shows_its_reason_across_a_reload() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     let code = "return {n: 1}";
@@ -542,7 +542,7 @@ async fn a_job_that_waits_for_a_device_says_so_and_outlives_a_reload() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invite_shows_its_picture_words_and_time() -> Result<()> {
+async fn invite_shows_qr_code_phrase_and_countdown() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     go(&page, "invites").await?;
@@ -590,7 +590,7 @@ async fn an_invite_shows_its_picture_words_and_time() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invite_is_copied_where_there_is_no_clipboard() -> Result<()> {
+async fn invite_is_copied_without_the_clipboard_api() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     go(&page, "invites").await?;
@@ -628,7 +628,7 @@ async fn an_invite_is_copied_where_there_is_no_clipboard() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_is_followed_through_broken_streams_and_without_any() -> Result<()> {
+async fn broken_event_stream_reconnects_or_falls_back_to_polling() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -691,7 +691,7 @@ async fn check_width(page: &Page, view: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_wider_than_a_small_phone() -> Result<()> {
+async fn pages_do_not_overflow_on_small_phones() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster).await?;
     check_width(&page, "signing in").await?;

@@ -55,7 +55,7 @@ pub(crate) fn prepared(server: &str, arguments: &[&str]) -> Result<Command> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_client_submits_waits_and_prints_as_documented() -> Result<()> {
+async fn cli_submits_waits_and_prints_as_documented() -> Result<()> {
     let net = Cluster::start().await?;
     let tab = net.join().await?;
     let (server, host) = (&net.server, net.server.base());
@@ -104,7 +104,7 @@ async fn the_client_submits_waits_and_prints_as_documented() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_client_runs_the_sharded_example() -> Result<()> {
+async fn cli_runs_the_sharded_example() -> Result<()> {
     let net = Cluster::start().await?;
     let _tabs = net.join_two().await?;
     let ran = cluster(
@@ -138,7 +138,7 @@ async fn the_client_runs_the_sharded_example() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_client_fails_with_one_line_that_says_why() -> Result<()> {
+async fn cli_reports_timeout_and_wrong_key() -> Result<()> {
     let net = Cluster::start().await?;
     let late = cluster(
         &net.server,
@@ -163,7 +163,7 @@ async fn the_client_fails_with_one_line_that_says_why() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_shard_is_tried_on_this_machine_first_and_devices_are_held_to_it() -> Result<()> {
+async fn try_runs_first_shard_locally_and_counts_towards_quorum() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
     let folder = tempfile::tempdir()?;

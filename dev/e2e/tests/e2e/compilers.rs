@@ -20,7 +20,7 @@ int main() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs `pip install ziglang`, which takes minutes to build libc++"]
-async fn the_documented_cpp_command_makes_a_program_that_runs() -> Result<()> {
+async fn documented_cpp_command_builds_a_working_program() -> Result<()> {
     let row = MANUAL.lines().find(|line| line.starts_with("| C++ |"));
     let command = row.and_then(|row| row.split('`').nth(1));
     let command = command.context("the manual has no command for C++")?;

@@ -28,7 +28,7 @@ ok add
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_written_from_the_contract_alone_does_everything_with_two_tabs() -> Result<()> {
+async fn independent_http_client_works_with_two_tabs() -> Result<()> {
     let cluster = Cluster::start().await?;
     let mut node = Command::new("node");
     node.arg(SCRIPT)

@@ -90,7 +90,7 @@ async fn complete(api: &ApiClient, job: &str, shards: u64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_rule_pauses_names_itself_and_can_be_passed_over_until_it_ends() -> Result<()> {
+async fn each_pause_rule_shows_its_cause_and_can_be_overridden() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let tab = join(&cluster).await?;
@@ -138,7 +138,7 @@ async fn every_rule_pauses_names_itself_and_can_be_passed_over_until_it_ends() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_gives_the_work_to_others_and_survives_a_reload() -> Result<()> {
+async fn pause_releases_shards_and_survives_a_reload() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let tab = join(&cluster).await?;
@@ -169,7 +169,7 @@ async fn a_pause_gives_the_work_to_others_and_survives_a_reload() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_runs_in_a_pause_can_be_handed_back_at_once() -> Result<()> {
+async fn paused_tab_can_stop_its_running_shards() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let tab = join(&cluster).await?;
@@ -193,7 +193,7 @@ async fn what_runs_in_a_pause_can_be_handed_back_at_once() -> Result<()> {
 
 /// Only an upper bound is checked, because a busy machine may deliver less than the duty cycle.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_works_for_no_more_than_the_share_of_time_that_it_was_given() -> Result<()> {
+async fn device_stays_within_its_duty_cycle() -> Result<()> {
     const SHARDS: u64 = 15;
     let cluster = Cluster::start().await?;
     let api = cluster.api();
@@ -215,7 +215,7 @@ async fn a_device_works_for_no_more_than_the_share_of_time_that_it_was_given() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_finishes_and_leaves_loses_nothing() -> Result<()> {
+async fn finish_and_leave_delivers_all_results() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let tab = join(&cluster).await?;
@@ -235,7 +235,7 @@ async fn whoever_finishes_and_leaves_loses_nothing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_job_can_be_read_and_refused_while_another_goes_on() -> Result<()> {
+async fn volunteer_can_inspect_and_refuse_a_single_job() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let tab = join(&cluster).await?;
@@ -279,7 +279,7 @@ async fn one_job_can_be_read_and_refused_while_another_goes_on() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_screen_stays_on_where_that_is_wanted_and_only_while_it_computes() -> Result<()> {
+async fn wake_lock_is_held_only_while_enabled_and_working() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = open(&cluster).await?;
     let page = tab.page();
@@ -321,7 +321,7 @@ async fn the_screen_stays_on_where_that_is_wanted_and_only_while_it_computes() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_are_kept_as_they_are_meant() -> Result<()> {
+async fn volunteer_settings_survive_a_reload() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = open(&cluster).await?;
     let page = tab.page();

@@ -218,7 +218,7 @@ impl Dice {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn whenever_the_server_dies_nothing_is_lost_and_nothing_counts_twice() -> Result<()> {
+async fn random_server_kills_lose_and_duplicate_nothing() -> Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos() as u64;
     let seed = setting("CRASH_SEED").unwrap_or(now);
     println!("CRASH_SEED={seed}");

@@ -29,7 +29,7 @@ async fn shows(page: &Page, selector: &str, text: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn views_are_linked_gone_back_to_and_loaded_anew_below_a_base_path() -> Result<()> {
+async fn links_history_and_reload_work_under_a_base_path() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("BASE_PATH", "/grid")).await?;
     let id = cluster
         .api()
@@ -56,7 +56,7 @@ async fn views_are_linked_gone_back_to_and_loaded_anew_below_a_base_path() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_in_the_fragment_signs_in_and_leaves_the_history() -> Result<()> {
+async fn key_in_fragment_signs_in_and_is_removed_from_history() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("BASE_PATH", "/grid")).await?;
     let address = format!("{}/client", cluster.server.base());
     let link = format!("{address}#key={KEY}");
@@ -88,7 +88,7 @@ async fn a_key_in_the_fragment_signs_in_and_leaves_the_history() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_shows_where_its_shards_are_who_did_them_and_what_failed() -> Result<()> {
+async fn job_view_shows_shard_map_workers_and_errors() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tabs = cluster.join_two().await?;
     let code = "await new Promise(done => setTimeout(done, 60)); \
@@ -137,7 +137,7 @@ async fn a_job_shows_where_its_shards_are_who_did_them_and_what_failed() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn jobs_are_found_stopped_and_deleted_in_their_list() -> Result<()> {
+async fn job_list_searches_stops_and_deletes_jobs() -> Result<()> {
     let cluster = Cluster::start().await?;
     for number in 0..30 {
         cluster.api().post(
@@ -173,7 +173,7 @@ async fn jobs_are_found_stopped_and_deleted_in_their_list() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_room_sees_who_joins_and_a_device_is_sent_away() -> Result<()> {
+async fn room_view_lists_joined_device_and_operator_removes_it() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_at(&cluster, "invites").await?;
     page.click("#make-invite").await?;
@@ -199,7 +199,7 @@ async fn a_room_sees_who_joins_and_a_device_is_sent_away() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_table_of_devices_tells_what_each_does_and_what_others_found() -> Result<()> {
+async fn device_table_shows_job_reputation_and_round_trip() -> Result<()> {
     let cluster = Cluster::start_with(|setup| {
         setup
             .env("WS_HEARTBEAT_INTERVAL_MS", "5000")

@@ -13,7 +13,7 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes, and a fuzzer that `cargo xtask fuzz-api` fetches"]
-async fn a_fuzzer_finds_no_answer_that_is_not_described() -> Result<()> {
+async fn fuzzed_responses_match_the_openapi_description() -> Result<()> {
     let setting =
         |name| env::var(name).with_context(|| format!("{name}: run `cargo xtask fuzz-api`"));
     let data = TempDir::new()?;

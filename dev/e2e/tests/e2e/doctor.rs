@@ -110,7 +110,7 @@ fn good_proxy() -> Rules {
 }
 
 #[test]
-fn a_server_without_a_proxy_is_well_but_for_workers() -> Result<()> {
+fn healthy_server_only_warns_about_missing_workers() -> Result<()> {
     let served = serve(|setup| setup.env("BASE_PATH", "/grid"))?;
     let host = served.server.base();
     let invite = served.server.api().invite_url()?;
@@ -157,7 +157,7 @@ fn masked(line: &str, before: &[&str]) -> String {
 }
 
 #[test]
-fn findings_are_there_for_programs_too() -> Result<()> {
+fn findings_are_available_as_json() -> Result<()> {
     let served = serve(|setup| setup)?;
     let told = ask(served.server.base(), &["--json", "--client-token", "wrong"])?;
     assert_eq!(told.code, Some(1));
@@ -182,7 +182,7 @@ fn findings_are_there_for_programs_too() -> Result<()> {
 }
 
 #[test]
-fn a_base_path_that_is_left_out_or_made_up_is_named() -> Result<()> {
+fn missing_or_wrong_base_path_is_diagnosed() -> Result<()> {
     let based = serve(|setup| setup.env("BASE_PATH", "/grid"))?;
     let host = based.server.base();
     let root = host.trim_end_matches("/grid");
@@ -204,7 +204,7 @@ fn a_base_path_that_is_left_out_or_made_up_is_named() -> Result<()> {
 }
 
 #[test]
-fn no_key_a_wrong_key_and_too_many_wrong_ones_are_three_things() -> Result<()> {
+fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "1"))?;
     let host = proxy::start(served.server.base(), good_proxy())?;
     let none = ask(&host, &["--client-token", ""])?;
@@ -237,7 +237,7 @@ fn no_key_a_wrong_key_and_too_many_wrong_ones_are_three_things() -> Result<()> {
 }
 
 #[test]
-fn an_address_that_asks_too_often_is_told_to_wait() -> Result<()> {
+fn rate_limited_address_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "1").env("API_RATE_LIMIT_MAX", "1"))?;
     let host = proxy::start(served.server.base(), good_proxy())?;
     let told = ask(&host, &[])?;
@@ -250,7 +250,7 @@ fn an_address_that_asks_too_often_is_told_to_wait() -> Result<()> {
 }
 
 #[test]
-fn a_proxy_that_takes_the_authorization_is_told_from_a_wrong_key() -> Result<()> {
+fn stripped_authorization_header_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup)?;
     let rules = Rules::of_requests(|head| head.remove("Authorization"));
     let told = ask(&proxy::start(served.server.base(), rules)?, &[])?;
@@ -263,7 +263,7 @@ fn a_proxy_that_takes_the_authorization_is_told_from_a_wrong_key() -> Result<()>
 }
 
 #[test]
-fn a_clock_that_is_off_is_told_whose_it_is() -> Result<()> {
+fn clock_skew_is_attributed_to_proxy_or_server() -> Result<()> {
     let served = serve(|setup| setup)?;
     let dated = Rules::of_answers(|head, _| head.set("Date", "Thu, 01 Jan 2015 00:00:00 GMT"));
     let told = ask(&proxy::start(served.server.base(), dated)?, &[])?;
@@ -297,7 +297,7 @@ fn a_clock_that_is_off_is_told_whose_it_is() -> Result<()> {
 }
 
 #[test]
-fn a_redirect_a_login_a_page_and_a_dead_upstream_are_four_things() -> Result<()> {
+fn redirect_login_web_page_and_502_are_distinguished() -> Result<()> {
     let served = serve(|setup| setup)?;
     let base = served.server.base();
     let through = |answer: &'static str| -> Result<(String, Told)> {
@@ -340,7 +340,7 @@ fn a_redirect_a_login_a_page_and_a_dead_upstream_are_four_things() -> Result<()>
 }
 
 #[test]
-fn plain_http_that_is_redirected_to_https_is_answered_with_the_right_line() -> Result<()> {
+fn https_redirect_suggests_the_https_host() -> Result<()> {
     let served = serve(|setup| setup)?;
     let rules = Rules {
         request: Arc::new(|head| {
@@ -363,7 +363,7 @@ fn plain_http_that_is_redirected_to_https_is_answered_with_the_right_line() -> R
 }
 
 #[test]
-fn a_proxy_that_strips_the_upgrade_is_told_with_the_lines_that_pass_it_on() -> Result<()> {
+fn stripped_upgrade_header_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup.env("BASE_PATH", "/grid"))?;
     let strips = Rules::of_requests(|head| {
         head.remove("Upgrade");
@@ -382,7 +382,7 @@ fn a_proxy_that_strips_the_upgrade_is_told_with_the_lines_that_pass_it_on() -> R
 }
 
 #[test]
-fn a_socket_that_opens_but_is_of_no_use_is_told() -> Result<()> {
+fn websocket_broken_by_proxy_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup)?;
     let base = served.server.base();
     let nameless = Rules::of_answers(|head, _| head.remove("Sec-WebSocket-Protocol"));
@@ -418,7 +418,7 @@ fn a_socket_that_opens_but_is_of_no_use_is_told() -> Result<()> {
 }
 
 #[test]
-fn a_proxy_that_changes_the_host_fails_browsers_and_invites_alone() -> Result<()> {
+fn rewritten_host_fails_only_origin_and_address_checks() -> Result<()> {
     let served = serve(|setup| setup)?;
     let rules = Rules::of_requests(|head| head.set("Host", "backend:8080"));
     let host = proxy::start(served.server.base(), rules)?;
@@ -441,7 +441,7 @@ fn a_proxy_that_changes_the_host_fails_browsers_and_invites_alone() -> Result<()
 }
 
 #[test]
-fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
+fn trust_proxy_misconfigurations_are_diagnosed() -> Result<()> {
     let distrustful = serve(|setup| setup)?;
     let told = ask(&proxy::start(distrustful.server.base(), good_proxy())?, &[])?;
     told.assert_fails(
@@ -493,7 +493,7 @@ fn a_proxy_in_front_must_be_believed_and_only_for_what_it_saw() -> Result<()> {
 }
 
 #[test]
-fn networks_of_proxies_are_checked_hop_by_hop() -> Result<()> {
+fn trusted_proxy_networks_are_checked_per_hop() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "127.0.0.1,192.0.2.9"))?;
     let row = Rules::of_requests(|head| {
         head.append("X-Forwarded-For", CLIENT);
@@ -515,7 +515,7 @@ fn networks_of_proxies_are_checked_hop_by_hop() -> Result<()> {
 }
 
 #[test]
-fn a_signing_key_of_another_server_is_noticed_in_files_and_invites() -> Result<()> {
+fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
     let [ours, other] = [serve(|setup| setup)?, serve(|setup| setup)?];
     let host = ours.server.base();
     let own = ours.data.path().join("secrets.env");

@@ -14,7 +14,7 @@ use crate::keyboard::press;
 const IS_EDITOR: &str = "document.querySelector('.cm-content#code')";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn code_is_edited_by_keyboard_and_its_mistakes_are_marked() -> Result<()> {
+async fn editor_works_by_keyboard_and_marks_syntax_errors() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     page.wait_until(IS_EDITOR).await?;
@@ -63,7 +63,7 @@ async fn code_is_edited_by_keyboard_and_its_mistakes_are_marked() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_its_editor_the_page_has_a_text_field() -> Result<()> {
+async fn textarea_works_when_editor_fails_to_load() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = format!("{}/client", cluster.server.base());
@@ -88,7 +88,7 @@ async fn without_its_editor_the_page_has_a_text_field() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shard_is_tried_here_and_gives_what_devices_give() -> Result<()> {
+async fn trial_run_matches_the_device_result() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -140,7 +140,7 @@ async fn a_shard_is_tried_here_and_gives_what_devices_give() -> Result<()> {
 
 /// A quorum needs two results and only one device is connected, so the trial run must supply the other.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_tried_here_confirms_what_a_device_returns() -> Result<()> {
+async fn trial_result_counts_towards_quorum() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
@@ -167,7 +167,7 @@ async fn what_was_tried_here_confirms_what_a_device_returns() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_commands_that_are_shown_do_the_same() -> Result<()> {
+async fn equivalent_commands_shown_by_the_dashboard_work() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;

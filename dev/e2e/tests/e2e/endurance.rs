@@ -113,7 +113,7 @@ async fn memory_of_runtime(page: &Page) -> Result<f64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tabs_that_are_left_alone_lose_nothing_and_do_not_grow() -> Result<()> {
+async fn unattended_tabs_lose_no_results_and_leak_no_memory() -> Result<()> {
     let seconds = std::env::var("ENDURANCE_SEC").ok();
     let seconds = seconds.map_or(Ok(SECONDS), |text| text.parse())?;
     let started = Instant::now();

@@ -90,7 +90,7 @@ fn invite(cluster: &Cluster, body: &Value) -> Result<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invite_that_does_not_hold_says_why_before_anything_is_asked() -> Result<()> {
+async fn invalid_invite_shows_its_reason_before_consent() -> Result<()> {
     let cluster = cluster().await?;
     let base = cluster.server.base().to_owned();
     let page_of = |token: &str| format!("{base}/worker?invite={token}");
@@ -154,7 +154,7 @@ async fn an_invite_that_does_not_hold_says_why_before_anything_is_asked() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_sent_away_is_told_by_whom_and_what_helps() -> Result<()> {
+async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     let cluster = cluster().await?;
     let order = async |what: &str| -> Result<()> {
         let workers = cluster.api().joined(1, LIMIT).await?;
@@ -207,7 +207,7 @@ async fn who_is_sent_away_is_told_by_whom_and_what_helps() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_signs_with_another_key_is_not_believed() -> Result<()> {
+async fn changed_signing_key_blocks_the_tab() -> Result<()> {
     let mut cluster = cluster().await?;
     let invite = cluster.api().invite_url()?;
     let tab = WorkerTab::join(&cluster.browser, &invite).await?;
@@ -258,7 +258,7 @@ fn change_signing_key(cluster: &Cluster) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_that_will_not_do_is_told_why() -> Result<()> {
+async fn unsupported_browser_is_told_why() -> Result<()> {
     let cluster = cluster().await?;
     let invite = cluster.api().invite_url()?;
     for (missing, lacks) in [
@@ -312,7 +312,7 @@ async fn a_browser_that_will_not_do_is_told_why() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_that_did_not_arrive_whole_says_so_and_can_be_loaded_again() -> Result<()> {
+async fn incomplete_page_load_offers_a_reload() -> Result<()> {
     let cluster = cluster().await?;
     let page = cluster.browser.open_isolated("about:blank").await?;
     let block = async |urls: Value| {
@@ -339,7 +339,7 @@ async fn a_page_that_did_not_arrive_whole_says_so_and_can_be_loaded_again() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sandbox_that_does_not_arrive_is_asked_for_again() -> Result<()> {
+async fn failed_sandbox_load_is_retried() -> Result<()> {
     let assets = TempDir::new()?;
     copy(&artifacts::root().join("dist"), assets.path())?;
     let [there, away] = ["sandbox.html", "away.html"].map(|name| assets.path().join(name));
@@ -403,7 +403,7 @@ async fn behind_filter(cluster: &Cluster, ended: &'static [&'static str]) -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_works_where_a_filter_ends_websockets() -> Result<()> {
+async fn device_falls_back_to_http_when_websockets_are_blocked() -> Result<()> {
     let cluster = cluster().await?;
     let tab = behind_filter(&cluster, &[SOCKET]).await?;
     tab.page().click("#start").await?;
@@ -423,7 +423,7 @@ async fn a_device_works_where_a_filter_ends_websockets() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_filter_that_ends_all_ways_is_told_apart_from_a_server_that_is_away() -> Result<()> {
+async fn blocked_transports_are_distinguished_from_server_outage() -> Result<()> {
     let cluster = cluster().await?;
     let tab = behind_filter(&cluster, &[SOCKET, FRAMES]).await?;
     tab.page().click("#start").await?;
@@ -440,7 +440,7 @@ async fn a_filter_that_ends_all_ways_is_told_apart_from_a_server_that_is_away() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_cluster_is_told_apart_and_let_in_again_without_a_touch() -> Result<()> {
+async fn full_cluster_is_shown_and_join_retries_automatically() -> Result<()> {
     let only_one = |setup: ServerSetup| setup.env("WS_MAX_CONNECTIONS_PER_IP", "1");
     let cluster = Cluster::start_with(only_one).await?;
     let tab = WorkerTab::open(&cluster.browser, &cluster.api().invite_url()?).await?;

@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::command_line::{Ran, cluster};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_are_scored_pictures_shrink_and_text_is_found() -> Result<()> {
+async fn readme_map_examples_work() -> Result<()> {
     let net = Cluster::start().await?;
     let tab = net.join().await?;
     let folder = tempfile::tempdir()?;
@@ -65,7 +65,7 @@ async fn rows_are_scored_pictures_shrink_and_text_is_found() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn units_are_shared_in_every_language() -> Result<()> {
+async fn sharded_python_and_wasm_examples_work() -> Result<()> {
     let net = Cluster::start().await?;
     let tab = net.join().await?;
     let run = async |arguments: &[&str]| {

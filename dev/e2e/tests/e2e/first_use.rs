@@ -39,7 +39,7 @@ async fn opened_url(page: &Page, count: usize) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dashboard_that_cannot_start_says_what_is_missing() -> Result<()> {
+async fn dashboard_startup_failure_shows_its_cause() -> Result<()> {
     let cluster = Cluster::start().await?;
     for (fault, heading) in [
         (
@@ -67,7 +67,7 @@ async fn a_dashboard_that_cannot_start_says_what_is_missing() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_says_that_it_waits_for_a_device_and_runs_when_this_computer_joins() -> Result<()> {
+async fn waiting_job_runs_when_this_computer_joins() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("BASE_PATH", "/grid")).await?;
     cluster
         .api()
@@ -105,8 +105,7 @@ async fn a_job_says_that_it_waits_for_a_device_and_runs_when_this_computer_joins
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_home_page_names_the_invite_lifetime_and_asks_before_it_replaces_an_invite()
--> Result<()> {
+async fn home_page_shows_invite_lifetime_and_confirms_replacement() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("WORKER_INVITE_TTL_SEC", "5400")).await?;
     let sent = cluster.api().invite_url()?;
     let page = open_home(&cluster).await?;
@@ -144,7 +143,7 @@ async fn the_home_page_names_the_invite_lifetime_and_asks_before_it_replaces_an_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn text_that_is_cut_ends_in_an_ellipsis() -> Result<()> {
+async fn truncated_logs_and_errors_end_in_an_ellipsis() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     // With its prefix `[log] `, `full` is exactly as long as a line may be.

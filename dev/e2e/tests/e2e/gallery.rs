@@ -116,7 +116,7 @@ async fn check(page: &Page, shown: &Shown) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_example_runs_as_it_is() -> Result<()> {
+async fn every_gallery_example_runs_unchanged() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tabs = cluster.join_two().await?;
     let page = open_signed_in(&cluster).await?;
@@ -145,7 +145,7 @@ async fn every_example_runs_as_it_is() -> Result<()> {
 const WAY: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_newcomer_takes_a_picture_home() -> Result<()> {
+async fn new_user_renders_and_saves_a_picture() -> Result<()> {
     let cluster = Cluster::start().await?;
     let begin = Instant::now();
     let client = format!("{}/client", cluster.server.base());

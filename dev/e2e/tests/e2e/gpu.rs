@@ -107,7 +107,7 @@ fn documented_kernel() -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kernel_runs_only_where_job_and_volunteer_have_asked() -> Result<()> {
+async fn gpu_needs_opt_in_from_job_and_volunteer() -> Result<()> {
     let net = Setup::start().await?;
     let api = net.server.api();
     let tab = WorkerTab::join(&net.browser, &net.invite).await?;
@@ -162,7 +162,7 @@ async fn a_kernel_runs_only_where_job_and_volunteer_have_asked() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kernel_that_hides_from_the_meter_ends_the_offer() -> Result<()> {
+async fn unmetered_gpu_overrun_switches_the_gpu_off() -> Result<()> {
     let net = Setup::start().await?;
     let api = net.server.api();
     let tab = net.offering_tab().await?;

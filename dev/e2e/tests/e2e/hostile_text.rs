@@ -135,7 +135,7 @@ fn jobs() -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_text_stays_text_on_every_page_in_every_export_and_on_the_terminal() -> Result<()> {
+async fn hostile_text_is_inert_in_pages_exports_and_terminal() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("SERVER_NAME", TEXTS[0])).await?;
     let api = cluster.api();
     for text in TEXTS {

@@ -90,7 +90,7 @@ const GIVEN: &str = "(text) => {
 }";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_usual_memories_are_taken_out_of_their_programs() -> Result<()> {
+async fn only_a_single_plain_memory_is_rewritten_as_import() -> Result<()> {
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let page = browser.open("about:blank").await?;
     let given = async |program: &[u8]| -> Result<Value> {

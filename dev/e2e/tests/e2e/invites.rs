@@ -39,7 +39,7 @@ fn redirect(url: &str) -> Result<(u16, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn links_lead_to_the_worker_page_before_and_after_a_kill() -> Result<()> {
+async fn invite_links_redirect_before_and_after_a_server_kill() -> Result<()> {
     let mut cluster = Cluster::start_with(|setup| setup.env("LOG_LEVEL", "trace")).await?;
     let base = cluster.server.base().to_owned();
     let invite = cluster.api().invite()?;
@@ -98,7 +98,7 @@ const IN_CHAT: &str = "Object.defineProperty(navigator, 'userAgent', {value: \
     'Mozilla/5.0 (Linux; Android 14; Pixel 8; wv) AppleWebKit/537.36 Chrome/130.0 Mobile Safari/537.36'})";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invite_that_was_opened_in_a_chat_can_be_opened_in_another_browser() -> Result<()> {
+async fn invite_opened_in_a_webview_works_in_another_browser() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = cluster.browser.open_isolated("about:blank").await?;
     page.run_before_load(IN_CHAT).await?;
@@ -120,8 +120,7 @@ async fn an_invite_that_was_opened_in_a_chat_can_be_opened_in_another_browser() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invite_that_was_replaced_is_told_at_once_and_the_words_of_the_new_one_lead_on()
--> Result<()> {
+async fn replaced_invite_page_accepts_the_new_phrase() -> Result<()> {
     let cluster = Cluster::start().await?;
     let stale = cluster.api().invite()?;
     let invite = cluster.api().invite()?;

@@ -99,7 +99,7 @@ async fn python(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compiled_programs_run_and_others_are_told_what_they_lack() -> Result<()> {
+async fn wasm_programs_run_and_invalid_modules_get_clear_errors() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
     let run = async |program: &str, more: &[&str]| {
@@ -169,7 +169,7 @@ const CLOCKS: &str = r#"
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clocks_of_compiled_programs_follow_from_what_they_do_where_that_is_wanted() -> Result<()> {
+async fn deterministic_mode_gives_wasm_virtual_clocks() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
     let folder = tempfile::tempdir()?;
@@ -215,7 +215,7 @@ const PLACES: &str = r#"
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compiled_programs_read_their_files_from_any_place() -> Result<()> {
+async fn wasm_programs_read_files_at_any_offset() -> Result<()> {
     read_files(BrowserKind::Chromium).await
 }
 
@@ -249,7 +249,7 @@ async fn read_files(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_is_loaded_once_and_finds_the_packages_of_its_server() -> Result<()> {
+async fn python_runtime_is_cached_and_imports_server_packages() -> Result<()> {
     let net = Cluster::start().await?;
     // Use the default profile: isolated ones have only an in-memory cache, which rejects large files.
     let page = net.browser.open("about:blank").await?;
@@ -346,7 +346,7 @@ fn outcome(line: &str) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nobody_can_compile_ends_its_job_at_once() -> Result<()> {
+async fn python_syntax_or_import_error_fails_the_job() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
     for (code, words) in [

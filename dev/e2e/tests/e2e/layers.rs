@@ -191,7 +191,7 @@ const LAYERS: &[Layer] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_layer_alone_is_missed_or_covered_in_chromium() -> Result<()> {
+async fn removing_a_layer_fails_only_its_attack_cases_in_chromium() -> Result<()> {
     each_layer_is_missed_or_covered(BrowserKind::Chromium).await
 }
 

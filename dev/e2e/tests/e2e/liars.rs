@@ -19,7 +19,7 @@ async fn run(net: &Cluster, request: &Value) -> Result<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tab_that_lies_is_found_out_and_nothing_of_it_counts() -> Result<()> {
+async fn lying_tab_is_outvoted_and_its_results_are_discarded() -> Result<()> {
     let net = Cluster::start().await?;
     let _honest = net.join_two().await?;
     let in_tokyo = [("TZ", "Asia/Tokyo")];
@@ -68,7 +68,7 @@ const CLOCKS: [(&str, &str, &str); 2] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clocks_follow_from_what_a_program_does_where_it_wants_that() -> Result<()> {
+async fn deterministic_clocks_agree_across_devices() -> Result<()> {
     let net = Cluster::start().await?;
     let _tabs = net.join_two().await?;
     let items = net

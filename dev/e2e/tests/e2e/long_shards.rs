@@ -124,22 +124,22 @@ async fn outlives_a_tab_and_a_server(language: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_javascript_shard_outlives_its_tab_and_its_server() -> Result<()> {
+async fn javascript_checkpoint_survives_tab_and_server_loss() -> Result<()> {
     outlives_a_tab_and_a_server("javascript").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_python_shard_outlives_its_tab_and_its_server() -> Result<()> {
+async fn python_checkpoint_survives_tab_and_server_loss() -> Result<()> {
     outlives_a_tab_and_a_server("python").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wasi_command_outlives_its_tab_and_its_server() -> Result<()> {
+async fn wasi_checkpoint_survives_tab_and_server_loss() -> Result<()> {
     outlives_a_tab_and_a_server("wasm").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn devices_report_their_features_and_bad_checkpoints_name_their_fault() -> Result<()> {
+async fn devices_report_features_and_invalid_checkpoints_get_clear_errors() -> Result<()> {
     let cluster = Cluster::start().await?;
     let (_tab, api) = (cluster.join().await?, cluster.api());
     let features = json!([

@@ -12,7 +12,7 @@ use crate::command_line::prepared;
 const FILE_BYTES: usize = 24 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trial_run_gets_its_large_files() -> Result<()> {
+async fn trial_run_reads_large_files_with_low_disk_space() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
     let directory = tempfile::tempdir()?;

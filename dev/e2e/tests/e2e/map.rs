@@ -37,7 +37,7 @@ fn path(path: &Path) -> Result<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_is_scored_whole_whatever_goes_away_meanwhile() -> Result<()> {
+async fn map_output_is_identical_after_server_and_tab_loss() -> Result<()> {
     const ITEMS: usize = 20_000;
     let settings = |setup: ServerSetup| setup.env("RECLAIM_SEC", "1");
     let mut net = Cluster::start_with(settings).await?;

@@ -182,7 +182,7 @@ async fn until(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exact() -> Result<()> {
+async fn results_stay_exact_through_node_failures() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::start(&postgres)?;
     let mut dice = Dice(7);
@@ -227,7 +227,7 @@ async fn servers_that_share_a_database_die_and_come_back_and_every_result_is_exa
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
+async fn job_controls_and_keys_propagate_between_nodes() -> Result<()> {
     let postgres = Postgres::start();
     let nodes = Nodes::start(&postgres)?;
     let [one, two, three] = [0, 1, 2].map(|place| nodes.servers[place].api());
@@ -265,7 +265,7 @@ async fn what_one_server_is_asked_holds_at_the_others() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn devices_of_one_server_work_on_what_another_has_received() -> Result<()> {
+async fn devices_process_a_dataset_uploaded_to_another_node() -> Result<()> {
     let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;

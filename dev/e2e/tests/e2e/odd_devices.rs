@@ -28,7 +28,7 @@ fn ids(workers: &Value) -> Result<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_over_plain_http_verifies_and_works() -> Result<()> {
+async fn worker_page_works_over_plain_http() -> Result<()> {
     let cluster = Cluster::start().await?;
     let invite = cluster.api().invite_url()?;
     let invite = invite.replace("127.0.0.1", "lan.test");
@@ -66,7 +66,7 @@ async fn a_page_over_plain_http_verifies_and_works() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_that_keeps_nothing_works_as_long_as_its_tab_is_open() -> Result<()> {
+async fn worker_page_works_without_web_storage() -> Result<()> {
     let mut cluster = Cluster::start_with(|setup| setup.env("RECLAIM_SEC", "1")).await?;
     let page = cluster.browser.open_isolated("about:blank").await?;
     let blocked = "for (const name of ['localStorage', 'sessionStorage']) \
@@ -85,7 +85,7 @@ async fn a_browser_that_keeps_nothing_works_as_long_as_its_tab_is_open() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_tabs_of_a_browser_are_two_workers_and_each_keeps_its_name() -> Result<()> {
+async fn two_tabs_have_distinct_stable_worker_ids() -> Result<()> {
     let cluster = Cluster::start().await?;
     let invite = cluster.api().invite_url()?;
     let first = WorkerTab::join(&cluster.browser, &invite).await?;
@@ -109,7 +109,7 @@ async fn two_tabs_of_a_browser_are_two_workers_and_each_keeps_its_name() -> Resu
 
 /// A single-use invite admits one worker identity, which a duplicated tab takes over.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_tab_goes_on_in_its_place_where_the_invite_is_used_up() -> Result<()> {
+async fn duplicated_tab_takes_over_when_invite_is_used_up() -> Result<()> {
     let cluster = Cluster::start().await?;
     let wish = json!({"maxUses": 1});
     let invite = cluster.api().post("/api/invites/worker", &wish)?.body;

@@ -22,7 +22,7 @@ const CODE: &str = "
     return {isCompiled, isMathFast: %HasFastProperties(Math)}";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn job_code_is_compiled_as_well_as_the_engine_can_and_math_stays_fast() -> Result<()> {
+async fn job_code_reaches_turbofan_and_math_stays_fast() -> Result<()> {
     let cluster = Cluster::start().await?;
     let browser = Browser::launch_with(BrowserKind::Chromium, FLAGS, &[]).await?;
     let tab = WorkerTab::join(&browser, &cluster.api().invite_url()?).await?;

@@ -73,7 +73,7 @@ async fn one_tab_runs_single_jobs_and_additions() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn code_and_args_too_long_to_ride_along_are_fetched() -> Result<()> {
+async fn large_code_and_args_are_fetched_separately() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let api = cluster.api();
@@ -90,7 +90,7 @@ async fn code_and_args_too_long_to_ride_along_are_fetched() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_volunteer_who_leaves_hands_the_work_to_the_other() -> Result<()> {
+async fn shards_of_a_leaving_tab_are_reassigned() -> Result<()> {
     let cluster = Cluster::start().await?;
     let [leaving, staying] = cluster.join_two().await?;
     let units = 20_000_000;
@@ -109,7 +109,7 @@ async fn a_volunteer_who_leaves_hands_the_work_to_the_other() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reloaded_page_and_a_closed_one_lose_no_shard() -> Result<()> {
+async fn reloading_or_closing_a_tab_loses_no_shard() -> Result<()> {
     let cluster = Cluster::start().await?;
     let [reloaded, closed] = cluster.join_two().await?;
     let units = 20_000_000;

@@ -22,7 +22,7 @@ async fn sign_in(page: &Page, key: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn metrics_are_shown_to_who_has_the_key_and_follow_the_cluster() -> Result<()> {
+async fn metrics_page_requires_the_key_and_updates_live() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster, "metrics").await?;
     sign_in(&page, "wrong").await?;
@@ -68,7 +68,7 @@ fn painted(x: u32, y: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_picture_comes_in_tile_by_tile_and_is_whole_when_looked_at_later() -> Result<()> {
+async fn image_viewer_paints_tiles_live_and_after_reload() -> Result<()> {
     let cluster = Cluster::start().await?;
     let render = fs::read_to_string(artifacts::root().join("examples/raytrace-sharded.js"))?;
     let wait =
@@ -104,7 +104,7 @@ async fn a_picture_comes_in_tile_by_tile_and_is_whole_when_looked_at_later() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_guide_is_read_without_a_key_or_a_script() -> Result<()> {
+async fn guide_needs_no_key_or_javascript() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster, "parallel-guide.html").await?;
     assert_eq!(page.text("h1").await?, "Cutting a job into shards");
@@ -117,7 +117,7 @@ async fn the_guide_is_read_without_a_key_or_a_script() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api_is_read_searched_copied_and_asked_from_its_page() -> Result<()> {
+async fn api_docs_page_searches_routes_and_sends_requests() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("BASE_PATH", "/grid")).await?;
     let job = cluster.api().add(2, 3)?;
     let address = format!("{}/api/docs", cluster.server.base());

@@ -50,7 +50,7 @@ async fn has_slots(api: &ApiClient, count: u64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_volunteer_sets_takes_effect_at_once() -> Result<()> {
+async fn volunteer_settings_apply_immediately() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = join(&cluster).await?;
     let (api, page) = (cluster.api(), tab.page());
@@ -69,7 +69,7 @@ async fn what_a_volunteer_sets_takes_effect_at_once() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_refuses_a_job_or_leaves_has_the_processor_back_at_once() -> Result<()> {
+async fn refusing_a_job_or_leaving_frees_the_cpu() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = join(&cluster).await?;
     let page = tab.page();
@@ -87,7 +87,7 @@ async fn who_refuses_a_job_or_leaves_has_the_processor_back_at_once() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_that_is_busy_with_something_else_runs_less() -> Result<()> {
+async fn busy_device_reduces_its_slots() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = join(&cluster).await?;
     let api = cluster.api();

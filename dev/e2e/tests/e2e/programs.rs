@@ -78,7 +78,7 @@ const CASES: &[Case] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn programs_get_their_items_and_give_results_in_chromium() -> Result<()> {
+async fn programs_receive_items_and_return_results_in_chromium() -> Result<()> {
     programs(BrowserKind::Chromium).await
 }
 

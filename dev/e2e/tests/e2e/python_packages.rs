@@ -63,7 +63,7 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
 
 /// This test uses the package index that pip is configured for.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_declared_package_that_the_server_lacks_comes_from_pip() -> Result<()> {
+async fn declared_package_missing_on_server_comes_from_pip() -> Result<()> {
     let mirror = PackageMirror::scientific()?;
     let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
     let _tab = net.join().await?;

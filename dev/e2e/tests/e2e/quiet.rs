@@ -29,7 +29,7 @@ pub(crate) fn strangers(page: &Page, cluster: &Cluster) -> Result<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_visit_asks_only_its_own_server_and_complains_of_nothing() -> Result<()> {
+async fn worker_page_makes_no_third_party_requests_or_console_errors() -> Result<()> {
     let name = "Physics & <b>friends</b>";
     let cluster = Cluster::start_with(|setup| setup.env("SERVER_NAME", name)).await?;
     let api = cluster.api();

@@ -18,7 +18,7 @@ use crate::{accessibility, cluster};
 const CODE: &str = "return 'it ran'";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn assignments_that_do_not_hold_are_refused_shown_reported_and_not_run() -> Result<()> {
+async fn invalid_assignments_are_rejected_shown_and_reported() -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
     let mut server = HostileServer::start(pages.base()).await?;
@@ -65,7 +65,7 @@ async fn assignments_that_do_not_hold_are_refused_shown_reported_and_not_run() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_python_that_is_not_the_one_that_was_signed_is_not_started() -> Result<()> {
+async fn tampered_python_runtime_is_rejected() -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
     let mut server = HostileServer::start(pages.base()).await?;

@@ -19,13 +19,13 @@ const AWAY: &[&str] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_survives_two_kills_of_its_server() -> Result<()> {
+async fn job_survives_two_server_kills_in_chromium() -> Result<()> {
     survives_two_kills(BrowserKind::Chromium, "1").await
 }
 
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_in_webkit_survives_two_kills_of_its_server() -> Result<()> {
+async fn job_survives_two_server_kills_in_webkit() -> Result<()> {
     survives_two_kills(BrowserKind::WebKit, "1").await
 }
 
@@ -68,7 +68,7 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_answered_is_there_after_a_kill() -> Result<()> {
+async fn acknowledged_jobs_and_results_survive_a_kill() -> Result<()> {
     let mut cluster = Cluster::start().await?;
     let waiting = cluster.api().add(2, 40)?;
     cluster.server.kill()?;
@@ -84,7 +84,7 @@ async fn what_was_answered_is_there_after_a_kill() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_asked_to_stop_exits_well_and_loses_nothing() -> Result<()> {
+async fn sigterm_exits_cleanly_and_loses_nothing() -> Result<()> {
     let mut cluster = Cluster::start_with(|setup| setup.env("RECLAIM_SEC", "1")).await?;
     let tabs = cluster.join_two().await?;
     let units = 40_000_000;

@@ -185,7 +185,7 @@ const MISTAKES: &[Case] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scripts_are_understood_in_chromium() -> Result<()> {
+async fn scripts_give_expected_values_logs_and_errors_in_chromium() -> Result<()> {
     scripts(BrowserKind::Chromium).await
 }
 
@@ -215,7 +215,7 @@ async fn scripts(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mistakes_in_shards_are_told_with_the_job() -> Result<()> {
+async fn shard_errors_are_reported_on_the_job() -> Result<()> {
     let net = Cluster::start().await?;
     let mut early = sharded("return args.map(String)", 4, 1);
     early["args"] = json!([1, 2]);
@@ -260,7 +260,7 @@ async fn mistakes_in_shards_are_told_with_the_job() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_tells_what_a_result_keeps_to_itself() -> Result<()> {
+async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
     let net = Cluster::start().await?;
     let _tabs = net.join_two().await?;
     let run =

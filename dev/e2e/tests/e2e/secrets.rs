@@ -165,7 +165,7 @@ async fn live(cluster: &mut Cluster) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_that_a_server_writes_holds_a_secret() -> Result<()> {
+async fn responses_and_logs_contain_no_secrets() -> Result<()> {
     for format in ["text", "json"] {
         let mut secrets = Secrets::default();
         let mut cluster = Cluster::start_with(|setup| {

@@ -28,7 +28,7 @@ fn refused_in(data: &TempDir, change: impl FnOnce(ServerSetup) -> ServerSetup) -
 }
 
 #[test]
-fn a_port_in_use_is_named() -> Result<()> {
+fn port_in_use_is_reported() -> Result<()> {
     let taken = TcpListener::bind(("127.0.0.1", 0))?;
     let port = taken.local_addr()?.port();
     let ended = refused(|setup| setup.port(port))?;
@@ -38,7 +38,7 @@ fn a_port_in_use_is_named() -> Result<()> {
 }
 
 #[test]
-fn settings_out_of_range_are_named_with_value_and_range() -> Result<()> {
+fn invalid_settings_are_reported_with_value_and_range() -> Result<()> {
     let ended = refused(|setup| {
         setup
             .env("SIGNED_JOB_TTL_SEC", "5")
@@ -58,7 +58,7 @@ fn settings_out_of_range_are_named_with_value_and_range() -> Result<()> {
 }
 
 #[test]
-fn keys_that_do_not_fit_are_refused() -> Result<()> {
+fn mismatched_or_invalid_signing_keys_are_rejected() -> Result<()> {
     let keys: serde_json::Value = serde_json::from_str(shared::envelope::vectors::KEYS_JSON)?;
     let key = |name: &str, part: &str| keys[name][part].as_str().unwrap().to_owned();
     let mismatch = refused(|setup| {
@@ -95,7 +95,7 @@ const UNREADABLE: [(&str, Spoil); 3] = [
 ];
 
 #[test]
-fn a_key_file_that_cannot_be_read_is_named_and_no_keys_are_made_instead() -> Result<()> {
+fn unreadable_key_file_is_reported_and_not_replaced() -> Result<()> {
     for (what, spoil) in UNREADABLE {
         let data = TempDir::new()?;
         let file = data.path().join("secrets.env");
@@ -123,7 +123,7 @@ fn a_key_file_that_cannot_be_read_is_named_and_no_keys_are_made_instead() -> Res
 }
 
 #[test]
-fn a_key_file_that_is_empty_or_cut_off_is_named() -> Result<()> {
+fn empty_or_truncated_key_file_is_reported() -> Result<()> {
     let data = TempDir::new()?;
     drop(cluster::setup(&data)?.start()?);
     let file = data.path().join("secrets.env");
@@ -155,7 +155,7 @@ fn a_key_file_that_is_empty_or_cut_off_is_named() -> Result<()> {
 }
 
 #[test]
-fn a_data_folder_that_cannot_be_used_is_named() -> Result<()> {
+fn unusable_data_directory_is_reported() -> Result<()> {
     let elsewhere = TempDir::new()?;
     let file = elsewhere.path().join("a-file");
     fs::write(&file, "")?;
@@ -165,7 +165,7 @@ fn a_data_folder_that_cannot_be_used_is_named() -> Result<()> {
 }
 
 #[test]
-fn an_env_file_that_is_not_there_is_named() -> Result<()> {
+fn missing_env_file_is_reported() -> Result<()> {
     let ended = refused(|setup| setup.arg("--env-file").arg("missing.env"))?;
     assert!(ended.stderr.contains("missing.env"), "{ended:?}");
     Ok(())

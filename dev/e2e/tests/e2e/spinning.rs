@@ -47,14 +47,14 @@ const WINDOW: Duration = Duration::from_millis(1500);
 const CALM_SHARE: f64 = 0.2;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn code_that_is_given_up_leaves_the_processor_free_in_chromium() -> Result<()> {
+async fn terminated_code_stops_using_cpu_in_chromium() -> Result<()> {
     leaves_the_processor_free(BrowserKind::Chromium).await
 }
 
 /// WebKit stops JavaScript loops with their worker, but never WebAssembly loops, even if the frame or page is removed.
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
-async fn code_that_goes_on_is_told_and_counts_as_used_in_webkit() -> Result<()> {
+async fn unstoppable_wasm_is_reported_and_occupies_slots_in_webkit() -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
     let mut server = HostileServer::start(pages.base()).await?;

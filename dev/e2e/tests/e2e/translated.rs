@@ -43,7 +43,7 @@ async fn run(page: &Page, code: &str, expected: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_translated_client_page_shows_what_is_and_not_what_was() -> Result<()> {
+async fn translated_dashboard_shows_no_stale_text() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_signed_in(&cluster).await?;
     page.evaluate(TRANSLATOR).await?;
@@ -68,7 +68,7 @@ async fn a_translated_client_page_shows_what_is_and_not_what_was() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_translated_worker_page_works_and_can_be_told_what_to_do() -> Result<()> {
+async fn translated_worker_page_updates_and_accepts_clicks() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let page = tab.page();

@@ -50,7 +50,7 @@ async fn nothing_is_made_of_texts(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_make_no_markup_or_script_of_texts_in_chromium() -> Result<()> {
+async fn pages_enforce_trusted_types_in_chromium() -> Result<()> {
     nothing_is_made_of_texts(BrowserKind::Chromium).await
 }
 

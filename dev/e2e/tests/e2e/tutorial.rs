@@ -79,7 +79,7 @@ fn pattern(shown: &str) -> Result<Regex> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tutorial_prints_what_it_shows() -> Result<()> {
+async fn tutorial_commands_print_the_documented_output() -> Result<()> {
     let steps = steps()?;
     let (start, steps) = steps.split_first().context("the tutorial has no steps")?;
     ensure!(steps.iter().any(|step| step.output.is_some()));

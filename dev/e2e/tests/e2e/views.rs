@@ -63,7 +63,7 @@ async fn fits(page: &Page, view: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_view_fits_a_phone_and_a_wall_and_stands_still_where_that_is_wanted() -> Result<()> {
+async fn views_fit_phone_and_4k_and_respect_reduced_motion() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let code =
@@ -128,7 +128,7 @@ async fn every_view_fits_a_phone_and_a_wall_and_stands_still_where_that_is_wante
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn somebody_with_a_keyboard_alone_runs_an_example_and_finds_its_job_again() -> Result<()> {
+async fn keyboard_only_user_runs_an_example_and_reopens_its_job() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let address = format!("{}/client", cluster.server.base());

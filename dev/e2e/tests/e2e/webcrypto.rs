@@ -29,7 +29,7 @@ const PROVED: [&str; 8] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn golden_vectors_hold_for_webcrypto() -> Result<()> {
+async fn golden_vectors_verify_with_webcrypto() -> Result<()> {
     let cluster = Cluster::start().await?;
     let health = format!("{}/health", cluster.server.base());
     let page = cluster.browser.open(&health).await?;

@@ -112,7 +112,7 @@ fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn under_wine_a_map_survives_a_kill_of_the_server_and_a_restore() -> Result<()> {
+async fn map_survives_server_kill_and_restore_under_wine() -> Result<()> {
     const ITEMS: usize = 400;
     let wine = Wine::new()?;
     let data = wine.at("my data");
@@ -182,7 +182,7 @@ async fn under_wine_a_map_survives_a_kill_of_the_server_and_a_restore() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn under_wine_cluster_up_maps_a_directory_and_its_children_end_with_it() -> Result<()> {
+async fn cluster_up_maps_and_leaves_no_children_under_wine() -> Result<()> {
     let wine = Wine::new()?;
     wine.add_secrets(&wine.at("data"))?;
     let mut command = wine.command("cluster", "up --local-only --data-dir data -- --assets-dir")?;

@@ -14,7 +14,7 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 
 #[tokio::test]
 #[ignore = "needs built packages; `cargo xtask package --try` runs it"]
-async fn the_image_runs_as_its_dockerfile_says() -> Result<()> {
+async fn dockerfile_steps_produce_a_working_server() -> Result<()> {
     let (machine, context) = machine_for("cluster-server-image", ".tar.gz")?;
     machine.shell(&format!(
         "mkdir {CONTEXT}; tar --extract --file {context} --directory {CONTEXT}"

@@ -10,7 +10,7 @@ const DATA: &str = "/var/lib/cluster-server";
 
 #[tokio::test]
 #[ignore = "needs built packages; `cargo xtask package --try` runs it"]
-async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> {
+async fn debian_package_installs_upgrades_and_purges_cleanly() -> Result<()> {
     let (machine, package) = machine_for("cluster-server_", ".deb")?;
     machine.shell(&format!("dpkg --install {package}"))?;
     check(&machine).await?;
@@ -29,7 +29,7 @@ async fn the_debian_package_starts_a_service_and_leaves_nothing() -> Result<()> 
 
 #[tokio::test]
 #[ignore = "needs built packages; `cargo xtask package --try` runs it"]
-async fn the_archive_is_unpacked_and_started() -> Result<()> {
+async fn archive_installs_a_working_service() -> Result<()> {
     let (machine, archive) = machine_for("cluster-0", ".tar.gz")?;
     machine.shell(&format!(
         "tar --extract --file {archive} --strip-components=1 --directory /usr/local

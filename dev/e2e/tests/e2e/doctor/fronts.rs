@@ -80,7 +80,7 @@ fn assert_well(told: &Told) {
 }
 
 #[test]
-fn an_nginx_that_takes_the_base_path_off_is_named_and_its_remedy_works() {
+fn nginx_stripping_base_path_is_diagnosed_and_fix_works() {
     run_on_machine(&NGINX, || {
         name_machine();
         let trusting = |setup: testkit::ServerSetup| setup.env("TRUST_PROXY", "1");
@@ -111,7 +111,7 @@ fn an_nginx_that_takes_the_base_path_off_is_named_and_its_remedy_works() {
 }
 
 #[test]
-fn what_the_site_of_an_nginx_does_to_pages_and_events_is_named_and_mended() {
+fn nginx_altering_pages_or_buffering_events_is_diagnosed() {
     run_on_machine(&NGINX, || {
         name_machine();
         let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
@@ -164,7 +164,7 @@ fn what_the_site_of_an_nginx_does_to_pages_and_events_is_named_and_mended() {
 }
 
 #[test]
-fn an_nginx_that_wants_a_login_is_named_and_can_be_given_one() {
+fn nginx_basic_auth_is_diagnosed_and_url_credentials_work() {
     run_on_machine(&NGINX, || {
         name_machine();
         let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
@@ -190,7 +190,7 @@ fn an_nginx_that_wants_a_login_is_named_and_can_be_given_one() {
 }
 
 #[test]
-fn an_authority_counts_once_this_machine_trusts_it_and_plain_http_leads_there() {
+fn private_ca_works_once_trusted_including_via_http_redirect() {
     run_on_machine(&NGINX, || {
         name_machine();
         let served = serve(|setup| setup.env("TRUST_PROXY", "1")).unwrap();
@@ -235,7 +235,7 @@ fn make_certificate() {
 }
 
 #[test]
-fn a_caddy_that_takes_the_base_path_off_is_named_and_its_remedy_works() {
+fn caddy_stripping_base_path_is_diagnosed_and_fix_works() {
     run_on_machine(&["caddy"], || {
         name_machine();
         let based = serve(|setup| setup.env("BASE_PATH", "/grid").env("TRUST_PROXY", "1")).unwrap();
@@ -294,7 +294,7 @@ visible_hostname proxy.test
 ";
 
 #[test]
-fn behind_a_squid_commands_work_and_the_doctor_tells_why_browsers_do_not() {
+fn squid_blocking_websocket_tunnel_is_diagnosed() {
     run_on_machine(&SQUID_PACKAGES, || {
         name_machine();
         let served = serve(|setup| setup).unwrap();

@@ -183,7 +183,7 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_cells_columns_and_file_names_stay_text() -> Result<()> {
+async fn hostile_cells_columns_and_file_names_are_inert() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     let table = as_csv(&rows())?;

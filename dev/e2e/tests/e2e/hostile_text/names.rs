@@ -24,7 +24,7 @@ async fn volunteer(cluster: &Cluster, name: &str, platform: &str) -> Result<Work
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_names_of_workers_are_refused_or_stay_text() -> Result<()> {
+async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();
     let address = cluster.server.base().trim_start_matches("http://");

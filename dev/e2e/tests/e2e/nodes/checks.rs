@@ -11,7 +11,7 @@ use super::{Nodes, steady_kernel, until};
 use crate::cluster::{JOB_LIMIT, text};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn devices_that_are_alone_at_their_servers_confirm_each_other() -> Result<()> {
+async fn devices_on_different_nodes_form_a_quorum() -> Result<()> {
     const SHARDS: u64 = 60;
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;

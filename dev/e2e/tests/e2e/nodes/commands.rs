@@ -34,7 +34,7 @@ fn stored(api: &ApiClient) -> Result<(Value, Value)> {
 }
 
 #[test]
-fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()> {
+fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
     let postgres = Postgres::start();
     let (url, data) = (postgres.create_database()?, TempDir::new()?);
     let in_file = || setup(&data);
@@ -101,7 +101,7 @@ fn a_file_is_moved_into_postgres_and_back_and_nothing_is_missing() -> Result<()>
 }
 
 #[test]
-fn only_who_shares_with_others_is_drained() -> Result<()> {
+fn drain_requires_a_running_node_and_another_to_take_over() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let elsewhere = TempDir::new()?;

@@ -19,8 +19,7 @@ fn sum(list: &Value, number: impl Fn(&Value) -> &Value) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_server_without_devices_tells_of_those_of_the_others_and_passes_orders_on() -> Result<()>
-{
+async fn node_lists_remote_workers_and_forwards_admin_actions() -> Result<()> {
     const SHARDS: u64 = 400;
     let postgres = Postgres::start();
     let mut nodes = Nodes::set_up(&postgres, |setup| setup.env("METRICS_TOKEN", KEY))?;
@@ -93,7 +92,7 @@ async fn a_server_without_devices_tells_of_those_of_the_others_and_passes_orders
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_tab_gets_what_its_job_needs_at_any_server_and_a_second_tab_another_name() -> Result<()> {
+async fn content_access_and_unique_worker_ids_span_nodes() -> Result<()> {
     let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[0].api();

@@ -14,7 +14,7 @@ use crate::cluster::{JOB_LIMIT, KEY, text};
 const FILES: &str = "cluster.db-files/files";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_keys_and_dead_links_count_at_all_servers() -> Result<()> {
+async fn wrong_key_and_invite_limits_span_nodes() -> Result<()> {
     let postgres = Postgres::start();
     let nodes = Nodes::without_workers(&postgres)?;
     nodes.acquainted().await?;
@@ -54,7 +54,7 @@ fn fill(api: &ApiClient, name: &str) -> Result<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> Result<()> {
+async fn file_quota_and_deletion_span_nodes() -> Result<()> {
     let postgres = Postgres::start();
     // The budget is 16 blocks of 4 KiB.
     let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "65536"))?;
@@ -87,7 +87,7 @@ async fn a_key_has_one_share_of_one_budget_and_copies_go_with_their_files() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_jobs_of_a_key_count_towards_its_share_on_every_node() -> Result<()> {
+async fn job_storage_quota_spans_nodes() -> Result<()> {
     const PATH: &str = "/api/jobs/run-js";
     let postgres = Postgres::start();
     let nodes = Nodes::set_up(&postgres, |setup| setup.env("STORAGE_MAX_BYTES", "1mb"))?;

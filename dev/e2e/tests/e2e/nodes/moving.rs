@@ -18,7 +18,7 @@ use crate::cluster::JOB_LIMIT;
 use crate::long_shards::{self, STEP_MS, STEPS, printed_steps, submit, value_of};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() -> Result<()> {
+async fn device_keeps_its_attempts_when_moving_between_nodes() -> Result<()> {
     const SHARDS: u64 = 14;
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
@@ -53,7 +53,7 @@ async fn a_device_goes_on_with_what_it_holds_whether_its_server_lives_or_dies() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn devices_that_have_proved_themselves_at_one_server_are_known_at_another() -> Result<()> {
+async fn reputation_follows_a_device_to_another_node() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[1].api();
@@ -77,7 +77,7 @@ async fn devices_that_have_proved_themselves_at_one_server_are_known_at_another(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_long_shard_is_seen_from_every_node_and_resumes_on_another() -> Result<()> {
+async fn long_shard_is_visible_and_resumes_on_another_node() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;

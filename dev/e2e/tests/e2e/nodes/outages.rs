@@ -33,7 +33,7 @@ async fn over_tcp(postgres: &Postgres) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server() -> Result<()> {
+async fn job_survives_database_kill_disconnect_and_partition() -> Result<()> {
     let mut postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let cable = Cable::to(&over_tcp(&postgres).await?).await?;
@@ -95,7 +95,7 @@ async fn the_database_is_killed_ends_connections_and_is_cut_off_from_one_server(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_standby_takes_over_without_the_last_commits_and_connections_run_out() -> Result<()> {
+async fn job_survives_lossy_failover_and_connection_exhaustion() -> Result<()> {
     let mut postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[0].api();

@@ -35,7 +35,7 @@ fn with(setup: ServerSetup, used: &Secrets, previous: Option<&Secrets>) -> Serve
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn signing_keys_are_replaced_server_by_server_while_a_tab_works() -> Result<()> {
+async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let fresh = TempDir::new()?;

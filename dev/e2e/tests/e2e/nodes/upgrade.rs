@@ -103,7 +103,7 @@ async fn upgrade() -> Result<()> {
 }
 
 #[test]
-fn servers_behind_an_nginx_are_replaced_while_a_job_runs_and_hardly_anything_is_computed_twice() {
+fn rolling_upgrade_behind_nginx_loses_little_work() {
     run_on_machine(&["nginx", "nginx-common"], || {
         Runtime::new().unwrap().block_on(upgrade()).unwrap();
     });
