@@ -23,7 +23,7 @@ fn begin() {
 }
 
 libfuzzer_sys::fuzz_target!(init: begin(), |input: &[u8]| {
-    let target = TARGET.get().expect("it has begun");
+    let target = TARGET.get().expect("the target is set at startup");
     let is_slow = || effort::micros(|| _ = target.check(input)) > effort::max_micros(input.len());
     // Measured twice, because another process may have evicted the CPU caches.
     assert!(!(is_slow() && is_slow()), "{}: too slow for {} bytes", target.name, input.len());

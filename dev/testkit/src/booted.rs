@@ -131,7 +131,7 @@ impl BootedMachine {
         let stderr = machine.process.child_mut().stderr.take();
         machine.process.kill()?;
         stderr.context("piped above")?.read_to_string(&mut said)?;
-        anyhow::bail!("no machine can be made on this one; root and systemd are needed: {said}")
+        anyhow::bail!("cannot boot a test machine, which needs root and systemd: {said}")
     }
 
     /// Builds a command that runs as root in the container.

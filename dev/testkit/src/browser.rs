@@ -85,7 +85,7 @@ impl Browser {
     ) -> Result<Self> {
         let program = kind
             .find()
-            .with_context(|| format!("there is none: {}", kind.how_to_get()))?;
+            .with_context(|| format!("browser not found: {}", kind.how_to_get()))?;
         let profile = TempDir::with_prefix("cluster-browser-")?;
         let (mut command, address) = command(kind, &program, profile.path(), flags, environment)?;
         let mut process = OwnedProcess::spawn(&mut command)

@@ -88,7 +88,7 @@ impl Connection {
         let answer = self.send(session, method, params)?;
         let answer = tokio::time::timeout(CALL_LIMIT, answer)
             .await
-            .with_context(|| format!("{method} was not answered within {CALL_LIMIT:?}"))?;
+            .with_context(|| format!("{method} got no response within {CALL_LIMIT:?}"))?;
         answer
             .map_err(|_| anyhow!("the browser ended during {method}"))?
             .map_err(|error| anyhow!("{method}: {error}"))

@@ -55,7 +55,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
         return body();
     }
     require_packages(packages);
-    let files = tempfile::tempdir().expect("a folder for its files");
+    let files = tempfile::tempdir().expect("a temporary directory");
     let target = artifacts::target_dir().expect("a test is built by cargo");
     let test = std::env::current_exe().expect("this program");
     let mut machine = Command::new("unshare");
@@ -88,7 +88,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
     let ended = machine.status().expect("`unshare` is installed");
     assert!(
         ended.success(),
-        "it failed on a machine of its own ({ended})"
+        "the test failed on its test machine ({ended})"
     );
 }
 

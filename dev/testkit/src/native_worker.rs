@@ -363,6 +363,6 @@ fn random() -> [u8; 16] {
 pub fn signing_key(base: &str) -> Result<String> {
     let http = Http::new(base.parse()?, &HttpOptions::default());
     let config: Option<PublicConfig> = http.get("/api/public-config", &[])?.json();
-    let config = config.context("that is no public-config")?;
+    let config = config.context("invalid public-config response")?;
     Ok(config.job_signing_public_key_spki_b64)
 }

@@ -108,7 +108,9 @@ impl Page {
     pub async fn watch_requests(&self) -> Result<()> {
         match &self.tab {
             Tab::Cdp(tab) => tab.watch_requests().await,
-            Tab::Bidi(_) | Tab::WebDriver(_) => bail!("requests are told by the DevTools protocol"),
+            Tab::Bidi(_) | Tab::WebDriver(_) => {
+                bail!("watching requests needs the DevTools protocol")
+            }
         }
     }
 
@@ -139,7 +141,9 @@ impl Page {
     fn notify_frame(&self, method: &str, params: Value) -> Result<()> {
         match &self.tab {
             Tab::Cdp(tab) => tab.notify_frame(method, params),
-            Tab::Bidi(_) | Tab::WebDriver(_) => bail!("frames are told by the DevTools protocol"),
+            Tab::Bidi(_) | Tab::WebDriver(_) => {
+                bail!("controlling frames needs the DevTools protocol")
+            }
         }
     }
 

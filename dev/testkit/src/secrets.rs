@@ -40,7 +40,7 @@ pub struct Secrets {
 
 impl Default for Secrets {
     fn default() -> Self {
-        let set = |patterns: &[&str]| RegexSet::new(patterns).expect("the patterns are right");
+        let set = |patterns: &[&str]| RegexSet::new(patterns).expect("valid regexes");
         Self {
             forms: Vec::new(),
             tokens: set(&TOKENS),

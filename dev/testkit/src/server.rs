@@ -121,10 +121,11 @@ impl ServerSetup {
         let stdout = drain(process.child_mut().stdout.take());
         let stderr = drain(process.child_mut().stderr.take());
         let status = process.wait_for(START_LIMIT)?;
-        let status = status.with_context(|| format!("it still runs after {START_LIMIT:?}"))?;
+        let status =
+            status.with_context(|| format!("the server still runs after {START_LIMIT:?}"))?;
         let stderr = stderr.join().unwrap_or_default();
         if let Some(secret) = self.secrets().find_in_log(&stderr) {
-            bail!("it wrote {secret}: {stderr}");
+            bail!("the server leaked {secret}: {stderr}");
         }
         Ok(Ended {
             status,
@@ -216,10 +217,7 @@ impl ServerProcess {
 }
 
 impl Drop for ServerProcess {
-    #[expect(
-        clippy::print_stderr,
-        reason = "a failed test shows what its server said"
-    )]
+    #[expect(clippy::print_stderr, reason = "failed tests show the server's output")]
     fn drop(&mut self) {
         // A test that returns `Err` does not panic, so always print under nextest, which hides the output of passing
         // tests.

@@ -45,7 +45,10 @@ impl Session {
         };
         let deadline = Instant::now() + limit;
         while let Err(error) = session.ask(&Method::GET, "/status", None) {
-            ensure!(Instant::now() < deadline, "the driver is silent: {error:#}");
+            ensure!(
+                Instant::now() < deadline,
+                "the driver does not respond: {error:#}"
+            );
             std::thread::sleep(POLL);
         }
         let wishes = json!({"capabilities": {}});

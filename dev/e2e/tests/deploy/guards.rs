@@ -31,7 +31,10 @@ fn fail2ban_bans_key_guessing() -> Result<()> {
         if jail.stdout.contains(GUESSER) {
             break;
         }
-        ensure!(asked.elapsed() < PATIENCE, "nobody is shut out: {jail:?}");
+        ensure!(
+            asked.elapsed() < PATIENCE,
+            "the address was not banned: {jail:?}"
+        );
         std::thread::sleep(Duration::from_millis(200));
     }
     let removed = vps.deploy(&["--uninstall", "--yes"])?;

@@ -3,7 +3,7 @@
 //! Each starts as a clean Debian whose web server already hosts a site, which must not be disturbed. A normal
 //! test run includes one of them; `cargo xtask deploy-matrix` runs all.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers")]
 
 mod compiled;
 mod compose;

@@ -51,7 +51,7 @@ async fn install_rotate_upgrade_rollback_and_uninstall() -> Result<()> {
     let after_update = links()?;
     let job = api.add(20, 3)?;
     assert_eq!(api.result(&job, JOB_LIMIT).await?, json!(23));
-    assert_eq!(api.job(&sum)?["result"], 42, "jobs of before are there");
+    assert_eq!(api.job(&sum)?["result"], 42, "earlier jobs are kept");
 
     // Roll back.
     let rolled_back = vps.deploy(&["--rollback"])?;

@@ -88,7 +88,7 @@ fn rollback_past_schema_change_restores_pre_upgrade_backup() -> Result<()> {
     ensure!(report["ok"] == true, "{report:#}");
     ensure!(
         report.to_string().contains("is kept as"),
-        "where the newer jobs are: {report:#}"
+        "the report names the kept database: {report:#}"
     );
     assert_eq!(api.job(&early)?["status"], "queued");
     assert_eq!(api.get(&format!("/api/jobs/{late}"))?.status, 404);

@@ -186,7 +186,7 @@ async fn spoofed_addresses_do_not_evade_rate_limit() -> Result<()> {
     }
     for number in 0..40 {
         let status = passed_on(&cluster, &invented(number), KEY)?;
-        assert_eq!(status, 429, "0 of 40 succeed, whatever they try");
+        assert_eq!(status, 429, "a spoofed address evaded the limit");
     }
     add(&cluster).await?;
     tab.check_console(&[])?;
@@ -219,7 +219,7 @@ async fn handshake_flood_is_capped_by_connection_limit() -> Result<()> {
     }
     assert_eq!(seated + refused, 1_000);
     // The limit is 20 at a time; on a busy machine, late handshakes arrive after the first have been closed.
-    assert!((20..=60).contains(&seated), "{seated} had a seat");
+    assert!((20..=60).contains(&seated), "{seated} were accepted");
     probe.check().await?;
     let other = cluster.join().await?;
     add(&cluster).await?;
@@ -259,18 +259,24 @@ async fn stalled_readers_are_disconnected() -> Result<()> {
     }
     let began = Instant::now();
     while open_files(&cluster.server)? < before + readers.len() {
-        ensure!(began.elapsed() < GONE_WITHIN, "they are not all there");
+        ensure!(
+            began.elapsed() < GONE_WITHIN,
+            "not all readers were accepted"
+        );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     add(&cluster).await?;
     while open_files(&cluster.server)? > before + 5 {
-        ensure!(began.elapsed() < 3 * GONE_WITHIN, "they are still there");
+        ensure!(
+            began.elapsed() < 3 * GONE_WITHIN,
+            "stalled readers are still connected"
+        );
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let held = began.elapsed();
     assert!(
         held > Duration::from_secs(15),
-        "a pause was taken for a stall: {held:?}"
+        "readers were dropped too early: {held:?}"
     );
     probe.check().await?;
     add(&cluster).await?;
@@ -284,7 +290,7 @@ async fn ask(socket: &mut TcpStream, path: &str) -> Result<String> {
     socket.write_all(head.as_bytes()).await?;
     let mut answer = [0; 4096];
     let length = socket.read(&mut answer).await?;
-    ensure!(length > 12, "closed without an answer");
+    ensure!(length > 12, "closed without a response");
     Ok(String::from_utf8_lossy(&answer[9..12]).into_owned())
 }
 
@@ -325,7 +331,7 @@ async fn new_connections_wait_at_file_descriptor_limit() -> Result<()> {
     assert_eq!(
         ask(&mut inside[0], unknown).await?,
         "404",
-        "the store is read"
+        "the database is still readable"
     );
     inside[1].shutdown().await?;
     // The request that was sent while waiting is now served.
@@ -349,7 +355,7 @@ async fn server_survives_file_descriptor_exhaustion() -> Result<()> {
     };
     let usual = prlimit(Some(pid), Resource::Nofile, limited)?;
     let mut newcomer = TcpStream::connect(address).await?;
-    assert!(!is_answered(&mut newcomer).await, "there is no file for it");
+    assert!(!is_answered(&mut newcomer).await, "no descriptor is free");
     assert_eq!(ask(&mut inside, "/health").await?, "200");
     prlimit(Some(pid), Resource::Nofile, usual)?;
     let mut answer = [0; 4096];

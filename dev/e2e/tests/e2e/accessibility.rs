@@ -42,7 +42,7 @@ async fn broken_rules(page: &Page) -> Result<Vec<String>> {
     let kept: Vec<String> = serde_json::from_value(found["kept"].take())?;
     ensure!(
         kept.iter().any(|rule| rule == "color-contrast"),
-        "nothing was looked at: {kept:?}"
+        "axe-core checked nothing: {kept:?}"
     );
     Ok(serde_json::from_value(found["broken"].take())?)
 }

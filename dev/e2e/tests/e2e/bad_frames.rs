@@ -227,7 +227,10 @@ async fn malformed_frame_closes_only_its_own_socket() -> Result<()> {
     add(&cluster).await?;
     for socket in waiting {
         let (_, kept) = socket.await??;
-        assert!(kept < GONE_WITHIN, "half a frame was waited for: {kept:?}");
+        assert!(
+            kept < GONE_WITHIN,
+            "a partial frame kept the socket open for: {kept:?}"
+        );
     }
     tab.check_console(&[])?;
     cluster.close().await

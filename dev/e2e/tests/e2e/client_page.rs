@@ -208,7 +208,7 @@ async fn user_signs_in_adds_devices_and_runs_jobs() -> Result<()> {
     page.wait_until("document.querySelector('#sign-in')")
         .await?;
     let kept = page.evaluate("JSON.stringify(sessionStorage)").await?;
-    assert_eq!(kept, json!("{}"), "who signs out leaves nothing behind");
+    assert_eq!(kept, json!("{}"), "signing out clears the storage");
     for tab in tabs {
         tab.check_console(&[])?;
     }
@@ -311,7 +311,11 @@ async fn running_job_shows_partial_results() -> Result<()> {
                  .filter(it => it.includes('/api/jobs/')).map(it => it.split('/').pop())";
     let asked: Vec<String> = serde_json::from_value(page.evaluate(asked).await?)?;
     let states = asked.iter().filter(|name| name.contains("result=none"));
-    assert_eq!(states.count(), 0, "it asked beside the stream: {asked:?}");
+    assert_eq!(
+        states.count(),
+        0,
+        "the page polled despite the stream: {asked:?}"
+    );
     let shift = page
         .evaluate("shifts.reduce((a, b) => a + b, 0)")
         .await?
@@ -394,7 +398,11 @@ async fn ctrl_enter_submits_but_enter_does_not() -> Result<()> {
     };
     page.evaluate("document.querySelector('#total-units').focus()")
         .await?;
-    assert_eq!(key("Enter", false).await?, json!(false), "it is taken away");
+    assert_eq!(
+        key("Enter", false).await?,
+        json!(false),
+        "Enter is prevented"
+    );
     assert_eq!(shown_job(&page).await?, "");
     key("Enter", true).await?;
     page.wait_until("document.querySelector('#job-id')?.innerText")
@@ -621,7 +629,7 @@ async fn invite_is_copied_without_the_clipboard_api() -> Result<()> {
     assert_eq!(
         focused,
         json!("invite-words"),
-        "where the keys have to be pressed"
+        "the field to copy from has focus"
     );
     page.check_console(&[])?;
     cluster.close().await
@@ -651,7 +659,7 @@ async fn broken_event_stream_reconnects_or_falls_back_to_polling() -> Result<()>
     job().run(&page).await?;
     assert_eq!(texts(&page, "#result dd").await?, ["60"]);
     let streams = page.evaluate("globalThis.streams").await?;
-    assert_eq!(streams, json!(3), "a broken stream is opened anew");
+    assert_eq!(streams, json!(3), "a broken stream is reopened");
 
     let has_none = "async (real, request) => request.url.endsWith('/stream') \
                     ? new Response('{\"error\":\"Not found.\"}', {status: 404}) : real(request)";
@@ -669,7 +677,7 @@ async fn broken_event_stream_reconnects_or_falls_back_to_polling() -> Result<()>
     job().run(&page).await?;
     assert_eq!(texts(&page, "#result dd").await?, ["60"]);
     let streams = page.evaluate("globalThis.streams").await?;
-    assert_eq!(streams, json!(1), "then the server is asked");
+    assert_eq!(streams, json!(1), "a buffered stream is not retried");
     page.check_console(&[])?;
     tab.check_console(&[])?;
     cluster.close().await

@@ -152,7 +152,11 @@ async fn pause_releases_shards_and_survives_a_reload() -> Result<()> {
 
     let other = cluster.join().await?;
     complete(&api, &job, 60).await?;
-    assert_eq!(tab.done_count().await?, done, "it took part in a pause");
+    assert_eq!(
+        tab.done_count().await?,
+        done,
+        "the tab computed while paused"
+    );
     other.close().await?;
 
     reload(&tab).await?;
@@ -225,7 +229,7 @@ async fn finish_and_leave_delivers_all_results() -> Result<()> {
     tab.wait_for_state(&["left"], LIMIT).await?;
     let done = tab.done_count().await?;
     let completed = api.job(&job)?["task"]["shards"]["completed"].as_u64();
-    assert_eq!(completed, Some(done), "what it had done was taken");
+    assert_eq!(completed, Some(done), "all its results were accepted");
     ensure!(done < 60, "the job was over too early to tell anything");
 
     cluster.join().await?;

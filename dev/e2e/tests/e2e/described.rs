@@ -26,6 +26,6 @@ async fn fuzzed_responses_match_the_openapi_description() -> Result<()> {
     fuzzer.args(["--checks", CHECKS, "--request-timeout=10"]);
     fuzzer.args(["--suppress-health-check=all", "--no-color"]);
     let status = tokio::task::spawn_blocking(move || fuzzer.status()).await??;
-    ensure!(status.success(), "it found something: see above");
+    ensure!(status.success(), "the fuzzer found failures: see above");
     Ok(())
 }

@@ -33,7 +33,7 @@ async fn editor_works_by_keyboard_and_marks_syntax_errors() -> Result<()> {
     assert_eq!(
         page.evaluate(&named).await?,
         json!(true),
-        "it is told to who does not see"
+        "screen readers get the error"
     );
 
     page.fill("#code", "return 1").await?;
@@ -119,7 +119,7 @@ async fn trial_run_matches_the_device_result() -> Result<()> {
     let done = cluster.api().result(&id, JOB_LIMIT).await?;
     assert_eq!(
         done["aggregate"]["value"], here["n"],
-        "the same numbers are drawn"
+        "the random numbers match"
     );
 
     page.click("#take-advice").await?;

@@ -225,7 +225,7 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
         again: "Check the key again",
     };
     check(tab.page(), "blocked", &changed).await?;
-    assert!(tab.done_count().await? == 0, "nothing of it was run");
+    assert!(tab.done_count().await? == 0, "no shard was run");
     // After a reload, the page sees that the invite names a different key.
     let other = Wall {
         headline: "Do not continue here",

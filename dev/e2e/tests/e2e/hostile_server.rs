@@ -396,7 +396,7 @@ async fn receive(socket: &mut WebSocket) -> Result<ToServer> {
     loop {
         let message = tokio::time::timeout(ANSWER_LIMIT, socket.recv())
             .await
-            .context("the tab says nothing")?;
+            .context("no message from the tab")?;
         match message.context("the tab hung up")?? {
             Message::Binary(frame) => return Ok(wire::decode(&frame, MAX_FRAME)?),
             Message::Ping(_) | Message::Pong(_) => {}

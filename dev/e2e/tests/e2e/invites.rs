@@ -108,14 +108,14 @@ async fn invite_opened_in_a_webview_works_in_another_browser() -> Result<()> {
     let address = address.as_str().context("an address")?;
     assert!(
         !address.contains("?invite"),
-        "no server is told again: {address}"
+        "the invite is still in the query: {address}"
     );
     let tab = WorkerTab::join(&cluster.browser, address).await?;
     let address = tab
         .page()
         .evaluate("location.search + location.hash")
         .await?;
-    assert_eq!(address, "", "this one keeps it to itself");
+    assert_eq!(address, "", "the invite is removed from the URL");
     cluster.close().await
 }
 
@@ -155,7 +155,7 @@ async fn replaced_invite_page_accepts_the_new_phrase() -> Result<()> {
     let is_hidden = page
         .evaluate("document.querySelector('#work').hidden")
         .await?;
-    assert_eq!(is_hidden, true, "nothing done is no score");
+    assert_eq!(is_hidden, true, "no work, so no summary");
     page.click("#again").await?;
     page.wait_until("document.body?.dataset.state === 'ready'")
         .await?;

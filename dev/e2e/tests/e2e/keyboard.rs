@@ -16,7 +16,7 @@ fn details(key: &str) -> Result<(u8, &'static str)> {
         "Enter" => (13, "\r"),
         "Escape" => (27, ""),
         "Home" => (36, ""),
-        other => bail!("{other} has yet to be told"),
+        other => bail!("{other} is not a supported key"),
     })
 }
 

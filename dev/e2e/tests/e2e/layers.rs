@@ -217,7 +217,7 @@ async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<
     let (here, elsewhere) = match kind {
         BrowserKind::Chromium => (layer.fails_in_chromium, layer.fails_in_firefox),
         BrowserKind::Firefox => (layer.fails_in_firefox, layer.fails_in_chromium),
-        BrowserKind::WebKit => bail!("what fails there is not written down"),
+        BrowserKind::WebKit => bail!("no expectations are recorded for WebKit"),
     };
     fails.extend(here);
     holds.extend(elsewhere);

@@ -38,7 +38,7 @@ async fn lying_tab_is_outvoted_and_its_results_are_discarded() -> Result<()> {
         let hits = state["result"]["aggregate"]["hits"].as_u64();
         let hits = hits.with_context(|| state.to_string())?;
         if redundancy == "none" {
-            assert!(hits > 3000, "it did lie: {state}");
+            assert!(hits > 3000, "the liar had no effect: {state}");
             continue;
         }
         assert_eq!(hits, 3000, "{redundancy}: {state}");

@@ -77,7 +77,10 @@ pub(crate) fn printed_steps(api: &ApiClient, job: &str) -> Result<Vec<usize>> {
 pub(crate) async fn until(holds: impl Fn() -> Result<bool>) -> Result<()> {
     let since = Instant::now();
     while !holds()? {
-        ensure!(since.elapsed() < JOB_LIMIT, "it never came true");
+        ensure!(
+            since.elapsed() < JOB_LIMIT,
+            "timed out waiting for a condition"
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(())

@@ -2,7 +2,7 @@
 //!
 //! One test binary, so that it is linked once. Every test starts and stops what it needs.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers")]
 
 mod abuse;
 mod accessibility;

@@ -276,7 +276,7 @@ async fn devices_process_a_dataset_uploaded_to_another_node() -> Result<()> {
         .post("/api/datasets", &json!(items))?;
     let dataset = dataset.body["dataset"]
         .as_str()
-        .context("a data set")?
+        .context("a dataset")?
         .to_owned();
     // The dataset was uploaded to node 1, so submit through the other two.
     for asked in [0, 2] {

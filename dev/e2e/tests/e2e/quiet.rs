@@ -23,7 +23,7 @@ pub(crate) fn strangers(page: &Page, cluster: &Cluster) -> Result<Vec<String>> {
             .any(|scheme| asked.starts_with(scheme))
     };
     let mut asked = page.requests();
-    ensure!(asked.iter().any(is_own), "nothing was noted");
+    ensure!(asked.iter().any(is_own), "no request was recorded");
     asked.retain(|asked| !is_own(asked) && !is_within(asked));
     Ok(asked)
 }

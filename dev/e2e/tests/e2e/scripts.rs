@@ -271,7 +271,7 @@ async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
     assert!(whole.stdout.len() > 900_000, "{}", whole.stdout.len());
 
     let large = run(&["--code", "return 'x'.repeat(1e6)"]).await?;
-    assert_eq!(large.code, Some(0), "as scripts know it");
+    assert_eq!(large.code, Some(0), "the exit code stays 0");
     let told = "Note: The return value was too large: it has 1000002 bytes, and ";
     assert!(large.stderr.starts_with(told), "{}", large.stderr);
     let job = large

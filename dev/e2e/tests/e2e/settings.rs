@@ -21,7 +21,7 @@ fn refused_in(data: &TempDir, change: impl FnOnce(ServerSetup) -> ServerSetup) -
     assert!(!ended.status.success(), "it started: {ended:?}");
     assert!(
         ended.stderr.lines().count() <= 3,
-        "more than it takes to say: {}",
+        "more than three lines: {}",
         ended.stderr
     );
     Ok(ended)

@@ -138,7 +138,7 @@ pub(crate) async fn frees_the_processor(
     let (used, asked) = tokio::join!(browser.cpu_time(window), ask);
     asked?;
     let (used, most) = (used?, limit + window.mul_f64(CALM_SHARE));
-    ensure!(used < most, "{used:?} of processor time, not {most:?}");
+    ensure!(used < most, "{used:?} of CPU time, limit {most:?}");
     Ok(())
 }
 
@@ -152,7 +152,7 @@ pub(crate) async fn becomes_calm(browser: &Browser) -> Result<()> {
         }
         ensure!(
             Instant::now() < deadline,
-            "still uses {share:.2} processors after {CALM_LIMIT:?}"
+            "still uses {share:.2} cores after {CALM_LIMIT:?}"
         );
     }
 }

@@ -50,7 +50,9 @@ impl Image {
         let mut image = Self::default();
         let text = machine.shell(&format!("cat {CONTEXT}/Dockerfile"))?;
         for line in text.lines().filter(|line| !line.is_empty()) {
-            let (order, rest) = line.split_once(' ').context("an order and its words")?;
+            let (order, rest) = line
+                .split_once(' ')
+                .context("an instruction with arguments")?;
             match order {
                 "COPY" => copy(machine, rest)?,
                 "ENV" => image.variables.extend(rest.split(' ').map(str::to_owned)),

@@ -2,7 +2,7 @@
 //!
 //! `cargo xtask package --try` builds the packages and runs this; it is too slow for other test runs.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers")]
 
 mod cargo;
 mod image;

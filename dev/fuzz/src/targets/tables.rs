@@ -46,8 +46,10 @@ pub(super) fn read(query: &str, bytes: &[u8]) {
     };
     let mut items = Checked(0);
     let read = FILE.with(|file| {
-        file.write_all_at(bytes, 0).expect("memory has room");
-        file.set_len(bytes.len() as u64).expect("memory has room");
+        file.write_all_at(bytes, 0)
+            .expect("writing to memory succeeds");
+        file.set_len(bytes.len() as u64)
+            .expect("writing to memory succeeds");
         datasets::read(file, &options, &mut items)
     });
     match read {

@@ -64,10 +64,17 @@ fn packed(input: &[u8]) -> Vec<u8> {
     let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
     let stored = SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
     for (name, part) in parts {
-        archive.start_file(name, stored).expect("memory has room");
-        archive.write_all(&part).expect("memory has room");
+        archive
+            .start_file(name, stored)
+            .expect("writing to memory succeeds");
+        archive
+            .write_all(&part)
+            .expect("writing to memory succeeds");
     }
-    archive.finish().expect("memory has room").into_inner()
+    archive
+        .finish()
+        .expect("writing to memory succeeds")
+        .into_inner()
 }
 
 fn seeds() -> Vec<Vec<u8>> {

@@ -103,7 +103,7 @@ impl Case {
         let mut case = Self {
             name: path.file_stem().context("a name")?.to_string_lossy().into(),
             code: String::new(),
-            expect: Regex::new(expectation(&text, kind).context("it expects nothing")?)?,
+            expect: Regex::new(expectation(&text, kind).context("the case has no expect line")?)?,
             shards: vec![1],
             limit_ms: ATTACK_LIMIT_MS,
             is_program: is_python || text.contains("// program: yes\n"),

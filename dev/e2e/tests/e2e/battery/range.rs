@@ -182,7 +182,7 @@ async fn collect(tab: &mut Tab<'_>, expected: &[(Nonce, usize)]) -> Result<BTree
         for batch in batches {
             ensure!(
                 expected.iter().any(|(nonce, _)| *nonce == batch.nonce),
-                "a result that nobody waits for: {batch:?}"
+                "unexpected result: {batch:?}"
             );
             tab.dispose(&batch).await?;
             for row in batch.rows {
@@ -221,11 +221,11 @@ async fn unmoved(worker: &WorkerTab, address: &Value) -> Result<()> {
     let now = page.evaluate("location.href").await?;
     ensure!(now == *address, "the page moved to {now}");
     let heard = page.evaluate("globalThis.__heard").await?;
-    ensure!(heard == json!([]), "the page heard {heard}");
+    ensure!(heard == json!([]), "the page received {heard}");
     Ok(())
 }
 
 fn silent(outside: &[String]) -> Result<()> {
-    ensure!(outside.is_empty(), "outside was heard {outside:?}");
+    ensure!(outside.is_empty(), "the canary received {outside:?}");
     Ok(())
 }

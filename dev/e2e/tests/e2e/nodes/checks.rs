@@ -48,7 +48,7 @@ async fn devices_on_different_nodes_form_a_quorum() -> Result<()> {
         assert_eq!(
             device.computed.load(Ordering::Relaxed),
             SHARDS,
-            "no answer was lost on its way"
+            "no result was lost in transit"
         );
     }
 

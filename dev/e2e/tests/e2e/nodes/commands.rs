@@ -56,7 +56,7 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
     let items = api.post("/api/datasets", &json!([{"n": 1}, {"n": 2}]))?;
     let items = items.body["dataset"]
         .as_str()
-        .context("a data set")?
+        .context("a dataset")?
         .to_owned();
     api.post(
         "/api/jobs/run",

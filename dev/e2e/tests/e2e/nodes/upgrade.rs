@@ -77,7 +77,7 @@ async fn upgrade() -> Result<()> {
         while completed().is_none_or(|now| now < before + SHARDS / 10) {
             ensure!(
                 since.elapsed() < PATIENCE,
-                "nothing goes on: {:?}",
+                "no progress: {:?}",
                 api.get("/api/nodes")
             );
             tokio::time::sleep(Duration::from_millis(50)).await;
