@@ -16,7 +16,7 @@ const POLL: Duration = Duration::from_millis(50);
 
 /// A raw HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     pub status: u16,
     /// The JSON body, or null if it is not JSON.
     pub body: Value,
@@ -43,7 +43,7 @@ impl ApiClient {
     }
 
     /// Sends a GET request. An error status is not an `Err`.
-    pub fn get(&self, path: &str) -> Result<Answer> {
+    pub fn get(&self, path: &str) -> Result<Response> {
         self.ask(Method::GET, path, None)
     }
 
@@ -55,7 +55,7 @@ impl ApiClient {
     }
 
     /// Sends a POST request. An error status is not an `Err`.
-    pub fn post(&self, path: &str, body: &Value) -> Result<Answer> {
+    pub fn post(&self, path: &str, body: &Value) -> Result<Response> {
         self.ask(Method::POST, path, Some(body))
     }
 
@@ -72,16 +72,16 @@ impl ApiClient {
     }
 
     /// Sends a DELETE request. An error status is not an `Err`.
-    pub fn delete(&self, path: &str) -> Result<Answer> {
+    pub fn delete(&self, path: &str) -> Result<Response> {
         self.ask(Method::DELETE, path, None)
     }
 
-    fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Answer> {
+    fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response> {
         let body = body.map(|body| body.to_string().into_bytes());
-        let answer = self.0.ask(method, path, body)?;
-        Ok(Answer {
-            status: answer.status.as_u16(),
-            body: answer.json().unwrap_or(Value::Null),
+        let response = self.0.ask(method, path, body)?;
+        Ok(Response {
+            status: response.status.as_u16(),
+            body: response.json().unwrap_or(Value::Null),
         })
     }
 
@@ -109,8 +109,8 @@ impl ApiClient {
 
     /// Cancels a job. Fails if the job has already ended.
     pub fn cancel(&self, id: &str) -> Result<()> {
-        let answer = self.post(&format!("/api/jobs/{id}/cancel"), &json!({}))?;
-        expect(200, answer).map(drop)
+        let response = self.post(&format!("/api/jobs/{id}/cancel"), &json!({}))?;
+        expect(200, response).map(drop)
     }
 
     /// Submits an addition and returns the job's id.
@@ -170,12 +170,12 @@ impl ApiClient {
         &self,
         id: &str,
         limit: Duration,
-        is_there: impl Fn(&Value) -> bool,
+        is_reached: impl Fn(&Value) -> bool,
     ) -> Result<Value> {
         let mut pauses = poll_options(limit).pauses();
         loop {
             let job = self.job(id)?;
-            if is_there(&job) {
+            if is_reached(&job) {
                 return Ok(job);
             }
             let pause = pauses.next();
@@ -193,14 +193,14 @@ fn poll_options(limit: Duration) -> PollOptions {
     }
 }
 
-fn expect(status: u16, answer: Answer) -> Result<Value> {
+fn expect(status: u16, response: Response) -> Result<Value> {
     ensure!(
-        answer.status == status,
+        response.status == status,
         "status {} instead of {status}: {}",
-        answer.status,
-        answer.body
+        response.status,
+        response.body
     );
-    Ok(answer.body)
+    Ok(response.body)
 }
 
 fn job_id(created: &Value) -> Result<String> {

@@ -38,7 +38,7 @@ impl BidiBrowser {
             connection: Connection::connect(&format!("{url}/session"), sender).await?,
             consoles: Consoles::default(),
         };
-        tokio::spawn(browser.clone().sort_events(events));
+        tokio::spawn(browser.clone().route_events(events));
         browser
             .call("session.new", json!({"capabilities": {}}))
             .await?;
@@ -49,8 +49,8 @@ impl BidiBrowser {
 
     /// Creates an isolated profile and returns its id.
     pub(crate) async fn new_profile(&self) -> Result<String> {
-        let answer = self.call("browser.createUserContext", json!({})).await?;
-        text(&answer, "userContext")
+        let response = self.call("browser.createUserContext", json!({})).await?;
+        text(&response, "userContext")
     }
 
     /// Opens an empty tab in `profile`, or in the default profile. Each tab gets its own window, so that it is visible
@@ -81,7 +81,7 @@ impl BidiBrowser {
     }
 
     /// Routes console output to the tab that it came from.
-    async fn sort_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
+    async fn route_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
         while let Some(Event { method, params, .. }) = events.recv().await {
             let console_of = |context: &Value| {
                 let consoles = lock(&self.consoles);
@@ -132,14 +132,14 @@ impl BidiTab {
             "awaitPromise": true,
             "userActivation": true,
         });
-        let answer = self
+        let response = self
             .connection
             .call(None, "script.evaluate", params)
             .await?;
-        if let Some(details) = answer.get("exceptionDetails") {
+        if let Some(details) = response.get("exceptionDetails") {
             return Err(anyhow!("{expression}: {}", as_text(&details["text"])));
         }
-        Ok(plain(&answer["result"]))
+        Ok(to_json(&response["result"]))
     }
 
     pub(crate) async fn click_at(&self, x: f64, y: f64) -> Result<()> {
@@ -173,10 +173,10 @@ impl BidiTab {
 
     /// Takes a screenshot of the viewport, as base64 PNG.
     pub(crate) async fn screenshot(&self) -> Result<String> {
-        let answer = self
+        let response = self
             .call("browsingContext.captureScreenshot", json!({}))
             .await?;
-        text(&answer, "data")
+        text(&response, "data")
     }
 
     pub(crate) async fn close(self) -> Result<()> {
@@ -198,20 +198,20 @@ fn line(entry: &Value) -> ConsoleLine {
 }
 
 /// Converts a BiDi remote value to plain JSON, with null for values that JSON cannot represent.
-fn plain(remote: &Value) -> Value {
+fn to_json(remote: &Value) -> Value {
     let value = &remote["value"];
     match remote["type"].as_str() {
         Some("string" | "boolean") => value.clone(),
         // `NaN`, `Infinity` and `-0` arrive as strings.
         Some("number") if value.is_number() => value.clone(),
-        Some("array") => items(value).iter().map(plain).collect(),
-        Some("object") => Value::Object(items(value).iter().map(member).collect::<Map<_, _>>()),
+        Some("array") => items(value).iter().map(to_json).collect(),
+        Some("object") => Value::Object(items(value).iter().map(field).collect::<Map<_, _>>()),
         _ => Value::Null,
     }
 }
 
-fn member(pair: &Value) -> (String, Value) {
-    (as_text(&pair[0]), plain(&pair[1]))
+fn field(pair: &Value) -> (String, Value) {
+    (as_text(&pair[0]), to_json(&pair[1]))
 }
 
 fn items(value: &Value) -> &[Value] {
@@ -234,7 +234,7 @@ mod tests {
             ["code", {"type": "function"}],
         ]});
         assert_eq!(
-            plain(&remote),
+            to_json(&remote),
             json!({"list": [2.5, null, null, null], "text": "x", "flag": true, "code": null})
         );
     }

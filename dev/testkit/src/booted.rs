@@ -18,7 +18,7 @@ use tempfile::TempDir;
 use crate::process::OwnedProcess;
 
 const START_LIMIT: Duration = Duration::from_secs(60);
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Runs in namespaces of its own; `$1` is an empty directory, `$2` the target directory, `$3` has packages, `$4` is
@@ -67,7 +67,7 @@ pub struct BootedMachine {
     process: OwnedProcess,
     /// The host's PID of the container's init process.
     init: u32,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 /// The output and status of a finished command.
@@ -87,7 +87,7 @@ impl BootedMachine {
 
     /// Boots a container from the files under `root`, which stay unchanged.
     pub fn boot_from(root: &Path) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
+        let directory = tempfile::tempdir()?;
         let built = artifacts::target_dir()?;
         let mut command = Command::new("unshare");
         command
@@ -101,7 +101,7 @@ impl BootedMachine {
                 "--kill-child",
             ])
             .args(["sh", "-c", BOOT, "boot"])
-            .arg(folder.path())
+            .arg(directory.path())
             .arg(&built)
             .arg(artifacts::packages_folder(&built))
             .arg(root)
@@ -112,7 +112,7 @@ impl BootedMachine {
         let init = wait_until(|| child_of(process.id()));
         let mut machine = Self {
             init: init.unwrap_or_default(),
-            _folder: folder,
+            _directory: directory,
             process,
         };
         let is_up = wait_until(|| {
@@ -121,17 +121,17 @@ impl BootedMachine {
                 .run("systemctl", &["is-system-running", "--wait"])
                 .ok();
             let is_up =
-                state.is_some_and(|said| matches!(said.stdout.trim(), "running" | "degraded"));
+                state.is_some_and(|output| matches!(output.stdout.trim(), "running" | "degraded"));
             (is_up || ended.is_some()).then_some(is_up)
         });
         if is_up == Some(true) {
             return Ok(machine);
         }
-        let mut said = String::new();
+        let mut output = String::new();
         let stderr = machine.process.child_mut().stderr.take();
         machine.process.kill()?;
-        stderr.context("piped above")?.read_to_string(&mut said)?;
-        anyhow::bail!("cannot boot a test machine, which needs root and systemd: {said}")
+        stderr.context("piped above")?.read_to_string(&mut output)?;
+        anyhow::bail!("cannot boot a test machine, which needs root and systemd: {output}")
     }
 
     /// Builds a command that runs as root in the container.
@@ -160,14 +160,14 @@ impl BootedMachine {
 
     /// Runs a script with `sh -eu` in the container and returns its standard output. A non-zero exit is an error.
     pub fn shell(&self, script: &str) -> Result<String> {
-        let said = self.run("sh", &["-euc", script])?;
+        let output = self.run("sh", &["-euc", script])?;
         ensure!(
-            said.is_ok,
+            output.is_ok,
             "{script}\nfailed: {}{}",
-            said.stdout,
-            said.stderr
+            output.stdout,
+            output.stderr
         );
-        Ok(said.stdout)
+        Ok(output.stdout)
     }
 
     /// Returns the host path of a file in the container.
@@ -201,13 +201,13 @@ fn child_of(parent: u32) -> Option<u32> {
 }
 
 /// Polls until there is a value, up to the boot timeout.
-fn wait_until<T>(mut ask: impl FnMut() -> Option<T>) -> Option<T> {
+fn wait_until<T>(mut poll: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     while start.elapsed() < START_LIMIT {
-        if let Some(answer) = ask() {
-            return Some(answer);
+        if let Some(value) = poll() {
+            return Some(value);
         }
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
     }
     None
 }

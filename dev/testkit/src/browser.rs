@@ -25,7 +25,7 @@ use crate::{chromium, firefox, webkit};
 const START_LIMIT: Duration = Duration::from_secs(60);
 const STOP_GRACE: Duration = Duration::from_secs(5);
 /// CPU sampling interval. Usage of processes that exit between samples is lost.
-const LOOK: Duration = Duration::from_millis(50);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Builds the command that starts a browser, and says how to discover its debugging address.
 fn command(
@@ -160,20 +160,20 @@ impl Browser {
 
     /// Measures the average CPU usage of the browser's live processes over `window`, as a fraction of one core.
     pub async fn cpu_share(&self, window: Duration) -> Result<f64> {
-        let (before, started) = (self.process.processor_time_of_group()?, Instant::now());
+        let (before, started) = (self.process.group_cpu_time()?, Instant::now());
         tokio::time::sleep(window).await;
-        let used = self.process.processor_time_of_group()?;
+        let used = self.process.group_cpu_time()?;
         let used = used.saturating_sub(before);
         Ok(used.as_secs_f64() / started.elapsed().as_secs_f64())
     }
 
     /// Measures the CPU time used within `window`, including by processes that exit meanwhile.
     pub async fn cpu_time(&self, window: Duration) -> Result<Duration> {
-        let (mut before, started) = (self.process.processor_time_of_group()?, Instant::now());
+        let (mut before, started) = (self.process.group_cpu_time()?, Instant::now());
         let mut used = Duration::ZERO;
         while started.elapsed() < window {
-            tokio::time::sleep(LOOK).await;
-            let now = self.process.processor_time_of_group()?;
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
+            let now = self.process.group_cpu_time()?;
             used += now.saturating_sub(before);
             before = now;
         }

@@ -50,14 +50,14 @@ impl CdpBrowser {
             connection: Connection::connect(url, sender).await?,
             tabs: Tabs::default(),
         };
-        tokio::spawn(browser.clone().sort_events(events));
+        tokio::spawn(browser.clone().route_events(events));
         Ok(browser)
     }
 
     /// Creates an isolated profile and returns its id.
     pub(crate) async fn new_profile(&self) -> Result<String> {
-        let answer = self.call("Target.createBrowserContext", json!({})).await?;
-        text(&answer, "browserContextId")
+        let response = self.call("Target.createBrowserContext", json!({})).await?;
+        text(&response, "browserContextId")
     }
 
     /// Opens an empty tab in `profile`, or in the default profile.
@@ -93,7 +93,7 @@ impl CdpBrowser {
     }
 
     /// Attaches to new targets inside tabs, and routes console output to the tab that it came from.
-    async fn sort_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
+    async fn route_events(self, mut events: mpsc::UnboundedReceiver<Event>) {
         while let Some(event) = events.recv().await {
             let Some(session) = event.session.as_deref() else {
                 continue;
@@ -108,7 +108,7 @@ impl CdpBrowser {
                     self.attach_inside(child, kind, &records.requests);
                     lock(&self.tabs).insert(child.to_owned(), records);
                 }
-            } else if let Some(address) = asked(&event) {
+            } else if let Some(address) = requested_url(&event) {
                 records.requests.push(address);
             } else if let Some(line) = line(&event) {
                 records.console.push(line);
@@ -188,8 +188,8 @@ impl CdpTab {
     }
 
     pub(crate) async fn navigate(&self, url: &str) -> Result<()> {
-        let answer = self.call("Page.navigate", json!({"url": url})).await?;
-        match answer["errorText"].as_str() {
+        let response = self.call("Page.navigate", json!({"url": url})).await?;
+        match response["errorText"].as_str() {
             Some(error) => Err(anyhow!("cannot open {url}: {error}")),
             None => Ok(()),
         }
@@ -207,11 +207,11 @@ impl CdpTab {
             "returnByValue": true,
             "userGesture": true,
         });
-        let mut answer = self.call("Runtime.evaluate", params).await?;
-        if let Some(details) = answer.get("exceptionDetails") {
+        let mut response = self.call("Runtime.evaluate", params).await?;
+        if let Some(details) = response.get("exceptionDetails") {
             return Err(anyhow!("{expression}: {}", thrown(details).text));
         }
-        Ok(answer["result"]["value"].take())
+        Ok(response["result"]["value"].take())
     }
 
     pub(crate) async fn click_at(&self, x: f64, y: f64) -> Result<()> {
@@ -257,7 +257,7 @@ fn auto_attach() -> Value {
 }
 
 /// Returns the URL of a network request event.
-fn asked(event: &Event) -> Option<&str> {
+fn requested_url(event: &Event) -> Option<&str> {
     match event.method.as_str() {
         "Network.requestWillBeSent" => event.params["request"]["url"].as_str(),
         "Network.webSocketCreated" => event.params["url"].as_str(),

@@ -32,8 +32,8 @@ pub(crate) struct Event {
     pub(crate) params: Value,
 }
 
-type Answer = Result<Value, String>;
-type Pending = Arc<Mutex<HashMap<u64, oneshot::Sender<Answer>>>>;
+type Response = Result<Value, String>;
+type Pending = Arc<Mutex<HashMap<u64, oneshot::Sender<Response>>>>;
 
 /// A connection to a browser. Clones share it; it ends when the browser does.
 #[derive(Debug, Clone)]
@@ -61,15 +61,15 @@ impl Connection {
                 }
             }
         });
-        let answers = Arc::clone(&pending);
+        let responses = Arc::clone(&pending);
         tokio::spawn(async move {
             while let Some(Ok(message)) = stream.next().await {
                 if let Message::Text(text) = message {
-                    receive(&text, &answers, &events);
+                    receive(&text, &responses, &events);
                 }
             }
             // Dropping the senders tells pending callers that the browser is gone.
-            lock(&answers).clear();
+            lock(&responses).clear();
         });
         Ok(Self {
             next_id: Arc::new(AtomicU64::new(1)),
@@ -85,11 +85,11 @@ impl Connection {
         method: &str,
         params: Value,
     ) -> Result<Value> {
-        let answer = self.send(session, method, params)?;
-        let answer = tokio::time::timeout(CALL_LIMIT, answer)
+        let response = self.send(session, method, params)?;
+        let response = tokio::time::timeout(CALL_LIMIT, response)
             .await
             .with_context(|| format!("{method} got no response within {CALL_LIMIT:?}"))?;
-        answer
+        response
             .map_err(|_| anyhow!("the browser ended during {method}"))?
             .map_err(|error| anyhow!("{method}: {error}"))
     }
@@ -105,7 +105,7 @@ impl Connection {
         session: Option<&str>,
         method: &str,
         params: Value,
-    ) -> Result<oneshot::Receiver<Answer>> {
+    ) -> Result<oneshot::Receiver<Response>> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let mut message = json!({"id": id, "method": method, "params": params});
         if let Some(session) = session {
@@ -125,13 +125,13 @@ fn receive(text: &str, pending: &Pending, events: &mpsc::UnboundedSender<Event>)
         return;
     };
     if let Some(id) = message["id"].as_u64() {
-        let answer = match message.get("error") {
-            Some(error) => Err(refusal(error, &message["message"])),
+        let response = match message.get("error") {
+            Some(error) => Err(error_message(error, &message["message"])),
             None => Ok(message["result"].take()),
         };
         if let Some(waiting) = lock(pending).remove(&id) {
             // `notify` drops its receiver, so this may fail.
-            let _ = waiting.send(answer);
+            let _ = waiting.send(response);
         }
         return;
     }
@@ -145,8 +145,8 @@ fn receive(text: &str, pending: &Pending, events: &mpsc::UnboundedSender<Event>)
 }
 
 /// Formats a protocol error. DevTools sends an object with a message; BiDi sends a code and a separate message.
-fn refusal(error: &Value, beside: &Value) -> String {
-    let message = error["message"].as_str().or(beside.as_str());
+fn error_message(error: &Value, bidi_message: &Value) -> String {
+    let message = error["message"].as_str().or(bidi_message.as_str());
     match (error.as_str(), message) {
         (Some(code), Some(message)) => format!("{code}: {message}"),
         (_, message) => message.unwrap_or("refused").to_owned(),
@@ -154,10 +154,10 @@ fn refusal(error: &Value, beside: &Value) -> String {
 }
 
 /// Returns a required string field of a response.
-pub(crate) fn text(answer: &Value, name: &str) -> Result<String> {
-    let text = answer[name].as_str();
+pub(crate) fn text(response: &Value, name: &str) -> Result<String> {
+    let text = response[name].as_str();
     Ok(text
-        .with_context(|| format!("no {name} in {answer}"))?
+        .with_context(|| format!("no {name} in {response}"))?
         .to_owned())
 }
 

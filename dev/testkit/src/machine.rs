@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use devenv::{artifacts, is_root};
 
 /// The environment variable that tells a test it is already running on the test machine.
-const MARK: &str = "CLUSTER_TEST_MACHINE";
+const ON_MACHINE: &str = "CLUSTER_TEST_MACHINE";
 
 /// Creates the machine and runs the remaining arguments in it. The first argument is a directory for its
 /// files. Two lists follow, each ended by `--`: archives to unpack, and directories shared with the host.
@@ -51,7 +51,7 @@ pub fn require_packages(packages: &[&str]) {
 /// Runs the body of a test on a machine with these Debian packages unpacked but not started. This must be the only
 /// statement of the test, because it starts the test again in a process on that machine.
 pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
-    if std::env::var_os(MARK).is_some() {
+    if std::env::var_os(ON_MACHINE).is_some() {
         return body();
     }
     require_packages(packages);
@@ -83,7 +83,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
             "--include-ignored",
             "--nocapture",
         ])
-        .env(MARK, "1")
+        .env(ON_MACHINE, "1")
         .stdin(Stdio::null());
     let ended = machine.status().expect("`unshare` is installed");
     assert!(
@@ -94,12 +94,15 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
 
 /// Returns the path of a package's `.deb` file, if it has been downloaded.
 fn archive(target: &Path, package: &str) -> Option<PathBuf> {
-    let folder = artifacts::packages_folder(target);
-    let begin = format!("{package}_");
-    let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
+    let directory = artifacts::packages_folder(target);
+    let prefix = format!("{package}_");
+    let files = std::fs::read_dir(&directory)
+        .into_iter()
+        .flatten()
+        .flatten();
     let mut names = files.map(|file| file.file_name().to_string_lossy().into_owned());
-    let name = names.find(|name| name.starts_with(&begin))?;
-    Some(folder.join(name))
+    let name = names.find(|name| name.starts_with(&prefix))?;
+    Some(directory.join(name))
 }
 
 /// Returns the name of the test that defines the closure, without the crate prefix, as the test runner expects it.

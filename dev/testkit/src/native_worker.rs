@@ -348,8 +348,8 @@ async fn connect(base: &str) -> Result<Socket> {
 fn fetch(host: Host, path: &str, token: &str) -> Option<String> {
     let http = Http::new(host, &HttpOptions::default());
     let bearer = format!("Bearer {token}");
-    let answer = http.get(path, &[("authorization", &bearer)]).ok()?;
-    let body = answer.status.is_success().then_some(answer.body)?;
+    let response = http.get(path, &[("authorization", &bearer)]).ok()?;
+    let body = response.status.is_success().then_some(response.body)?;
     String::from_utf8(body).ok()
 }
 

@@ -193,13 +193,13 @@ impl Page {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                return Err(self.as_it_is(limit, condition, last).await);
+                return Err(self.timeout_error(limit, condition, last).await);
             }
             tokio::time::sleep(POLL).await;
         }
     }
 
-    async fn as_it_is(
+    async fn timeout_error(
         &self,
         limit: Duration,
         condition: &str,
@@ -238,14 +238,14 @@ impl Page {
                  (document.querySelector({quoted}))"
             ))
             .await?;
-            let place = self
+            let target = self
                 .evaluate(&format!("({AIM})(document.querySelector({quoted}))"))
                 .await?;
             ensure!(
-                place["hit"] == json!(true),
+                target["hit"] == json!(true),
                 "{selector} is covered by something"
             );
-            let [x, y] = ["x", "y"].map(|axis| place[axis].as_f64().unwrap_or_default());
+            let [x, y] = ["x", "y"].map(|axis| target[axis].as_f64().unwrap_or_default());
             self.click_at(x, y).await?;
             // If the click navigated away, the new page has no `__aim`; that counts as a hit.
             let landed = self

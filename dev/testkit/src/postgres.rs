@@ -30,7 +30,7 @@ const ADMIN: &str = "user=cluster dbname=postgres";
 #[derive(Debug)]
 pub struct Postgres {
     programs: PathBuf,
-    folder: TempDir,
+    directory: TempDir,
     process: Option<OwnedProcess>,
     databases: AtomicU32,
     port: u16,
@@ -53,10 +53,10 @@ impl Postgres {
     }
 
     fn new(programs: PathBuf, is_durable: bool) -> Result<Self> {
-        let folder = unprivileged_dir()?;
+        let directory = unprivileged_dir()?;
         Ok(Self {
             programs,
-            folder,
+            directory,
             process: None,
             databases: AtomicU32::new(0),
             port: DEFAULT_PORT,
@@ -85,7 +85,7 @@ impl Postgres {
     pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
         let mut command = self.program("postgres");
         command.arg("-D").arg(self.data());
-        command.arg("-k").arg(self.folder.path());
+        command.arg("-k").arg(self.directory.path());
         // Killing the process loses no data even without `fsync`: the writes are in the kernel's page cache.
         let fsync = format!("fsync={}", if self.is_durable { "on" } else { "off" });
         command.args(["-c", "listen_addresses=", "-c", &fsync]);
@@ -117,7 +117,7 @@ impl Postgres {
     pub fn make_standby(&self) -> Result<()> {
         self.run("pg_basebackup", |command| {
             command.args(["-U", USER, "--checkpoint=fast", "--no-sync", "--pgdata"]);
-            command.arg(self.folder.path().join(STANDBY))
+            command.arg(self.directory.path().join(STANDBY))
         })
         .map(drop)
     }
@@ -125,8 +125,8 @@ impl Postgres {
     /// Kills the server and restarts it from the backup of [`Self::make_standby`].
     pub fn fail_over(&mut self) -> Result<()> {
         self.kill()?;
-        std::fs::rename(self.data(), self.folder.path().join("lost"))?;
-        std::fs::rename(self.folder.path().join(STANDBY), self.data())?;
+        std::fs::rename(self.data(), self.directory.path().join("lost"))?;
+        std::fs::rename(self.directory.path().join(STANDBY), self.data())?;
         self.start_again()
     }
 
@@ -173,13 +173,13 @@ impl Postgres {
 
     /// Returns the directory that holds the socket and the data.
     pub fn dir(&self) -> &Path {
-        self.folder.path()
+        self.directory.path()
     }
 
     /// Makes a file private to the server's user, as PostgreSQL demands of keys.
     pub fn take_over(&self, file: &Path) -> io::Result<()> {
         std::fs::set_permissions(file, std::fs::Permissions::from_mode(0o600))?;
-        give_away(file)
+        chown_to_nobody(file)
     }
 
     /// Creates a database and returns its URL.
@@ -187,8 +187,8 @@ impl Postgres {
         let number = self.databases.fetch_add(1, Ordering::Relaxed);
         let name = format!("cluster{number}");
         self.run("createdb", |command| command.args(["-U", USER, &name]))?;
-        let folder = self.folder.path().display();
-        Ok(format!("postgresql:///{name}?host={folder}&user={USER}"))
+        let directory = self.directory.path().display();
+        Ok(format!("postgresql:///{name}?host={directory}&user={USER}"))
     }
 
     /// Terminates all connections from `cluster-server`, as a network failure would.
@@ -203,17 +203,19 @@ impl Postgres {
 
     /// Returns the path of the Unix socket.
     pub fn socket(&self) -> PathBuf {
-        self.folder.path().join(format!(".s.PGSQL.{}", self.port))
+        self.directory
+            .path()
+            .join(format!(".s.PGSQL.{}", self.port))
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.directory.path().join("data")
     }
 
     fn program(&self, name: &str) -> Command {
         let mut command = unprivileged(&self.programs.join(name));
         command
-            .env("PGHOST", self.folder.path())
+            .env("PGHOST", self.directory.path())
             .env("PGPORT", self.port.to_string());
         command
     }
@@ -236,8 +238,8 @@ impl Postgres {
         let mut command = self.program(name);
         let output = with(&mut command).output();
         let output = output.with_context(|| name.to_owned())?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "{name}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{name}: {stderr}");
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 }
@@ -270,7 +272,7 @@ impl PgBouncer {
             postgres.port
         );
         std::fs::write(&file, text)?;
-        give_away(&file)?;
+        chown_to_nobody(&file)?;
         let mut command = unprivileged(Path::new(PGBOUNCER));
         let process = OwnedProcess::spawn(command.arg("--quiet").arg(file))
             .context("cannot start PgBouncer; install `pgbouncer`")?;
@@ -306,11 +308,11 @@ fn unprivileged(program: &Path) -> Command {
 
 fn unprivileged_dir() -> io::Result<TempDir> {
     let dir = TempDir::with_prefix("cluster-postgres-")?;
-    give_away(dir.path())?;
+    chown_to_nobody(dir.path())?;
     Ok(dir)
 }
 
-fn give_away(path: &Path) -> io::Result<()> {
+fn chown_to_nobody(path: &Path) -> io::Result<()> {
     match is_root() {
         true => chown(path, Some(NOBODY), Some(NOBODY)),
         false => Ok(()),

@@ -100,7 +100,7 @@ impl OwnedProcess {
     }
 
     /// Returns the CPU time used by the group's live processes, from `/proc`.
-    pub fn processor_time_of_group(&self) -> io::Result<Duration> {
+    pub fn group_cpu_time(&self) -> io::Result<Duration> {
         let mut ticks = 0;
         for entry in std::fs::read_dir("/proc")?.flatten() {
             // Not every entry is a process, and a process may exit during the scan.

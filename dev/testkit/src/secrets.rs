@@ -27,7 +27,7 @@ const TOKENS: [&str; 4] = [
     r"11[58], 49, 46(?:, [0-9]+){40,}",
 ];
 /// Additional patterns forbidden in logs: invite link suffixes and query strings.
-const OF_LOGS: [&str; 2] = [r"/[jJpP]/[A-Za-z0-9]", r"\?[A-Za-z_%]+="];
+const LOG_PATTERNS: [&str; 2] = [r"/[jJpP]/[A-Za-z0-9]", r"\?[A-Za-z_%]+="];
 
 /// A set of secrets to search for, each in all its encodings.
 #[derive(Debug, Clone)]
@@ -35,7 +35,7 @@ pub struct Secrets {
     /// Each secret's name with one of its encodings.
     forms: Vec<(String, String)>,
     tokens: RegexSet,
-    of_logs: RegexSet,
+    log_patterns: RegexSet,
 }
 
 impl Default for Secrets {
@@ -44,7 +44,7 @@ impl Default for Secrets {
         Self {
             forms: Vec::new(),
             tokens: set(&TOKENS),
-            of_logs: set(&OF_LOGS),
+            log_patterns: set(&LOG_PATTERNS),
         }
     }
 }
@@ -85,9 +85,9 @@ impl Secrets {
 
     /// Describes a secret or other forbidden content found in a log line.
     pub fn find_in_log(&self, line: &str) -> Option<String> {
-        let is_ours = self.of_logs.is_match(line);
+        let is_forbidden = self.log_patterns.is_match(line);
         self.find(line)
-            .or_else(|| is_ours.then(|| "an invite link or a query".to_owned()))
+            .or_else(|| is_forbidden.then(|| "an invite link or a query".to_owned()))
     }
 }
 
@@ -139,45 +139,45 @@ fn part(text: &str) -> String {
 
 /// A leak scanner for the output of one server.
 #[derive(Debug)]
-pub(crate) struct Guard {
+pub(crate) struct LeakScanner {
     secrets: Secrets,
     /// The path of the server's generated `secrets.env`; `None` once it has been read.
-    kept_in: Option<PathBuf>,
+    secrets_file: Option<PathBuf>,
     /// Lines seen before that file was read, to be scanned again for its secrets.
     early: Vec<String>,
     leaks: Vec<String>,
 }
 
-impl Guard {
+impl LeakScanner {
     pub(crate) fn new(secrets: Secrets, data_dir: &Path) -> Self {
         Self {
             secrets,
-            kept_in: Some(data_dir.join("secrets.env")),
+            secrets_file: Some(data_dir.join("secrets.env")),
             early: Vec::new(),
             leaks: Vec::new(),
         }
     }
 
-    pub(crate) fn look_at(&mut self, line: &str) {
-        self.read_kept();
-        if self.kept_in.is_some() {
+    pub(crate) fn scan(&mut self, line: &str) {
+        self.read_secrets_file();
+        if self.secrets_file.is_some() {
             self.early.push(line.to_owned());
         }
-        self.judge(line);
+        self.record_leak(line);
     }
 
-    fn read_kept(&mut self) {
-        let kept = self.kept_in.as_ref();
+    fn read_secrets_file(&mut self) {
+        let kept = self.secrets_file.as_ref();
         if let Some(lines) = kept.and_then(|path| std::fs::read_to_string(path).ok()) {
             self.secrets.add_lines(&lines);
-            self.kept_in = None;
+            self.secrets_file = None;
             for line in std::mem::take(&mut self.early) {
-                self.judge(&line);
+                self.record_leak(&line);
             }
         }
     }
 
-    fn judge(&mut self, line: &str) {
+    fn record_leak(&mut self, line: &str) {
         if let Some(secret) = self.secrets.find_in_log(line) {
             self.leaks.push(format!("{secret}: {line}"));
         }

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, anyhow, bail};
 
 use crate::api::ApiClient;
 use crate::process::OwnedProcess;
-use crate::secrets::{Guard, SETTINGS, Secrets};
+use crate::secrets::{LeakScanner, SETTINGS, Secrets};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// The time between SIGTERM and SIGKILL.
@@ -236,7 +236,7 @@ impl Drop for ServerProcess {
 fn start(setup: &ServerSetup) -> Result<(OwnedProcess, String, Log)> {
     let mut process = OwnedProcess::spawn(&mut setup.command())
         .with_context(|| format!("cannot start {}", setup.binary.display()))?;
-    let log = Log::new(Guard::new(setup.secrets(), &setup.data_dir));
+    let log = Log::new(LeakScanner::new(setup.secrets(), &setup.data_dir));
     let (sender, addresses) = mpsc::channel();
     let child = process.child_mut();
     // Both readers hold a sender, so a failed start is reported only after its last line has been read.
@@ -257,21 +257,21 @@ fn listening_address(addresses: &Receiver<String>) -> Result<String> {
 #[derive(Debug, Clone)]
 struct Log {
     lines: Arc<Mutex<VecDeque<String>>>,
-    guard: Arc<Mutex<Guard>>,
+    scanner: Arc<Mutex<LeakScanner>>,
 }
 
 impl Log {
-    fn new(guard: Guard) -> Self {
+    fn new(scanner: LeakScanner) -> Self {
         Self {
             lines: Arc::default(),
-            guard: Arc::new(Mutex::new(guard)),
+            scanner: Arc::new(Mutex::new(scanner)),
         }
     }
 
     /// Panics if a line contained a secret.
     fn check(&self) {
-        let guard = self.guard.lock().unwrap_or_else(PoisonError::into_inner);
-        let leaks = guard.leaks();
+        let scanner = self.scanner.lock().unwrap_or_else(PoisonError::into_inner);
+        let leaks = scanner.leaks();
         assert!(
             leaks.is_empty(),
             "the server wrote secrets:\n{}",
@@ -295,10 +295,10 @@ impl Log {
     }
 
     fn push(&self, line: String) {
-        self.guard
+        self.scanner
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .look_at(&line);
+            .scan(&line);
         let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         if lines.len() == KEPT_LINES {
             lines.pop_front();

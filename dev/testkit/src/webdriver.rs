@@ -44,37 +44,37 @@ impl Session {
             window: String::new(),
         };
         let deadline = Instant::now() + limit;
-        while let Err(error) = session.ask(&Method::GET, "/status", None) {
+        while let Err(error) = session.send(&Method::GET, "/status", None) {
             ensure!(
                 Instant::now() < deadline,
                 "the driver does not respond: {error:#}"
             );
             std::thread::sleep(POLL);
         }
-        let wishes = json!({"capabilities": {}});
-        let begun = session.ask(&Method::POST, "/session", Some(&wishes))?;
-        session.url = format!("{driver}/session/{}", text(&begun, "sessionId")?);
+        let body = json!({"capabilities": {}});
+        let created = session.send(&Method::POST, "/session", Some(&body))?;
+        session.url = format!("{driver}/session/{}", text(&created, "sessionId")?);
         Ok(session)
     }
 
-    fn ask(&self, method: &Method, path: &str, params: Option<&Value>) -> Result<Value> {
+    fn send(&self, method: &Method, path: &str, params: Option<&Value>) -> Result<Value> {
         let body = params.map_or_else(String::new, Value::to_string);
         let request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.url))
             .body(body)?;
-        let mut answer = self.agent.run(request)?;
-        let mut answer: Value = serde_json::from_str(&answer.body_mut().read_to_string()?)?;
-        let value = answer["value"].take();
+        let mut response = self.agent.run(request)?;
+        let mut response: Value = serde_json::from_str(&response.body_mut().read_to_string()?)?;
+        let value = response["value"].take();
         match value.get("error").and_then(Value::as_str) {
             Some(error) => Err(anyhow!("{path}: {error}: {}", as_text(&value["message"]))),
             None => Ok(value),
         }
     }
 
-    fn listen_to(&mut self, window: &str) -> Result<()> {
+    fn switch_to(&mut self, window: &str) -> Result<()> {
         if self.window != window {
-            self.ask(&Method::POST, "/window", Some(&json!({"handle": window})))?;
+            self.send(&Method::POST, "/window", Some(&json!({"handle": window})))?;
             window.clone_into(&mut self.window);
         }
         Ok(())
@@ -98,9 +98,9 @@ impl WebDriverBrowser {
 
     /// Opens an empty window.
     pub(crate) async fn new_tab(&self) -> Result<WebDriverTab> {
-        let wishes = json!({"type": "window"});
+        let body = json!({"type": "window"});
         let opened =
-            self.with(move |session| session.ask(&Method::POST, "/window/new", Some(&wishes)));
+            self.with(move |session| session.send(&Method::POST, "/window/new", Some(&body)));
         Ok(WebDriverTab {
             browser: self.clone(),
             window: text(&opened.await?, "handle")?,
@@ -109,7 +109,7 @@ impl WebDriverBrowser {
 
     /// Closes the browser, but not its driver.
     pub(crate) async fn close(&self) -> Result<()> {
-        self.with(|session| session.ask(&Method::DELETE, "", None))
+        self.with(|session| session.send(&Method::DELETE, "", None))
             .await?;
         Ok(())
     }
@@ -138,11 +138,11 @@ impl WebDriverTab {
         params: Option<Value>,
     ) -> Result<Value> {
         let window = self.window.clone();
-        let asked = self.browser.with(move |session| {
-            session.listen_to(&window)?;
-            session.ask(&method, path, params.as_ref())
+        let call = self.browser.with(move |session| {
+            session.switch_to(&window)?;
+            session.send(&method, path, params.as_ref())
         });
-        asked.await
+        call.await
     }
 
     async fn post(&self, path: &'static str, params: Value) -> Result<Value> {
@@ -163,10 +163,10 @@ impl WebDriverTab {
     pub(crate) async fn evaluate(&self, expression: &str) -> Result<Value> {
         let script = EVALUATE.replace("EXPRESSION", expression);
         let script = json!({"script": script, "args": []});
-        let mut answer = self.post("/execute/async", script).await?;
-        match answer["thrown"].as_str() {
+        let mut response = self.post("/execute/async", script).await?;
+        match response["thrown"].as_str() {
             Some(thrown) => Err(anyhow!("{expression}: {thrown}")),
-            None => Ok(answer["value"].take()),
+            None => Ok(response["value"].take()),
         }
     }
 
