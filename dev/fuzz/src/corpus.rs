@@ -11,12 +11,12 @@ use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use crate::Target;
 
 /// The line limit of a corpus file, because every test run replays all of it.
-const MOST_KEPT: usize = 150;
+const MAX_LINES: usize = 150;
 
 /// Returns the path of a target's corpus file.
 pub fn file(target: &Target) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("corpus");
-    folder.join(target.name).with_extension("txt")
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("corpus");
+    directory.join(target.name).with_extension("txt")
 }
 
 /// Returns a target's seeds, followed by the inputs in its corpus file.
@@ -32,20 +32,20 @@ pub fn line(input: &[u8]) -> String {
     BASE64.encode(input)
 }
 
-/// Writes each input to its own file in `folder`, as libFuzzer expects.
-pub fn unpack(target: &Target, folder: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    for (place, input) in of(target).iter().enumerate() {
-        fs::write(folder.join(format!("known-{place}")), input)?;
+/// Writes each input to its own file in `directory`, as libFuzzer expects.
+pub fn unpack(target: &Target, directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    for (index, input) in of(target).iter().enumerate() {
+        fs::write(directory.join(format!("known-{index}")), input)?;
     }
     Ok(())
 }
 
-/// Appends the new inputs in `folder` to the corpus file, shortest first, up to [`MOST_KEPT`] lines.
-pub fn keep(target: &Target, folder: &Path) -> io::Result<()> {
+/// Appends the new inputs in `directory` to the corpus file, shortest first, up to [`MAX_LINES`] lines.
+pub fn keep(target: &Target, directory: &Path) -> io::Result<()> {
     let known: HashSet<Vec<u8>> = of(target).into_iter().collect();
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let input = fs::read(entry?.path())?;
         if !known.contains(&input) {
             found.push(input);
@@ -53,8 +53,8 @@ pub fn keep(target: &Target, folder: &Path) -> io::Result<()> {
     }
     found.sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
     let mut kept = fs::read_to_string(file(target)).unwrap_or_default();
-    let room = MOST_KEPT.saturating_sub(kept.lines().count());
-    for input in found.iter().take(room) {
+    let free_lines = MAX_LINES.saturating_sub(kept.lines().count());
+    for input in found.iter().take(free_lines) {
         kept.push_str(&line(input));
         kept.push('\n');
     }

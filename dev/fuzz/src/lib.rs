@@ -24,7 +24,7 @@ pub struct Target {
     /// Returns realistic inputs, which mutations start from.
     pub seeds: fn() -> Vec<Vec<u8>>,
     /// Returns worst-case inputs of about the given size in bytes. Parsing effort must grow at most linearly with it.
-    pub hard: fn(usize) -> Vec<Vec<u8>>,
+    pub worst_case: fn(usize) -> Vec<Vec<u8>>,
     /// The size limit for generated inputs.
     pub max_bytes: usize,
 }

@@ -30,32 +30,32 @@ const TOKENS: [&[u8]; 24] = [
     "\u{feff}".as_bytes(),
     "\u{202e}".as_bytes(),
 ];
-const MOST_CHANGES: usize = 6;
+const MAX_CHANGES: usize = 6;
 
 /// A seeded generator of mutated inputs.
 #[derive(Debug)]
 pub struct Mutator {
     random: ShardRandom,
-    most: usize,
+    max_bytes: usize,
 }
 
 impl Mutator {
-    /// Creates a mutator whose outputs have at most `most` bytes.
-    pub fn new(seed: u64, most: usize) -> Self {
+    /// Creates a mutator whose outputs have at most `max_bytes` bytes.
+    pub fn new(seed: u64, max_bytes: usize) -> Self {
         Self {
             random: ShardRandom::new(shard_state(seed, 0)),
-            most,
+            max_bytes,
         }
     }
 
     /// Returns a mutation of one of the `known` inputs, which must not be empty.
     pub fn next(&mut self, known: &[Vec<u8>]) -> Vec<u8> {
         let mut input = known[self.below(known.len())].clone();
-        for _ in 0..=self.below(MOST_CHANGES) {
+        for _ in 0..=self.below(MAX_CHANGES) {
             let other = self.below(known.len());
             self.change(&mut input, &known[other]);
         }
-        input.truncate(self.most);
+        input.truncate(self.max_bytes);
         input
     }
 
@@ -66,24 +66,24 @@ impl Mutator {
     /// Picks a random range within `length` bytes, usually a short one.
     fn part(&mut self, length: usize) -> std::ops::Range<usize> {
         let from = self.below(length + 1);
-        let most = if self.below(4) == 0 { length } else { 8 };
-        from..(from + self.below(most + 1)).min(length)
+        let max_bytes = if self.below(4) == 0 { length } else { 8 };
+        from..(from + self.below(max_bytes + 1)).min(length)
     }
 
     fn change(&mut self, input: &mut Vec<u8>, other: &[u8]) {
-        let place = self.part(input.len());
+        let range = self.part(input.len());
         let with: Vec<u8> = match self.below(7) {
             0 => Vec::new(),
-            1 => input[place.clone()].repeat(2 + self.below(30)),
+            1 => input[range.clone()].repeat(2 + self.below(30)),
             2 => other[self.part(other.len())].to_vec(),
             3 | 4 => TOKENS[self.below(TOKENS.len())].to_vec(),
-            5 => input[place.clone()].iter().rev().copied().collect(),
+            5 => input[range.clone()].iter().rev().copied().collect(),
             _ => {
                 let bit = 1 << self.below(8);
-                input[place.clone()].iter().map(|byte| byte ^ bit).collect()
+                input[range.clone()].iter().map(|byte| byte ^ bit).collect()
             }
         };
-        input.splice(place, with);
-        input.truncate(self.most);
+        input.splice(range, with);
+        input.truncate(self.max_bytes);
     }
 }

@@ -29,7 +29,7 @@ pub static TARGETS: [Target; 10] = [
 
 /// Whether to also run the slow checks (about a millisecond) that hardly depend on the input: always in the tests, and
 /// for one input in 256 under the fuzzer.
-fn gets_everything(input: &[u8]) -> bool {
+fn runs_slow_checks(input: &[u8]) -> bool {
     let sum = || input.iter().copied().fold(0, u8::wrapping_add);
     !cfg!(feature = "engine") || sum() == 0
 }

@@ -23,11 +23,11 @@ const NEGLIGIBLE_INSTRUCTIONS: u64 = 8_000_000;
 const COUNTING: &str = "COUNTING_INSTRUCTIONS";
 
 /// A lock that serialises the tests, because memory is measured for the whole process.
-static ALONE: Mutex<()> = Mutex::new(());
+static SERIAL: Mutex<()> = Mutex::new(());
 
 #[test]
 fn parsers_survive_corpus_and_mutated_inputs() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     for target in &TARGETS {
         let known = corpus::of(target);
         for input in &known {
@@ -49,7 +49,7 @@ fn parsers_survive_corpus_and_mutated_inputs() {
 
 #[test]
 fn memory_grows_linearly_with_input() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     for (target, index, [small, large]) in worst_cases() {
         let (one, ten) = (target.check(&small), target.check(&large));
         assert!(
@@ -63,9 +63,9 @@ fn memory_grows_linearly_with_input() {
 /// Returns each target's worst-case inputs with their index, at [`BYTES`] and at ten times that.
 fn worst_cases() -> impl Iterator<Item = (&'static Target, usize, [Vec<u8>; 2])> {
     TARGETS.iter().flat_map(|target| {
-        let pairs = (target.hard)(BYTES)
+        let pairs = (target.worst_case)(BYTES)
             .into_iter()
-            .zip((target.hard)(10 * BYTES));
+            .zip((target.worst_case)(10 * BYTES));
         pairs
             .enumerate()
             .map(move |(index, pair)| (target, index, pair.into()))
@@ -109,7 +109,7 @@ mod valgrind {
 
     #[test]
     fn instructions_grow_linearly_with_input() {
-        let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+        let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
         if std::env::var_os(COUNTING).is_some() {
             for (target, _, inputs) in worst_cases() {
                 // Uncounted, so that lazy initialisation does not inflate the smaller count.

@@ -25,7 +25,7 @@ pub(super) const TARGET: Target = Target {
     name: "assignments",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -44,7 +44,7 @@ static LEAVES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
 });
 const SESSION: SessionId = SessionId::from_bytes([0x5e; 16]);
 /// The fixed output of the random source, which matches the challenge in the signed time vector.
-const DRAWN: [u8; 16] = [7; 16];
+const RANDOM_BYTES: [u8; 16] = [7; 16];
 
 fn now() -> Reading {
     Reading {
@@ -55,7 +55,7 @@ fn now() -> Reading {
 
 fn run(input: &[u8]) {
     #[cfg(feature = "engine")]
-    if !super::gets_everything(input) {
+    if !super::runs_slow_checks(input) {
         return receive(frames(input).map(without_rsa::frame), &without_rsa::KEYS);
     }
     receive(frames(input).map(<[u8]>::to_vec), &KEYS);
@@ -73,12 +73,12 @@ fn receive(frames: impl Iterator<Item = Vec<u8>>, keys: &KeyRing) {
         self_test: SelfTest::Passed { probes: 9 },
     };
     let mut session = Session::new(config, keys.clone());
-    session.handle(now(), Input::Opened, &mut || DRAWN);
+    session.handle(now(), Input::Opened, &mut || RANDOM_BYTES);
     for frame in frames {
         if let Ok(ToWorker::Assign(assign)) = wire::decode(&frame, usize::MAX) {
             read(assign.signed, keys);
         }
-        session.handle(now(), Input::Frame(frame), &mut || DRAWN);
+        session.handle(now(), Input::Frame(frame), &mut || RANDOM_BYTES);
         while session.next_action().is_some() {}
         while let Some(run) = session.take_run(now(), 9) {
             assert!(!run.shards().is_empty());
@@ -185,7 +185,7 @@ fn seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     // A frame over 64 KiB would overflow the length prefix, and be truncated and rejected.
     let bytes = bytes.min(60_000);
     let root = |root: String| SignedLeaf {

@@ -10,7 +10,7 @@ pub(super) const TARGET: Target = Target {
     name: "credentials",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -32,7 +32,7 @@ fn seeds() -> Vec<Vec<u8>> {
     ])
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     owned([
         format!("v1.{}.AAAA", "A".repeat(bytes)),
         ".".repeat(bytes),

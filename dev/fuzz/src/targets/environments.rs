@@ -9,7 +9,7 @@ pub(super) const TARGET: Target = Target {
     name: "environments",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -35,7 +35,7 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     owned([
         numbered(bytes, |n| format!("NAME{n:06}=\n")),
         numbered(bytes, |_| "SAME=1\n".into()),

@@ -10,7 +10,7 @@ pub(super) const TARGET: Target = Target {
     name: "events",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -32,7 +32,7 @@ fn seeds() -> Vec<Vec<u8>> {
     ])
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     owned([
         format!("\0{}\n\n", "data\n".repeat(bytes / 5)),
         "\r".repeat(bytes),

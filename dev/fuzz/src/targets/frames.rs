@@ -16,7 +16,7 @@ pub(super) const TARGET: Target = Target {
     name: "frames",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 8 * 1024,
 };
 
@@ -124,8 +124,8 @@ fn seeds() -> Vec<Vec<u8>> {
     messages.iter().map(wire::encode).chain(results).collect()
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
-    let object = |members: String| format!("{{{}}}", members.trim_end_matches(','));
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
+    let object = |fields: String| format!("{{{}}}", fields.trim_end_matches(','));
     let values = [
         "[".repeat(bytes),
         format!("\"{}\"", "\\ud83d".repeat(bytes / 6)),

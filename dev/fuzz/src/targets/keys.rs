@@ -6,14 +6,14 @@ use serde_json::Value;
 use shared::envelope::VerifyingKey;
 use shared::mnemonic::{self, ClientKey};
 
-use super::{gets_everything, owned};
+use super::{owned, runs_slow_checks};
 use crate::Target;
 
 pub(super) const TARGET: Target = Target {
     name: "keys",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 2 * 1024,
 };
 
@@ -28,7 +28,7 @@ fn run(input: &[u8]) {
     };
     let _ = VerifyingKey::from_spki_b64(text);
     let mut bytes = None;
-    if !has_suggestion(text) || gets_everything(input) {
+    if !has_suggestion(text) || runs_slow_checks(input) {
         bytes = mnemonic::from_words(text).ok();
         let _ = mnemonic::slip(text);
     }
@@ -73,7 +73,7 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     owned([
         "abandon ".repeat(bytes / 8),
         "abandonn ".repeat(bytes / 9),

@@ -16,19 +16,19 @@ pub(super) const TARGET: Target = Target {
     name: "reducers",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
 /// Returns one reducer of each type, with typical parameters.
 pub(super) fn usual() -> &'static [Reducer] {
     static USUAL: LazyLock<Vec<Reducer>> = LazyLock::new(|| {
-        let asked = names().into_iter().map(|name| {
+        let spec = names().into_iter().map(|name| {
             let fields =
                 json!({"type": name, "field": "x", "fields": ["*"], "from": 0, "to": 9, "bins": 3});
             Reducer::read(Some(&fields), LIMITS.max_collect_bytes)
         });
-        asked.filter_map(Result::ok).collect()
+        spec.filter_map(Result::ok).collect()
     });
     &USUAL
 }
@@ -64,10 +64,10 @@ fn run(input: &[u8]) {
         return;
     };
     let mut lines = text.lines();
-    let asked = lines
+    let spec = lines
         .next()
         .and_then(|line| serde_json::from_str(line).ok());
-    let Ok(reducer) = Reducer::read(asked.as_ref(), LIMITS.max_collect_bytes) else {
+    let Ok(reducer) = Reducer::read(spec.as_ref(), LIMITS.max_collect_bytes) else {
         return;
     };
     let results: Vec<ShardResult> = lines
@@ -92,7 +92,7 @@ fn seeds() -> Vec<Vec<u8>> {
     ])
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     let names = numbered(bytes, |n| format!("\"f{n}\","));
     let names = names.trim_end_matches(',');
     owned([

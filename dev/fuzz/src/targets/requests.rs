@@ -10,7 +10,7 @@ pub(super) const TARGET: Target = Target {
     name: "requests",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -55,7 +55,7 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     let code = |more: String| format!("{JSON}{{\"code\":\"1\",{more}}}");
     let list = |piece: &dyn Fn(usize) -> String| {
         let list = numbered(bytes, piece);

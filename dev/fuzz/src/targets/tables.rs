@@ -16,7 +16,7 @@ pub(super) const TARGET: Target = Target {
     name: "tables",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -53,7 +53,7 @@ pub(super) fn read(query: &str, bytes: &[u8]) {
         datasets::read(file, &options, &mut items)
     });
     match read {
-        Ok(understood) => assert_eq!(understood.items, items.0),
+        Ok(summary) => assert_eq!(summary.items, items.0),
         Err(error) => assert!(!error.is_io(), "{error}"),
     }
 }
@@ -82,7 +82,7 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     let names = numbered(bytes / 2, |n| format!("c{n},"));
     let values = numbered(bytes / 2, |_| "1,".into());
     owned([

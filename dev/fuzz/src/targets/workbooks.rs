@@ -14,7 +14,7 @@ pub(super) const TARGET: Target = Target {
     name: "workbooks",
     run,
     seeds,
-    hard,
+    worst_case,
     max_bytes: 4 * 1024,
 };
 
@@ -85,7 +85,7 @@ fn seeds() -> Vec<Vec<u8>> {
     vec![sheet.into_bytes(), whole]
 }
 
-fn hard(bytes: usize) -> Vec<Vec<u8>> {
+fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
     let shared = |cells: String| {
         let text = "x".repeat(bytes / 2);
         format!("<row r=\"1\">{cells}</row>\0<si><t>{text}</t></si>")
