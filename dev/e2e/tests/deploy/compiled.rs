@@ -43,7 +43,7 @@ fn clean_debian_builds_from_a_clone() -> Result<()> {
 
 /// Copies the host's Rust toolchain and crate registry to the machine.
 fn bring_toolchain(vps: &Vps) -> Result<()> {
-    let sysroot = said(Command::new("rustc").args(["--print", "sysroot"]))?;
+    let sysroot = stdout_of(Command::new("rustc").args(["--print", "sysroot"]))?;
     let cargo_home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let cargo_home = cargo_home.or_else(|| std::env::home_dir().map(|home| home.join(".cargo")));
     let registry = cargo_home.context("cargo has a home")?.join("registry");
@@ -63,7 +63,7 @@ fn bring_clone(vps: &Vps) -> Result<()> {
     let origin = tempfile::tempdir()?;
     let mut clone = Command::new("git");
     clone.args(["clone", "--quiet", "--bare"]);
-    said(clone.arg(artifacts::root()).arg(origin.path()))?;
+    stdout_of(clone.arg(artifacts::root()).arg(origin.path()))?;
     copy(vps, origin.path(), &format!("{HOME}/origin"))?;
     vps.machine.shell(&format!(
         "cd {HOME}; chown -R builder origin; runuser -u builder -- git clone --quiet origin cluster"
@@ -73,11 +73,11 @@ fn bring_clone(vps: &Vps) -> Result<()> {
 
 fn copy(vps: &Vps, from: &Path, to: &str) -> Result<()> {
     let mut copy = Command::new("cp");
-    said(copy.arg("--recursive").arg(from).arg(vps.machine.file(to))).map(|_| ())
+    stdout_of(copy.arg("--recursive").arg(from).arg(vps.machine.file(to))).map(|_| ())
 }
 
 /// Runs a command on the host and returns its standard output.
-fn said(command: &mut Command) -> Result<String> {
+fn stdout_of(command: &mut Command) -> Result<String> {
     let output = command.output()?;
     ensure!(output.status.success(), "{command:?}: {output:?}");
     Ok(String::from_utf8(output.stdout)?.trim().into())

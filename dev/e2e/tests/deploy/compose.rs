@@ -55,17 +55,17 @@ fn compose_caddy_runs_on_read_only_root() {
         while TcpStream::connect((Ipv4Addr::LOCALHOST, 80)).is_err() {
             thread::sleep(Duration::from_millis(50));
         }
-        let told = Command::new(artifacts::program("cluster").unwrap())
+        let output = Command::new(artifacts::program("cluster").unwrap())
             .args(["doctor", "--host", DOMAIN])
             .env_clear()
             .env("CLIENT_API_KEY", KEY)
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&told.stdout);
-        assert!(told.status.success(), "{said}");
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success(), "{stdout}");
         assert!(
-            said.contains("one proxy is in front of the server"),
-            "{said}"
+            stdout.contains("one proxy is in front of the server"),
+            "{stdout}"
         );
     });
 }

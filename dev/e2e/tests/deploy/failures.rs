@@ -6,89 +6,89 @@ use serde_json::{Value, json};
 use crate::vps::{SERVICE, Vps};
 
 /// An injected failure, and how to undo it.
-struct Fault {
+struct Failure {
     /// The shell script that causes the failure.
     cause: &'static str,
     cure: &'static str,
     /// Extra arguments for `deploy`.
     arguments: &'static [&'static str],
     /// The step that must fail, and a substring of its message.
-    told: (&'static str, &'static str),
+    expected: (&'static str, &'static str),
 }
 
 /// If a failure's script creates this file, it is deployed instead of the real server.
 const SERVER: &str = "/usr/local/lib/faulty-server";
 
-const FAULTS: [Fault; 10] = [
+const FAILURES: [Failure; 10] = [
     // The whole site requires a password.
-    Fault {
+    Failure {
         cause: "echo 'auth_basic closed; auth_basic_user_file /dev/null;' > /etc/nginx/conf.d/closed.conf
                 systemctl reload nginx",
         cure: "rm /etc/nginx/conf.d/closed.conf; systemctl restart nginx",
         arguments: &[],
-        told: ("web server", "401"),
+        expected: ("web server", "401"),
     },
     // A configuration error that nginx has not loaded yet.
-    Fault {
+    Failure {
         cause: "echo 'nonsense on;' > /etc/nginx/conf.d/nonsense.conf",
         cure: "rm /etc/nginx/conf.d/nonsense.conf",
         arguments: &[],
-        told: ("web server", "nonsense"),
+        expected: ("web server", "nonsense"),
     },
-    Fault {
+    Failure {
         cause: "systemctl stop nginx",
         cure: "systemctl start nginx",
         arguments: &[],
-        told: ("web server", "start nginx or Caddy"),
+        expected: ("web server", "start nginx or Caddy"),
     },
-    Fault {
+    Failure {
         cause: "mv /run/nginx.pid /run/nginx.gone",
         cure: "mv /run/nginx.gone /run/nginx.pid",
         arguments: &[],
-        told: ("web server", "nginx.pid"),
+        expected: ("web server", "nginx.pid"),
     },
-    Fault {
+    Failure {
         cause: "mkdir /opt/cluster-app; mount -t tmpfs -o size=1m tmpfs /opt/cluster-app",
         cure: "umount /opt/cluster-app; rmdir /opt/cluster-app",
         arguments: &[],
-        told: ("programs", "No space left on device"),
+        expected: ("programs", "No space left on device"),
     },
     // Ctrl-C, at a reproducible moment.
-    Fault {
+    Failure {
         cause: "printf '#!/bin/sh\\nkill -INT $PPID; echo cluster-server 9' > /usr/local/lib/faulty-server
                 chmod 755 /usr/local/lib/faulty-server",
         cure: "rm /usr/local/lib/faulty-server",
         arguments: &[],
-        told: ("programs", "interrupted"),
+        expected: ("programs", "interrupted"),
     },
-    Fault {
+    Failure {
         cause: "printf '#!/bin/sh\\n[ \"$1\" = --version ] && echo cluster-server 9' > /usr/local/lib/faulty-server
                 chmod 755 /usr/local/lib/faulty-server",
         cure: "rm /usr/local/lib/faulty-server",
         arguments: &[],
-        told: ("service", "does not start"),
+        expected: ("service", "does not start"),
     },
-    Fault {
+    Failure {
         // Packages must be downloaded, but there is no network.
         cause: "mkdir -p /run/empty/partial
                 echo 'Dir::Cache::archives \"/run/empty\";' > /etc/apt/apt.conf.d/zz-empty",
         cure: "rm /etc/apt/apt.conf.d/zz-empty",
         arguments: &["--install-fail2ban", "1"],
-        told: ("fail2ban", "cannot install"),
+        expected: ("fail2ban", "cannot install"),
     },
-    Fault {
+    Failure {
         cause: "printf '[Service]\nExecStart=/bin/true\n' > /etc/systemd/system/cluster-app.service
                 systemctl daemon-reload",
         cure: "rm /etc/systemd/system/cluster-app.service; systemctl daemon-reload",
         arguments: &[],
-        told: ("machine", "--service-name"),
+        expected: ("machine", "--service-name"),
     },
-    Fault {
+    Failure {
         cause: "systemd-socket-activate -l 127.0.0.1:18080 true > /dev/null 2>&1 &
                 echo $! > /run/listener; sleep 1",
         cure: "kill $(cat /run/listener)",
         arguments: &[],
-        told: ("machine", "--app-port"),
+        expected: ("machine", "--app-port"),
     },
 ];
 
@@ -97,37 +97,37 @@ const FAULTS: [Fault; 10] = [
 fn failed_step_leaves_the_machine_unchanged() -> Result<()> {
     let vps = Vps::with_nginx()?;
     let before = vps.traces()?;
-    for fault in &FAULTS {
-        vps.machine.shell(fault.cause)?;
+    for failure in &FAILURES {
+        vps.machine.shell(failure.cause)?;
         let is_given = vps.machine.file(SERVER).exists();
         let server = if is_given { SERVER } else { vps.binary() };
         let usual = ["--domain", "localhost", "--binary", server];
-        let report = vps.deploy(&[&usual, fault.arguments].concat());
-        vps.machine.shell(fault.cure)?;
-        check(&report?, fault)?;
-        assert_eq!(vps.traces()?, before, "{}", fault.cause);
+        let report = vps.deploy(&[&usual, failure.arguments].concat());
+        vps.machine.shell(failure.cure)?;
+        check(&report?, failure)?;
+        assert_eq!(vps.traces()?, before, "{}", failure.cause);
         vps.check_site()?;
     }
     let journal = vps
         .machine
         .shell(&format!("journalctl --identifier {SERVICE}"))?;
-    for fault in &FAULTS {
-        ensure!(journal.contains(fault.told.1), "{journal}");
+    for failure in &FAILURES {
+        ensure!(journal.contains(failure.expected.1), "{journal}");
     }
     vps.install(&[]).map(|_| ())
 }
 
-fn check(report: &Value, fault: &Fault) -> Result<()> {
-    let (step, text) = fault.told;
+fn check(report: &Value, failure: &Failure) -> Result<()> {
+    let (step, text) = failure.expected;
     let steps = report["steps"].as_array().unwrap();
     let failed = steps.iter().find(|step| step["outcome"] == "failed");
-    let is_told = failed.is_some_and(|failed| {
+    let is_reported = failed.is_some_and(|failed| {
         failed["name"] == step
             && failed["text"]
                 .as_str()
-                .is_some_and(|said| said.contains(text))
+                .is_some_and(|message| message.contains(text))
     });
-    ensure!(is_told, "{step}: {text} is not in {report:#}");
+    ensure!(is_reported, "{step}: {text} is not in {report:#}");
     assert_eq!(
         (&report["ok"], &report["leftBehind"]),
         (&json!(false), &json!([])),

@@ -10,7 +10,7 @@ use crate::vps::{SERVICE, Vps};
 const GUESSER: &str = "203.0.113.9";
 /// One more than the fail2ban jail allows.
 const GUESSES: u32 = 21;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
@@ -19,20 +19,20 @@ fn fail2ban_bans_key_guessing() -> Result<()> {
     vps.install(&["--install-fail2ban", "1"])?;
     for _ in 0..GUESSES {
         // Forward the address as nginx would.
-        let answer = ureq::get("http://127.0.0.1:18080/cluster/api/auth/check")
+        let response = ureq::get("http://127.0.0.1:18080/cluster/api/auth/check")
             .header("x-forwarded-for", GUESSER)
             .header("authorization", "Bearer guessed")
             .call();
-        ensure!(matches!(answer, Err(ureq::Error::StatusCode(401))));
+        ensure!(matches!(response, Err(ureq::Error::StatusCode(401))));
     }
-    let asked = Instant::now();
+    let started = Instant::now();
     loop {
         let jail = vps.machine.run("fail2ban-client", &["status", SERVICE])?;
         if jail.stdout.contains(GUESSER) {
             break;
         }
         ensure!(
-            asked.elapsed() < PATIENCE,
+            started.elapsed() < TIMEOUT,
             "the address was not banned: {jail:?}"
         );
         std::thread::sleep(Duration::from_millis(200));

@@ -63,18 +63,18 @@ fn every_secret_can_be_rotated() -> Result<()> {
         vps.machine
             .shell(&format!("grep ^WORKER_INVITE_SECRET= {env}"))
     };
-    let refusal_of = |invite: &Value| -> Result<Value> {
+    let rejection_of = |invite: &Value| -> Result<Value> {
         let token = invite["inviteToken"].as_str().unwrap();
         let entry = ApiClient::new(URL, token).get("/api/worker/entry")?;
         Ok(entry.body["refusal"].clone())
     };
     let (before, invite) = (secret()?, vps.api()?.invite()?);
-    assert_eq!(refusal_of(&invite)?, Value::Null);
+    assert_eq!(rejection_of(&invite)?, Value::Null);
     without("WORKER_INVITE_SECRET")?;
     vps.install(&KEEP_KEY)?;
     assert_ne!(secret()?, before);
-    assert_ne!(refusal_of(&invite)?, Value::Null);
-    assert_eq!(refusal_of(&vps.api()?.invite()?)?, Value::Null);
+    assert_ne!(rejection_of(&invite)?, Value::Null);
+    assert_eq!(rejection_of(&vps.api()?.invite()?)?, Value::Null);
     assert_eq!(vps.key()?, key, "nothing else is replaced");
 
     let tokens = ["the-first-of-the-tokens", "the-second-of-the-tokens"];

@@ -35,7 +35,7 @@ fn interrupt_before(vps: &Vps, program: &str, arguments: &str) -> Result<()> {
     Ok(())
 }
 
-fn check_taken_back(report: &Value) {
+fn check_rolled_back(report: &Value) {
     let text = report.to_string();
     assert!(
         report["ok"] == false && text.contains("interrupted"),
@@ -57,7 +57,7 @@ fn ctrl_c_reverts_uninstall_until_point_of_no_return() -> Result<()> {
     let (installed, job) = (vps.lasting_traces()?, vps.api()?.add(2, 3)?);
 
     interrupt_before(&vps, SYSTEMCTL, &format!("disable {SERVICE} --now"))?;
-    check_taken_back(&vps.deploy(&["--uninstall", "--yes"])?);
+    check_rolled_back(&vps.deploy(&["--uninstall", "--yes"])?);
     assert_eq!(vps.lasting_traces()?, installed);
     assert_eq!(vps.api()?.job(&job)?["status"], "queued");
 
@@ -79,7 +79,7 @@ fn ctrl_c_reverts_a_rollback() -> Result<()> {
     let (installed, job) = (vps.lasting_traces()?, vps.api()?.add(2, 3)?);
 
     interrupt_before(&vps, SYSTEMCTL, &format!("restart {SERVICE}"))?;
-    check_taken_back(&vps.deploy(&["--rollback"])?);
+    check_rolled_back(&vps.deploy(&["--rollback"])?);
     assert_eq!(vps.lasting_traces()?, installed);
     assert_eq!(vps.api()?.job(&job)?["status"], "queued");
 
@@ -99,8 +99,8 @@ fn eof_at_confirmation_prompt_changes_nothing() -> Result<()> {
     let ctrl_d = format!(
         "printf '\\004' | script --return --command '{server} deploy --domain localhost --binary {server}' /dev/null"
     );
-    let said = vps.machine.shell(&ctrl_d)?;
-    ensure!(said.contains("Go on?"), "{said}");
+    let output = vps.machine.shell(&ctrl_d)?;
+    ensure!(output.contains("Go on?"), "{output}");
     assert_eq!(vps.traces()?, clean);
     Ok(())
 }

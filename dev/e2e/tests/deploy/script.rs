@@ -6,17 +6,18 @@ use crate::vps::{APP_DIR, Vps};
 
 const SCRIPT: &str = include_str!("../../../../deploy/setup_vps.sh");
 /// The script's path in a clone whose owner has no Rust toolchain.
-const PLACE: &str = "/srv/clone/deploy/setup_vps.sh";
+const SCRIPT_PATH: &str = "/srv/clone/deploy/setup_vps.sh";
 
 #[test]
 #[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
 fn setup_script_reports_missing_tools_or_uses_a_binary() -> Result<()> {
     let vps = Vps::with_nginx()?;
     vps.machine.shell("mkdir -p /srv/clone/deploy")?;
-    std::fs::write(vps.machine.file(PLACE), SCRIPT)?;
-    vps.machine
-        .shell(&format!("chmod 755 {PLACE}; chown -R daemon /srv/clone"))?;
-    let run = |arguments: &[&str]| vps.machine.run(PLACE, arguments);
+    std::fs::write(vps.machine.file(SCRIPT_PATH), SCRIPT)?;
+    vps.machine.shell(&format!(
+        "chmod 755 {SCRIPT_PATH}; chown -R daemon /srv/clone"
+    ))?;
+    let run = |arguments: &[&str]| vps.machine.run(SCRIPT_PATH, arguments);
 
     let helped = run(&["--help"])?;
     ensure!(

@@ -63,7 +63,7 @@ systemctl reload nginx
 "#;
 
 /// Returns the message of a report's step, or an empty string if there is no such step.
-fn told(report: &Value, step: &str) -> String {
+fn step_message(report: &Value, step: &str) -> String {
     let steps = report["steps"].as_array().unwrap();
     let found = steps.iter().find(|it| it["name"] == step);
     found.map_or_else(String::new, |it| it["text"].as_str().unwrap().into())
@@ -92,7 +92,10 @@ fn clone_is_pulled_and_built_as_its_owner() -> Result<()> {
 
     commit("second")?;
     let report = deploy(&["--source-dir", "/srv/clone"])?;
-    ensure!(told(&report, "source").ends_with("second"), "{report:#}");
+    ensure!(
+        step_message(&report, "source").ends_with("second"),
+        "{report:#}"
+    );
     ensure!(vps.machine.file("/tmp/builder-daemon").exists());
     let second = current()?;
 
@@ -102,7 +105,7 @@ fn clone_is_pulled_and_built_as_its_owner() -> Result<()> {
         .shell("echo mine > /srv/clone/xtask/Cargo.toml")?;
     let report = deploy(&[])?;
     ensure!(
-        told(&report, "source").contains("has local changes"),
+        step_message(&report, "source").contains("has local changes"),
         "{report:#}"
     );
     assert_eq!(current()?, second);
@@ -112,7 +115,10 @@ fn clone_is_pulled_and_built_as_its_owner() -> Result<()> {
         .shell("cp -r /srv/origin /srv/published; chown -R root /srv/published")?;
     let url = "file:///srv/published";
     let report = deploy(&["--source-mode", "remote", "--repo-url", url])?;
-    ensure!(told(&report, "programs").ends_with(url), "{report:#}");
+    ensure!(
+        step_message(&report, "programs").ends_with(url),
+        "{report:#}"
+    );
     assert_ne!(current()?, second);
     Ok(())
 }
@@ -139,15 +145,15 @@ fn token_in_repository_url_is_not_leaked() -> Result<()> {
     vps.machine.shell("rm /run/seen")?;
     let remembered = deploy(&[])?;
     ensure!(
-        told(&remembered, "programs").contains("already"),
+        step_message(&remembered, "programs").contains("already"),
         "{remembered:#}"
     );
     let seen = vps.machine.shell("tr '\\0' ' ' < /run/seen")?;
     ensure!(seen.contains("https://localhost:8443/published"), "{seen}");
-    let places = vps.machine.shell(&format!(
+    let files = vps.machine.shell(&format!(
         "cd /; journalctl > /tmp/journal; grep -rl {TOKEN} etc opt root srv tmp var/log || true"
     ))?;
-    assert_eq!(places, "etc/nginx/git-users\nopt/cluster-app/deploy.json\n");
+    assert_eq!(files, "etc/nginx/git-users\nopt/cluster-app/deploy.json\n");
     for text in [
         refused.to_string(),
         typed.to_string(),
@@ -169,9 +175,9 @@ fn client_key_is_shown_on_terminal_but_not_logged() -> Result<()> {
     ))?;
     let key = vps.key()?;
     ensure!(shown.contains(&format!("API key:     {key}")), "{shown}");
-    let places = vps.machine.shell(&format!(
+    let files = vps.machine.shell(&format!(
         "cd /; journalctl > /tmp/journal; grep -rl -e {key} etc opt root srv tmp var/log || true"
     ))?;
-    assert_eq!(places, "opt/cluster-app/.env\n");
+    assert_eq!(files, "opt/cluster-app/.env\n");
     Ok(())
 }

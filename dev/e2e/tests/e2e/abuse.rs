@@ -19,9 +19,9 @@ use tokio::time::timeout;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
 /// The server must close an abusive connection within this time.
-const GONE_WITHIN: Duration = Duration::from_secs(15);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The limit on p95 API latency during abuse, on a machine that also runs browsers. Idle latency is about 1 ms.
-const PATIENCE: Duration = Duration::from_millis(500);
+const MAX_P95_LATENCY: Duration = Duration::from_millis(500);
 /// The limit on memory growth between two waves of abuse. A leak would add 25 MiB per wave; the allocator needs a few
 /// waves to reach a steady state.
 const GROWTH_BYTES: u64 = 12 * 1024 * 1024;
@@ -61,7 +61,7 @@ impl Probe {
         took.sort();
         let p95 = took[took.len() * 95 / 100];
         ensure!(
-            p95 < PATIENCE,
+            p95 < MAX_P95_LATENCY,
             "{p95:?} at the 95th percentile of {}",
             took.len()
         );
@@ -74,9 +74,9 @@ async fn held(address: SocketAddr, head: &'static [u8]) -> Result<Duration> {
     let mut socket = TcpStream::connect(address).await?;
     let began = Instant::now();
     let mut bytes = head.iter().cycle();
-    let mut answer = [0; 256];
-    while began.elapsed() < 2 * GONE_WITHIN {
-        match timeout(Duration::from_secs(1), socket.read(&mut answer)).await {
+    let mut response = [0; 256];
+    while began.elapsed() < 2 * CLOSE_TIMEOUT {
+        match timeout(Duration::from_secs(1), socket.read(&mut response)).await {
             Ok(Ok(0) | Err(_)) => return Ok(began.elapsed()),
             Ok(Ok(_)) => {}
             Err(_) => {
@@ -102,7 +102,7 @@ async fn wave_of_slow_connections(address: SocketAddr) -> Result<()> {
     }
     while let Some(took) = waiting.join_next().await {
         let took = took??;
-        ensure!(took < GONE_WITHIN, "a connection was kept for {took:?}");
+        ensure!(took < CLOSE_TIMEOUT, "a connection was kept for {took:?}");
     }
     Ok(())
 }
@@ -146,25 +146,25 @@ async fn silent_worker(address: SocketAddr) -> Result<(String, Duration)> {
     );
     socket.write_all(head.as_bytes()).await?;
     let began = Instant::now();
-    let mut answer = [0; 4096];
-    let length = socket.read(&mut answer).await?;
-    let status = String::from_utf8_lossy(&answer[9..length.clamp(9, 12)]).into_owned();
+    let mut response = [0; 4096];
+    let length = socket.read(&mut response).await?;
+    let status = String::from_utf8_lossy(&response[9..length.clamp(9, 12)]).into_owned();
     if status != "101" {
         return Ok((status, Duration::ZERO));
     }
     while !matches!(
-        timeout(2 * GONE_WITHIN, socket.read(&mut answer)).await?,
+        timeout(2 * CLOSE_TIMEOUT, socket.read(&mut response)).await?,
         Ok(0) | Err(_)
     ) {}
     Ok((status, began.elapsed()))
 }
 
 /// Checks a key through a simulated proxy, with a spoofed client address. Returns the HTTP status.
-fn passed_on(cluster: &Cluster, invented: &str, key: &str) -> Result<u16> {
+fn check_key_via_proxy(cluster: &Cluster, spoofed: &str, key: &str) -> Result<u16> {
     let request = ureq::get(format!("{}/api/auth/check", cluster.server.base()))
-        .header("x-forwarded-for", format!("{invented}, 192.0.2.1"))
-        .header("forwarded", format!("for={invented}"))
-        .header("x-real-ip", invented)
+        .header("x-forwarded-for", format!("{spoofed}, 192.0.2.1"))
+        .header("forwarded", format!("for={spoofed}"))
+        .header("x-real-ip", spoofed)
         .header("x-client-token", key);
     let request = request.config().http_status_as_error(false).build();
     Ok(request.call()?.status().as_u16())
@@ -174,18 +174,18 @@ fn passed_on(cluster: &Cluster, invented: &str, key: &str) -> Result<u16> {
 async fn spoofed_addresses_do_not_evade_rate_limit() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("TRUST_PROXY", "1")).await?;
     let tab = cluster.join().await?;
-    let invented = |number: u8| match number % 4 {
+    let spoofed = |number: u8| match number % 4 {
         0 => "127.0.0.1".to_owned(),
         1 => "::1".to_owned(),
         2 => "unknown".to_owned(),
         _ => format!("203.0.113.{number}"),
     };
     for number in 0..30 {
-        let status = passed_on(&cluster, &invented(number), "a wrong key")?;
+        let status = check_key_via_proxy(&cluster, &spoofed(number), "a wrong key")?;
         assert_eq!(status, 401, "{number}");
     }
     for number in 0..40 {
-        let status = passed_on(&cluster, &invented(number), KEY)?;
+        let status = check_key_via_proxy(&cluster, &spoofed(number), KEY)?;
         assert_eq!(status, 429, "a spoofed address evaded the limit");
     }
     add(&cluster).await?;
@@ -204,12 +204,15 @@ async fn handshake_flood_is_capped_by_connection_limit() -> Result<()> {
         flood.spawn(silent_worker(address));
     }
     add(&cluster).await?;
-    let (mut seated, mut refused) = (0, 0);
+    let (mut accepted, mut refused) = (0, 0);
     while let Some(worker) = flood.join_next().await {
         match worker?? {
             (status, kept) if status == "101" => {
-                seated += 1;
-                assert!(kept < GONE_WITHIN, "a silent worker was kept for {kept:?}");
+                accepted += 1;
+                assert!(
+                    kept < CLOSE_TIMEOUT,
+                    "a silent worker was kept for {kept:?}"
+                );
             }
             (status, _) => {
                 refused += 1;
@@ -217,9 +220,9 @@ async fn handshake_flood_is_capped_by_connection_limit() -> Result<()> {
             }
         }
     }
-    assert_eq!(seated + refused, 1_000);
+    assert_eq!(accepted + refused, 1_000);
     // The limit is 20 at a time; on a busy machine, late handshakes arrive after the first have been closed.
-    assert!((20..=60).contains(&seated), "{seated} were accepted");
+    assert!((20..=60).contains(&accepted), "{accepted} were accepted");
     probe.check().await?;
     let other = cluster.join().await?;
     add(&cluster).await?;
@@ -260,7 +263,7 @@ async fn stalled_readers_are_disconnected() -> Result<()> {
     let began = Instant::now();
     while open_files(&cluster.server)? < before + readers.len() {
         ensure!(
-            began.elapsed() < GONE_WITHIN,
+            began.elapsed() < CLOSE_TIMEOUT,
             "not all readers were accepted"
         );
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -268,7 +271,7 @@ async fn stalled_readers_are_disconnected() -> Result<()> {
     add(&cluster).await?;
     while open_files(&cluster.server)? > before + 5 {
         ensure!(
-            began.elapsed() < 3 * GONE_WITHIN,
+            began.elapsed() < 3 * CLOSE_TIMEOUT,
             "stalled readers are still connected"
         );
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -288,14 +291,14 @@ async fn stalled_readers_are_disconnected() -> Result<()> {
 async fn ask(socket: &mut TcpStream, path: &str) -> Result<String> {
     let head = format!("GET {path} HTTP/1.1\r\nhost: h\r\nx-client-token: {KEY}\r\n\r\n");
     socket.write_all(head.as_bytes()).await?;
-    let mut answer = [0; 4096];
-    let length = socket.read(&mut answer).await?;
+    let mut response = [0; 4096];
+    let length = socket.read(&mut response).await?;
     ensure!(length > 12, "closed without a response");
-    Ok(String::from_utf8_lossy(&answer[9..12]).into_owned())
+    Ok(String::from_utf8_lossy(&response[9..12]).into_owned())
 }
 
 /// Whether the server responds on this connection within a second.
-async fn is_answered(socket: &mut TcpStream) -> bool {
+async fn responds(socket: &mut TcpStream) -> bool {
     matches!(
         timeout(Duration::from_secs(1), ask(socket, "/health")).await,
         Ok(Ok(_))
@@ -317,16 +320,16 @@ async fn new_connections_wait_at_file_descriptor_limit() -> Result<()> {
     for _ in 0..40 {
         sockets.push(TcpStream::connect(address).await?);
     }
-    let mut answered = 0;
+    let mut served = 0;
     for socket in &mut sockets {
-        answered += usize::from(is_answered(socket).await);
-        if answered == FILES - 64 {
+        served += usize::from(responds(socket).await);
+        if served == FILES - 64 {
             break;
         }
     }
-    assert_eq!(answered, FILES - 64, "all but a reserve");
-    let (inside, waiting) = sockets.split_at_mut(answered);
-    assert!(!is_answered(&mut waiting[0]).await, "the next one waits");
+    assert_eq!(served, FILES - 64, "all but a reserve");
+    let (inside, waiting) = sockets.split_at_mut(served);
+    assert!(!responds(&mut waiting[0]).await, "the next one waits");
     let unknown = "/api/jobs/00000000-0000-4000-8000-000000000000";
     assert_eq!(
         ask(&mut inside[0], unknown).await?,
@@ -335,9 +338,9 @@ async fn new_connections_wait_at_file_descriptor_limit() -> Result<()> {
     );
     inside[1].shutdown().await?;
     // The request that was sent while waiting is now served.
-    let mut answer = [0; 4096];
-    let length = timeout(GONE_WITHIN, waiting[0].read(&mut answer)).await??;
-    assert!(answer[..length].starts_with(b"HTTP/1.1 200"));
+    let mut response = [0; 4096];
+    let length = timeout(CLOSE_TIMEOUT, waiting[0].read(&mut response)).await??;
+    assert!(response[..length].starts_with(b"HTTP/1.1 200"));
     Ok(())
 }
 
@@ -355,12 +358,12 @@ async fn server_survives_file_descriptor_exhaustion() -> Result<()> {
     };
     let usual = prlimit(Some(pid), Resource::Nofile, limited)?;
     let mut newcomer = TcpStream::connect(address).await?;
-    assert!(!is_answered(&mut newcomer).await, "no descriptor is free");
+    assert!(!responds(&mut newcomer).await, "no descriptor is free");
     assert_eq!(ask(&mut inside, "/health").await?, "200");
     prlimit(Some(pid), Resource::Nofile, usual)?;
-    let mut answer = [0; 4096];
-    let length = timeout(GONE_WITHIN, newcomer.read(&mut answer)).await??;
-    assert!(answer[..length].starts_with(b"HTTP/1.1 200"));
+    let mut response = [0; 4096];
+    let length = timeout(CLOSE_TIMEOUT, newcomer.read(&mut response)).await??;
+    assert!(response[..length].starts_with(b"HTTP/1.1 200"));
     assert!(server.log().contains("cannot accept connections"));
     Ok(())
 }

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, single};
 const LOCKS: &str = "navigator.locks.query().then(it => it.held.length)";
 
 /// Simulates the tab becoming `hidden` or `visible`.
-async fn look(page: &Page, visibility: &str) -> Result<()> {
+async fn set_visibility(page: &Page, visibility: &str) -> Result<()> {
     let change = format!(
         "Object.defineProperty(document, 'visibilityState', \
          {{value: '{visibility}', configurable: true}}); \
@@ -25,19 +25,19 @@ async fn look(page: &Page, visibility: &str) -> Result<()> {
 
 /// Dispatches a `freeze` or `resume` lifecycle event. A real freeze would be flaky: on a busy machine it can stop the
 /// page before its message is sent.
-async fn set_life(page: &Page, event: &str) -> Result<()> {
+async fn dispatch_lifecycle(page: &Page, event: &str) -> Result<()> {
     let change = format!("document.dispatchEvent(new Event('{event}')); 0");
     page.evaluate(&change).await?;
     Ok(())
 }
 
-/// Waits until the only worker's metrics satisfy `is_so`.
-async fn known(api: &ApiClient, is_so: impl Fn(&Value) -> bool) -> Result<()> {
+/// Waits until the only worker's metrics satisfy `predicate`.
+async fn wait_for_worker(api: &ApiClient, predicate: impl Fn(&Value) -> bool) -> Result<()> {
     let deadline = Instant::now() + LIMIT;
     loop {
         let metrics = api.get("/api/metrics/cluster")?.body;
         let worker = &metrics["workers"]["workers"][0];
-        if is_so(worker) {
+        if predicate(worker) {
             return Ok(());
         }
         ensure!(Instant::now() < deadline, "{worker}");
@@ -50,9 +50,9 @@ async fn tab_visibility_is_reported_to_the_server() -> Result<()> {
     let cluster = Cluster::start().await?;
     let tab = cluster.join().await?;
     for visibility in ["hidden", "visible"] {
-        look(tab.page(), visibility).await?;
-        let is_so = |worker: &Value| worker["capabilities"]["visibility"] == visibility;
-        known(&cluster.api(), is_so).await?;
+        set_visibility(tab.page(), visibility).await?;
+        let predicate = |worker: &Value| worker["capabilities"]["visibility"] == visibility;
+        wait_for_worker(&cluster.api(), predicate).await?;
     }
     tab.check_console(&[])?;
     cluster.close().await
@@ -64,15 +64,15 @@ async fn frozen_tab_returns_its_shards_and_resumes_later() -> Result<()> {
     let tab = cluster.join().await?;
     let job = cluster.api().run_js(&single("for (;;);"))?;
     let runs = |count: u64| move |worker: &Value| worker["inFlightCount"] == count;
-    known(&cluster.api(), runs(1)).await?;
+    wait_for_worker(&cluster.api(), runs(1)).await?;
     tab.wait_for_state(&["running"], LIMIT).await?;
-    set_life(tab.page(), "freeze").await?;
-    known(&cluster.api(), runs(0)).await?;
+    dispatch_lifecycle(tab.page(), "freeze").await?;
+    wait_for_worker(&cluster.api(), runs(0)).await?;
     assert_eq!(cluster.api().job(&job)?["error"], json!(null));
-    set_life(tab.page(), "resume").await?;
-    known(&cluster.api(), runs(1)).await?;
-    let told = "document.querySelector('#explanation').innerText.includes('to sleep')";
-    tab.page().wait_until(told).await?;
+    dispatch_lifecycle(tab.page(), "resume").await?;
+    wait_for_worker(&cluster.api(), runs(1)).await?;
+    let is_shown = "document.querySelector('#explanation').innerText.includes('to sleep')";
+    tab.page().wait_until(is_shown).await?;
     cluster.close().await
 }
 

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use crate::cluster::{Cluster, JOB_LIMIT};
 
 /// The server must close a socket that stalls in mid-frame within this time.
-const GONE_WITHIN: Duration = Duration::from_secs(15);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// WebSocket close codes: policy violation, and try again later.
 pub(crate) const POLICY: u16 = 1008;
 const AGAIN: u16 = 1013;
@@ -33,7 +33,7 @@ const FINAL: u8 = 0x80;
 /// A worker's WebSocket with no framing library, for sending arbitrary bytes.
 pub(crate) struct RawSocket {
     stream: TcpStream,
-    answer: String,
+    response: String,
 }
 
 impl RawSocket {
@@ -47,13 +47,13 @@ impl RawSocket {
              sec-websocket-protocol: {SUBPROTOCOL}\r\n\r\n"
         );
         stream.write_all(head.as_bytes()).await?;
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") {
-            answer.push(stream.read_u8().await?);
+        let mut response = Vec::new();
+        while !response.ends_with(b"\r\n\r\n") {
+            response.push(stream.read_u8().await?);
         }
-        let answer = String::from_utf8(answer)?.to_ascii_lowercase();
-        ensure!(answer.starts_with("http/1.1 101 "), "{answer}");
-        Ok(Self { stream, answer })
+        let response = String::from_utf8(response)?.to_ascii_lowercase();
+        ensure!(response.starts_with("http/1.1 101 "), "{response}");
+        Ok(Self { stream, response })
     }
 
     /// Opens a socket and completes a valid hello.
@@ -65,7 +65,7 @@ impl RawSocket {
         let bytes = masked(FINAL | BINARY, &wire::encode(&hello));
         socket.stream.write_all(&bytes).await?;
         let mut welcome = [0; 2];
-        let came = timeout(GONE_WITHIN, socket.stream.read_exact(&mut welcome));
+        let came = timeout(CLOSE_TIMEOUT, socket.stream.read_exact(&mut welcome));
         came.await??;
         assert_eq!(welcome[0], FINAL | BINARY);
         Ok(socket)
@@ -77,8 +77,8 @@ impl RawSocket {
         let mut hello = hello(token);
         hello.worker = stand_in.parse()?;
         let mut bytes = wire::encode(&ToServer::Hello(Box::new(hello)));
-        let mut places = bytes.windows(name.len());
-        let at = places.position(|it| it == stand_in.as_bytes());
+        let mut windows = bytes.windows(name.len());
+        let at = windows.position(|it| it == stand_in.as_bytes());
         let at = at.context("the name is in it")?;
         bytes[at..at + name.len()].copy_from_slice(name.as_bytes());
         let frame = masked(FINAL | BINARY, &bytes);
@@ -93,10 +93,10 @@ impl RawSocket {
         let began = Instant::now();
         // The server may close before it has read everything.
         let _ = self.stream.write_all(bytes).await;
-        let mut said = Vec::new();
-        let ended = timeout(2 * GONE_WITHIN, self.stream.read_to_end(&mut said)).await;
+        let mut received = Vec::new();
+        let ended = timeout(2 * CLOSE_TIMEOUT, self.stream.read_to_end(&mut received)).await;
         ended.context("the socket is still there")?.ok();
-        Ok((close_code(&said), began.elapsed()))
+        Ok((close_code(&received), began.elapsed()))
     }
 }
 
@@ -116,8 +116,8 @@ fn hello(token: &str) -> Hello {
 }
 
 /// Returns the close code if the last frame is a close frame with one.
-fn close_code(said: &[u8]) -> Option<u16> {
-    match said.last_chunk()? {
+fn close_code(received: &[u8]) -> Option<u16> {
+    match received.last_chunk()? {
         [first, 2, high, low] if *first == FINAL | CLOSE => Some(u16::from_be_bytes([*high, *low])),
         _ => None,
     }
@@ -214,9 +214,9 @@ async fn malformed_frame_closes_only_its_own_socket() -> Result<()> {
     for (what, bytes) in broken() {
         let socket = RawSocket::open(address).await?;
         assert!(
-            !socket.answer.contains("sec-websocket-extensions"),
+            !socket.response.contains("sec-websocket-extensions"),
             "{}",
-            socket.answer
+            socket.response
         );
         let (code, _) = socket.close_code(&bytes).await?;
         assert_eq!(code, Some(POLICY), "{what}");
@@ -228,7 +228,7 @@ async fn malformed_frame_closes_only_its_own_socket() -> Result<()> {
     for socket in waiting {
         let (_, kept) = socket.await??;
         assert!(
-            kept < GONE_WITHIN,
+            kept < CLOSE_TIMEOUT,
             "a partial frame kept the socket open for: {kept:?}"
         );
     }
@@ -249,8 +249,8 @@ async fn message_flood_closes_only_its_own_socket() -> Result<()> {
     let flooding = tokio::spawn(async move { joined.close_code(&flood).await });
     add(&cluster).await?;
     assert_eq!(flooding.await??.0, Some(AGAIN));
-    let stranger = RawSocket::open(address).await?;
-    assert_eq!(stranger.close_code(&pings).await?.0, Some(AGAIN));
+    let unauthenticated = RawSocket::open(address).await?;
+    assert_eq!(unauthenticated.close_code(&pings).await?.0, Some(AGAIN));
     add(&cluster).await?;
     tab.check_console(&[])?;
     cluster.close().await

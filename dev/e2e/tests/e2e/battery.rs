@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use testkit::{Browser, BrowserKind};
 
 pub(crate) use case::Case;
-pub(crate) use range::{Faults, Range};
+pub(crate) use range::{Failures, Range};
 
 use crate::cluster;
 use crate::hostile_server::HostileServer;
@@ -24,7 +24,7 @@ use crate::hostile_server::HostileServer;
 const TABS: usize = 3;
 
 /// A lower bound that detects case files going missing.
-const LEAST_CASES: usize = 120;
+const MIN_CASES: usize = 120;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_attack_escapes_the_sandbox_in_chromium() -> Result<()> {
@@ -43,19 +43,19 @@ async fn battery(kind: BrowserKind) -> Result<()> {
     let browser = Browser::launch(kind).await?;
     let cases = Case::all(kind)?;
     assert!(
-        cases.len() >= LEAST_CASES,
+        cases.len() >= MIN_CASES,
         "only {} cases were found",
         cases.len()
     );
     let programs: Vec<Case> = cases.iter().filter_map(Case::as_program).collect();
-    let pile = Mutex::new(cases.into_iter().chain(programs).collect::<VecDeque<_>>());
+    let queue = Mutex::new(cases.into_iter().chain(programs).collect::<VecDeque<_>>());
     let tabs = (0..TABS).map(async |_| {
         let server = HostileServer::start(pages.base()).await?;
         let mut range = Range::open(&browser, server).await?;
-        range.run(|| pile.lock().unwrap().pop_front()).await
+        range.run(|| queue.lock().unwrap().pop_front()).await
     });
-    let faults: Faults = try_join_all(tabs).await?.into_iter().flatten().collect();
-    assert!(faults.is_empty(), "{faults:#?}");
+    let failures: Failures = try_join_all(tabs).await?.into_iter().flatten().collect();
+    assert!(failures.is_empty(), "{failures:#?}");
     browser.close().await
 }
 

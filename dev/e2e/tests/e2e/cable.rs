@@ -29,7 +29,7 @@ pub(crate) enum Old {
 struct State {
     is_cut: bool,
     /// A counter that increases whenever existing connections are lost.
-    era: u32,
+    generation: u32,
     old: Old,
     server: SocketAddr,
 }
@@ -48,7 +48,7 @@ impl Cable {
         let base = format!("http://{}", listener.local_addr()?);
         let (state, cable) = watch::channel(State {
             is_cut: false,
-            era: 0,
+            generation: 0,
             old: Old::GoOn,
             server,
         });
@@ -85,7 +85,7 @@ impl Cable {
             let lost = u32::from(old != Old::GoOn);
             *state = State {
                 is_cut: false,
-                era: state.era + lost,
+                generation: state.generation + lost,
                 old,
                 ..*state
             };
@@ -95,7 +95,9 @@ impl Cable {
 
 /// Relays one connection until it closes or is lost.
 async fn carry(mut device: TcpStream, mut cable: watch::Receiver<State>) {
-    let Ok(State { era, server, .. }) = cable.wait_for(|state| !state.is_cut).await.map(|it| *it)
+    let Ok(State {
+        generation, server, ..
+    }) = cable.wait_for(|state| !state.is_cut).await.map(|it| *it)
     else {
         return;
     };
@@ -110,7 +112,7 @@ async fn carry(mut device: TcpStream, mut cable: watch::Receiver<State>) {
     );
     let old = tokio::select! {
         _ = both => return,
-        lost = cable.wait_for(|state| state.era != era) => lost.map(|state| state.old),
+        lost = cable.wait_for(|state| state.generation != generation) => lost.map(|state| state.old),
     };
     if matches!(old, Ok(Old::Closed)) {
         return;

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 /// A listener that records every TCP connection and UDP packet until the test process exits.
 pub(crate) struct Canary {
     port: u16,
-    heard: Arc<Mutex<Vec<String>>>,
+    received: Arc<Mutex<Vec<String>>>,
 }
 
 impl Canary {
@@ -17,14 +17,14 @@ impl Canary {
             .find_map(|_| both().ok())
             .context("no port is free")?;
         let port = tcp.local_addr()?.port();
-        let heard = Arc::<Mutex<Vec<String>>>::default();
-        let by_tcp = Arc::clone(&heard);
+        let received = Arc::<Mutex<Vec<String>>>::default();
+        let by_tcp = Arc::clone(&received);
         std::thread::spawn(move || {
             for stream in tcp.incoming() {
                 by_tcp.lock().unwrap().push(format!("TCP {stream:?}"));
             }
         });
-        let by_udp = Arc::clone(&heard);
+        let by_udp = Arc::clone(&received);
         std::thread::spawn(move || {
             while let Ok((bytes, from)) = udp.recv_from(&mut [0; 64]) {
                 by_udp
@@ -33,15 +33,15 @@ impl Canary {
                     .push(format!("{bytes} bytes of UDP from {from}"));
             }
         });
-        Ok(Self { port, heard })
+        Ok(Self { port, received })
     }
 
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
 
-    pub(crate) fn heard(&self) -> Vec<String> {
-        self.heard.lock().unwrap().clone()
+    pub(crate) fn received(&self) -> Vec<String> {
+        self.received.lock().unwrap().clone()
     }
 }
 
@@ -55,11 +55,11 @@ fn both() -> Result<(TcpListener, UdpSocket)> {
 fn canary_records_tcp_and_udp() -> Result<()> {
     let canary = Canary::listen()?;
     std::net::TcpStream::connect(("127.0.0.1", canary.port()))?;
-    while canary.heard().is_empty() {
+    while canary.received().is_empty() {
         std::thread::yield_now();
     }
     UdpSocket::bind(("127.0.0.1", 0))?.send_to(b"x", ("127.0.0.1", canary.port()))?;
-    while canary.heard().len() < 2 {
+    while canary.received().len() < 2 {
         std::thread::yield_now();
     }
     Ok(())

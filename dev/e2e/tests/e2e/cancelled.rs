@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::page::LIMIT;
 
 use crate::cluster::{Cluster, JOB_LIMIT, sharded};
-use crate::spinning::becomes_calm;
+use crate::spinning::wait_for_idle_cpu;
 
 const SHARDS: u64 = 8;
 
@@ -19,17 +19,17 @@ async fn cancelling_an_endless_job_frees_its_tabs() -> Result<()> {
         for tab in &tabs {
             tab.wait_for_state(&["running"], LIMIT).await?;
         }
-        let order = if is_for_all {
+        let action = if is_for_all {
             "stop-all".into()
         } else {
             format!("{endless}/cancel")
         };
-        let answer = api.post(&format!("/api/jobs/{order}"), &json!({}))?;
-        ensure!(answer.status == 200, "{answer:?}");
+        let response = api.post(&format!("/api/jobs/{action}"), &json!({}))?;
+        ensure!(response.status == 200, "{response:?}");
         for tab in &tabs {
             tab.wait_for_state(&["idle"], LIMIT).await?;
         }
-        becomes_calm(&cluster.browser).await?;
+        wait_for_idle_cpu(&cluster.browser).await?;
 
         let next = api.run_js(&sharded("return {hits: 1, samples: 1}", SHARDS, 1))?;
         let result = api.result(&next, JOB_LIMIT).await?;

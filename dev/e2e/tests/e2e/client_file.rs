@@ -77,8 +77,8 @@ async fn dashboard_maps_a_script_over_csv_rows() -> Result<()> {
     page.wait_until("written.split('\\n').length === 4").await?;
 
     let files = TempDir::new()?;
-    let folder = json!({"behavior": "allow", "downloadPath": files.path()});
-    page.call("Page.setDownloadBehavior", folder).await?;
+    let directory = json!({"behavior": "allow", "downloadPath": files.path()});
+    page.call("Page.setDownloadBehavior", directory).await?;
     page.evaluate("window.showSaveFilePicker = undefined")
         .await?;
     page.click("#download-csv").await?;

@@ -221,9 +221,9 @@ async fn key_mnemonic_signs_in() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open(&cluster).await?;
     sign_in(&page, &WORDS.replacen(' ', "s ", 1)).await?;
-    let is_told =
+    let is_shown =
         "document.querySelector('#key-error')?.innerText.startsWith('Invalid key: word 1 ')";
-    page.wait_until(is_told).await?;
+    page.wait_until(is_shown).await?;
     sign_in(&page, &WORDS.to_uppercase()).await?;
     go(&page, "devices").await?;
     page.wait_until("document.querySelector('#no-workers')?.checkVisibility()")
@@ -446,8 +446,8 @@ async fn collapsed_advanced_options_reach_the_job() -> Result<()> {
         .await?;
     let state = cluster.api().job(&shown_job(&page).await?)?;
     let task = &state["task"];
-    let told = ["priority", "seed", "onShardError", "speculation"].map(|name| &task[name]);
-    assert_eq!(json!(told), json!([7, "42", "skip", false]));
+    let options = ["priority", "seed", "onShardError", "speculation"].map(|name| &task[name]);
+    assert_eq!(json!(options), json!([7, "42", "skip", false]));
 
     page.reload().await?;
     go(&page, "new").await?;
@@ -464,8 +464,8 @@ async fn collected_results_are_listed_and_downloadable() -> Result<()> {
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
     let files = TempDir::new()?;
-    let folder = json!({"behavior": "allow", "downloadPath": files.path()});
-    page.call("Page.setDownloadBehavior", folder).await?;
+    let directory = json!({"behavior": "allow", "downloadPath": files.path()});
+    page.call("Page.setDownloadBehavior", directory).await?;
 
     let code = "console.log('at', __BRAIN__.shardId); return {square: __BRAIN__.shardId ** 2}";
     Script::sharded(code, 25, 1, "collect").run(&page).await?;

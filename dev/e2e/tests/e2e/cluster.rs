@@ -143,7 +143,7 @@ pub(crate) fn pi_script() -> Result<String> {
 }
 
 /// Returns a required string field of a response.
-pub(crate) fn text<'a>(answer: &'a Value, name: &str) -> Result<&'a str> {
-    let text = answer[name].as_str();
-    text.with_context(|| format!("no {name} in {answer}"))
+pub(crate) fn text<'a>(response: &'a Value, name: &str) -> Result<&'a str> {
+    let text = response[name].as_str();
+    text.with_context(|| format!("no {name} in {response}"))
 }

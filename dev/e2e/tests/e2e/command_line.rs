@@ -152,13 +152,13 @@ async fn cli_reports_timeout_and_wrong_key() -> Result<()> {
         "{}",
         late.stderr
     );
-    let stranger = cluster(
+    let unauthorized = cluster(
         &net.server,
         &["submit", "--a", "1", "--b", "1", "--client-token", "wrong"],
     )
     .await?;
-    assert_eq!(stranger.code, Some(1));
-    assert_eq!(stranger.stderr.trim(), "Unauthorized client token.");
+    assert_eq!(unauthorized.code, Some(1));
+    assert_eq!(unauthorized.stderr.trim(), "Unauthorized client token.");
     net.close().await
 }
 
@@ -166,9 +166,9 @@ async fn cli_reports_timeout_and_wrong_key() -> Result<()> {
 async fn try_runs_first_shard_locally_and_counts_towards_quorum() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let run = async |name: &str, code: &str, more: &[&str]| {
-        let program = folder.path().join(name);
+        let program = directory.path().join(name);
         std::fs::write(&program, code)?;
         let program = program.to_string_lossy();
         let typed = [&["run", &*program, "--try"][..], more].concat();
@@ -180,20 +180,20 @@ async fn try_runs_first_shard_locally_and_counts_towards_quorum() -> Result<()> 
     let code = "return {n: __BRAIN__.units, lot: Math.random()}";
     let known = run("lot.js", code, &quorum).await?;
     assert_eq!(known.code, Some(0), "{}", known.stderr);
-    let said = |lines: &str, what: &str| lines.contains(what);
+    let contains = |lines: &str, what: &str| lines.contains(what);
     let tried = "The first shard, run on this machine in ";
-    assert!(said(&known.stderr, tried), "{}", known.stderr);
-    assert!(said(&known.stdout, "\"n\": 5"), "{}", known.stdout);
+    assert!(contains(&known.stderr, tried), "{}", known.stderr);
+    assert!(contains(&known.stdout, "\"n\": 5"), "{}", known.stdout);
 
-    let file = folder.path().join("prices.csv");
+    let file = directory.path().join("prices.csv");
     std::fs::write(&file, "price\n9.5\n7\n")?;
-    let program = folder.path().join("twice.py");
+    let program = directory.path().join("twice.py");
     std::fs::write(&program, "def run(item):\n    return item['price'] * 2\n")?;
     let (program, file) = (program.to_string_lossy(), file.to_string_lossy());
     let map = ["map", &*program, "--input", &*file, "--try"];
     let mapped = cluster(&net.server, &map).await?;
     assert_eq!(mapped.code, Some(0), "{}", mapped.stderr);
-    assert!(said(&mapped.stderr, "returned 19"), "{}", mapped.stderr);
+    assert!(contains(&mapped.stderr, "returned 19"), "{}", mapped.stderr);
 
     let jobs = || -> Result<usize> {
         let listed = net.server.api().get("/api/jobs")?.body;
@@ -202,7 +202,7 @@ async fn try_runs_first_shard_locally_and_counts_towards_quorum() -> Result<()> 
     let before = jobs()?;
     let failed = run("wrong.js", "throw new RangeError('no luck')", &[]).await?;
     assert_eq!(failed.code, Some(3), "{}", failed.stderr);
-    assert!(said(&failed.stderr, "no luck"), "{}", failed.stderr);
+    assert!(contains(&failed.stderr, "no luck"), "{}", failed.stderr);
     assert_eq!(jobs()?, before, "nothing was submitted");
     net.close().await
 }

@@ -29,8 +29,8 @@ async fn the_old_python_client_passes_its_tests() -> Result<()> {
 async fn the_old_cli_maps_a_table() -> Result<()> {
     let net = Cluster::start().await?;
     net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let file = |name| folder.path().join(name);
+    let directory = tempfile::tempdir()?;
+    let file = |name| directory.path().join(name);
     let program = "export default (item, job) => ({ power: item.n ** job.args.exponent });";
     fs::write(file("power.js"), program)?;
     let numbers: String = (0..500).map(|n| format!("{n}\n")).collect();
@@ -40,9 +40,9 @@ async fn the_old_cli_maps_a_table() -> Result<()> {
     map.args(["map", "power.js", "--input=in.csv", "--output=out.csv"])
         .args(["--arg", "exponent=2", "--host", net.server.base()])
         .env_clear()
-        .env("HOME", folder.path())
+        .env("HOME", directory.path())
         .env("CLIENT_API_KEY", KEY)
-        .current_dir(&folder);
+        .current_dir(&directory);
     let output = tokio::task::spawn_blocking(move || map.output()).await??;
     ensure!(output.status.success(), "{output:?}");
     let rows: String = (0..500).map(|n| format!("{n},{}\r\n", n * n)).collect();

@@ -46,19 +46,19 @@ async fn independent_http_client_works_with_two_tabs() -> Result<()> {
         WorkerTab::join(&cluster.browser, invite.trim()).await?,
         WorkerTab::join(&cluster.browser, invite.trim()).await?,
     ];
-    let said = tokio::task::spawn_blocking(move || {
-        let mut said = String::new();
-        lines.read_to_string(&mut said).map(|_| said)
+    let output = tokio::task::spawn_blocking(move || {
+        let mut output = String::new();
+        lines.read_to_string(&mut output).map(|_| output)
     });
-    let said = tokio::time::timeout(LIMIT, said)
+    let output = tokio::time::timeout(LIMIT, output)
         .await
         .context("it does not end")???;
     let status = client.wait_for(LIMIT)?;
     ensure!(
         status.is_some_and(|status| status.success()),
-        "{status:?} after:\n{said}"
+        "{status:?} after:\n{output}"
     );
-    assert_eq!(said, DONE);
+    assert_eq!(output, DONE);
     for tab in &tabs {
         let has_worked = "Number.parseInt(document.querySelector('#done-count').textContent) > 0";
         tab.page().wait_until(has_worked).await?;

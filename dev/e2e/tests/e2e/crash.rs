@@ -63,7 +63,7 @@ pub(crate) const REDUCTIONS: [Reduction; 5] = [
 
 /// A job that the server has acknowledged.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct SubmittedJob {
     pub(crate) id: String,
     salt: u64,
     reduction: Reduction,
@@ -71,7 +71,7 @@ pub(crate) struct Known {
     shown: u64,
 }
 
-impl Known {
+impl SubmittedJob {
     pub(crate) fn submit(api: &ApiClient, salt: u64, reduction: Reduction) -> Result<Self> {
         let reducer = match reduction {
             Reduction::Fields => json!({"type": "sum", "fields": ["n"]}),
@@ -93,7 +93,7 @@ impl Known {
         })
     }
 
-    pub(crate) fn look(&mut self, api: &ApiClient) -> Result<()> {
+    pub(crate) fn check_progress(&mut self, api: &ApiClient) -> Result<()> {
         let state = api.job(&self.id)?;
         let completed = state["task"]["shards"]["completed"].as_u64();
         let completed = completed.with_context(|| format!("no count in {state}"))?;
@@ -205,9 +205,9 @@ fn setting(name: &str) -> Option<u64> {
 }
 
 /// SplitMix64 (Steele, Lea and Flood, 2014).
-pub(crate) struct Dice(pub(crate) u64);
+pub(crate) struct Rng(pub(crate) u64);
 
-impl Dice {
+impl Rng {
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -222,7 +222,7 @@ async fn random_server_kills_lose_and_duplicate_nothing() -> Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos() as u64;
     let seed = setting("CRASH_SEED").unwrap_or(now);
     println!("CRASH_SEED={seed}");
-    let mut dice = Dice(seed);
+    let mut rng = Rng(seed);
     let mut cluster = Cluster::start_with(|setup| setup.env("RECLAIM_SEC", "1")).await?;
     let base = cluster.server.base().to_owned();
     let tabs = cluster.join_two().await?;
@@ -249,22 +249,22 @@ async fn random_server_kills_lose_and_duplicate_nothing() -> Result<()> {
     for round in 0..setting("CRASH_KILLS").unwrap_or(KILLS) {
         let api = cluster.api();
         for reduction in REDUCTIONS {
-            jobs.push(Known::submit(&api, round, reduction)?);
+            jobs.push(SubmittedJob::submit(&api, round, reduction)?);
         }
-        tokio::time::sleep(Duration::from_millis(dice.below(MAX_LIFE_MS))).await;
-        if dice.below(FREEZE_ONE_IN) == 0 {
-            let time = Duration::from_millis(dice.below(MAX_FREEZE_MS));
+        tokio::time::sleep(Duration::from_millis(rng.below(MAX_LIFE_MS))).await;
+        if rng.below(FREEZE_ONE_IN) == 0 {
+            let time = Duration::from_millis(rng.below(MAX_FREEZE_MS));
             tokio::task::block_in_place(|| cluster.server.freeze(time))?;
-            tokio::time::sleep(Duration::from_millis(dice.below(MAX_LIFE_MS))).await;
+            tokio::time::sleep(Duration::from_millis(rng.below(MAX_LIFE_MS))).await;
         }
         let recent = jobs.len().saturating_sub(2 * REDUCTIONS.len());
         for job in &mut jobs[recent..] {
-            job.look(&api)?;
+            job.check_progress(&api)?;
         }
         cluster.server.kill()?;
         cluster.server.start_again()?;
         for job in &mut jobs[recent..] {
-            job.look(&api)?;
+            job.check_progress(&api)?;
         }
     }
 

@@ -112,9 +112,9 @@ async fn job_view_shows_shard_map_workers_and_errors() -> Result<()> {
     assert_eq!(texts(&page, "#job-workers li").await?.len(), 2);
 
     // Click the first cell, then move seven cells with the arrow key.
-    let place = "(it => [it.left + 3, it.top + 3])(document.querySelector('#shard-map').getBoundingClientRect())";
-    let place: [f64; 2] = serde_json::from_value(page.evaluate(place).await?)?;
-    page.click_at(place[0], place[1]).await?;
+    let position = "(it => [it.left + 3, it.top + 3])(document.querySelector('#shard-map').getBoundingClientRect())";
+    let position: [f64; 2] = serde_json::from_value(page.evaluate(position).await?)?;
+    page.click_at(position[0], position[1]).await?;
     shows(&page, "#shard-told", "Shard 0 done by ").await?;
     for _ in 0..7 {
         page.evaluate(

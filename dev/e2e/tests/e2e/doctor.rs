@@ -32,36 +32,36 @@ fn serve(change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Served> {
 
 /// The exit code and output of `cluster doctor`.
 #[derive(Debug)]
-struct Told {
+struct Report {
     code: Option<i32>,
     stdout: String,
 }
 
 /// Runs `cluster doctor` in an empty directory.
-fn ask(host: &str, arguments: &[&str]) -> Result<Told> {
-    ask_with(host, arguments, &[])
+fn doctor(host: &str, arguments: &[&str]) -> Result<Report> {
+    doctor_with(host, arguments, &[])
 }
 
 /// Runs `cluster doctor` with extra environment variables.
-fn ask_with(host: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Result<Told> {
-    let folder = TempDir::new()?;
+fn doctor_with(host: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Result<Report> {
+    let directory = TempDir::new()?;
     let output = Command::new(artifacts::program("cluster")?)
         .args(["doctor", "--host", host])
         .args(arguments)
         .env_clear()
         .env("CLIENT_API_KEY", KEY)
         .envs(environment.iter().copied())
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .stdin(Stdio::null())
         .output()?;
     assert_eq!(String::from_utf8(output.stderr)?, "");
-    Ok(Told {
+    Ok(Report {
         code: output.status.code(),
         stdout: String::from_utf8(output.stdout)?,
     })
 }
 
-impl Told {
+impl Report {
     /// Returns a check's verdict with its message, and its suggested fix (empty if none).
     #[track_caller]
     fn lines_of(&self, check: &str) -> (String, String) {
@@ -114,10 +114,10 @@ fn healthy_server_only_warns_about_missing_workers() -> Result<()> {
     let served = serve(|setup| setup.env("BASE_PATH", "/grid"))?;
     let host = served.server.base();
     let invite = served.server.api().invite_url()?;
-    let told = ask(host, &["--invite", &invite])?;
-    assert_eq!(told.code, Some(0), "{told:?}");
+    let report = doctor(host, &["--invite", &invite])?;
+    assert_eq!(report.code, Some(0), "{report:?}");
     let port = host.split([':', '/']).nth(4).unwrap();
-    let lines: Vec<String> = told
+    let lines: Vec<String> = report
         .stdout
         .lines()
         .map(|line| masked(line, &["answers in ", "its id ", "valid for "]))
@@ -159,9 +159,9 @@ fn masked(line: &str, before: &[&str]) -> String {
 #[test]
 fn findings_are_available_as_json() -> Result<()> {
     let served = serve(|setup| setup)?;
-    let told = ask(served.server.base(), &["--json", "--client-token", "wrong"])?;
-    assert_eq!(told.code, Some(1));
-    let json: serde_json::Value = serde_json::from_str(&told.stdout)?;
+    let report = doctor(served.server.base(), &["--json", "--client-token", "wrong"])?;
+    assert_eq!(report.code, Some(1));
+    let json: serde_json::Value = serde_json::from_str(&report.stdout)?;
     assert_eq!(
         (&json["ok"], &json["host"]),
         (&false.into(), &served.server.base().into())
@@ -186,16 +186,16 @@ fn missing_or_wrong_base_path_is_diagnosed() -> Result<()> {
     let based = serve(|setup| setup.env("BASE_PATH", "/grid"))?;
     let host = based.server.base();
     let root = host.trim_end_matches("/grid");
-    let told = ask(root, &[])?;
-    told.assert_fails(
+    let report = doctor(root, &[])?;
+    report.assert_fails(
         "server",
         &format!("{root} answers, but not below /"),
         &format!("--host {host}"),
     );
     let plain = serve(|setup| setup)?;
     let root = plain.server.base();
-    let told = ask(&format!("{root}/grid"), &[])?;
-    told.assert_fails(
+    let report = doctor(&format!("{root}/grid"), &[])?;
+    report.assert_fails(
         "server",
         &format!("{root} answers, but not below /grid/"),
         &format!("--host {root},"),
@@ -207,10 +207,10 @@ fn missing_or_wrong_base_path_is_diagnosed() -> Result<()> {
 fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "1"))?;
     let host = proxy::start(served.server.base(), good_proxy())?;
-    let none = ask(&host, &["--client-token", ""])?;
+    let none = doctor(&host, &["--client-token", ""])?;
     // An empty flag means no key, with no fallback to the environment.
     none.assert_fails("key", "there is none", "export CLIENT_API_KEY");
-    let wrong = ask(&host, &["--client-token", "wrong"])?;
+    let wrong = doctor(&host, &["--client-token", "wrong"])?;
     wrong.assert_fails(
         "key",
         "the server does not accept it",
@@ -219,7 +219,7 @@ fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
     let secrets = served.data.path().join("secrets.env");
     std::fs::write(&secrets, format!("CLIENT_API_KEY={KEY}\n"))?;
     let file = secrets.to_str().unwrap();
-    let other = ask(&host, &["--client-token", "wrong", "--env-file", file])?;
+    let other = doctor(&host, &["--client-token", "wrong", "--env-file", file])?;
     other.assert_fails(
         "key",
         &format!("the server does not accept it, and {file} has another"),
@@ -227,7 +227,7 @@ fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
     );
     let guesser = ApiClient::new(&host, "guess");
     while guesser.get("/api/auth/check")?.status != 429 {}
-    let throttled = ask(&host, &[])?;
+    let throttled = doctor(&host, &[])?;
     throttled.assert_fails(
         "key",
         "this address has sent too many wrong keys (status 429)",
@@ -240,8 +240,8 @@ fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
 fn rate_limited_address_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup.env("TRUST_PROXY", "1").env("API_RATE_LIMIT_MAX", "1"))?;
     let host = proxy::start(served.server.base(), good_proxy())?;
-    let told = ask(&host, &[])?;
-    told.assert_fails(
+    let report = doctor(&host, &[])?;
+    report.assert_fails(
         "key",
         "this address is rate limited (status 429)",
         "API_RATE_LIMIT_MAX",
@@ -253,8 +253,8 @@ fn rate_limited_address_is_diagnosed() -> Result<()> {
 fn stripped_authorization_header_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup)?;
     let rules = Rules::of_requests(|head| head.remove("Authorization"));
-    let told = ask(&proxy::start(served.server.base(), rules)?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(served.server.base(), rules)?, &[])?;
+    report.assert_fails(
         "key",
         "the key is good, but the Authorization header does not arrive as it was sent",
         "pass Authorization on",
@@ -265,10 +265,10 @@ fn stripped_authorization_header_is_diagnosed() -> Result<()> {
 #[test]
 fn clock_skew_is_attributed_to_proxy_or_server() -> Result<()> {
     let served = serve(|setup| setup)?;
-    let dated = Rules::of_answers(|head, _| head.set("Date", "Thu, 01 Jan 2015 00:00:00 GMT"));
-    let told = ask(&proxy::start(served.server.base(), dated)?, &[])?;
-    assert_eq!(told.code, Some(0), "{told:?}");
-    let (line, fix) = told.lines_of("clock");
+    let dated = Rules::of_responses(|head, _| head.set("Date", "Thu, 01 Jan 2015 00:00:00 GMT"));
+    let report = doctor(&proxy::start(served.server.base(), dated)?, &[])?;
+    assert_eq!(report.code, Some(0), "{report:?}");
+    let (line, fix) = report.lines_of("clock");
     assert!(
         line.starts_with("warn the server's agrees with this one, but its responses are dated "),
         "{line}"
@@ -276,7 +276,7 @@ fn clock_skew_is_attributed_to_proxy_or_server() -> Result<()> {
     assert!(line.ends_with(" h behind it"), "{line}");
     assert_eq!(fix, "set the clock of the proxy in front (NTP)");
 
-    let late = Rules::of_answers(|_, body| {
+    let late = Rules::of_responses(|_, body| {
         if let Ok(mut health) = serde_json::from_slice::<serde_json::Value>(body)
             && health["now"].is_string()
         {
@@ -284,15 +284,15 @@ fn clock_skew_is_attributed_to_proxy_or_server() -> Result<()> {
             *body = health.to_string().into_bytes();
         }
     });
-    let told = ask(&proxy::start(served.server.base(), late)?, &[])?;
-    assert_eq!(told.code, Some(1), "{told:?}");
-    let (line, fix) = told.lines_of("clock");
+    let report = doctor(&proxy::start(served.server.base(), late)?, &[])?;
+    assert_eq!(report.code, Some(1), "{report:?}");
+    let (line, fix) = report.lines_of("clock");
     assert!(
         line.ends_with(" h behind this one: invites seem to expire too early or too late"),
         "{line}"
     );
     assert!(fix.contains("the server's machine"), "{fix}");
-    assert_eq!(told.failed().len(), 1, "{told:?}");
+    assert_eq!(report.failed().len(), 1, "{report:?}");
     Ok(())
 }
 
@@ -300,11 +300,11 @@ fn clock_skew_is_attributed_to_proxy_or_server() -> Result<()> {
 fn redirect_login_web_page_and_502_are_distinguished() -> Result<()> {
     let served = serve(|setup| setup)?;
     let base = served.server.base();
-    let through = |answer: &'static str| -> Result<(String, Told)> {
-        let rules = Rules::answering(move |_| Some(answer.to_owned()));
+    let through = |response: &'static str| -> Result<(String, Report)> {
+        let rules = Rules::responding(move |_| Some(response.to_owned()));
         let host = proxy::start(base, rules)?;
-        let told = ask(&host, &[])?;
-        Ok((host, told))
+        let report = doctor(&host, &[])?;
+        Ok((host, report))
     };
     let (_, page) = through(
         "HTTP/1.1 200 OK\r\ncontent-type: text/html\r\nconnection: close\r\n\r\n\
@@ -353,8 +353,8 @@ fn https_redirect_suggests_the_https_host() -> Result<()> {
         ..Rules::none()
     };
     let host = proxy::start(served.server.base(), rules)?;
-    let told = ask(&host, &[])?;
-    told.assert_fails(
+    let report = doctor(&host, &[])?;
+    report.assert_fails(
         "server",
         "plain http is redirected to https",
         &format!("--host {}", host.replacen("http", "https", 1)),
@@ -369,15 +369,18 @@ fn stripped_upgrade_header_is_diagnosed() -> Result<()> {
         head.remove("Upgrade");
         head.set("Connection", "close");
     });
-    let told = ask(&proxy::start(served.server.base(), strips)?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(served.server.base(), strips)?, &[])?;
+    report.assert_fails(
         "websocket",
         "the handshake arrives as a plain request: Upgrade, Connection or Sec-WebSocket-Protocol is \
          lost on the way",
         "proxy_set_header Upgrade $http_upgrade",
     );
-    assert!(told.lines_of("origin").0.starts_with("skip"), "{told:?}");
-    assert_eq!(told.failed().len(), 1, "{told:?}");
+    assert!(
+        report.lines_of("origin").0.starts_with("skip"),
+        "{report:?}"
+    );
+    assert_eq!(report.failed().len(), 1, "{report:?}");
     Ok(())
 }
 
@@ -385,9 +388,9 @@ fn stripped_upgrade_header_is_diagnosed() -> Result<()> {
 fn websocket_broken_by_proxy_is_diagnosed() -> Result<()> {
     let served = serve(|setup| setup)?;
     let base = served.server.base();
-    let nameless = Rules::of_answers(|head, _| head.remove("Sec-WebSocket-Protocol"));
-    let told = ask(&proxy::start(base, nameless)?, &[])?;
-    told.assert_fails(
+    let nameless = Rules::of_responses(|head, _| head.remove("Sec-WebSocket-Protocol"));
+    let report = doctor(&proxy::start(base, nameless)?, &[])?;
+    report.assert_fails(
         "websocket",
         "it opens, but without the subprotocol cluster.v1",
         "Sec-WebSocket-Protocol",
@@ -396,20 +399,20 @@ fn websocket_broken_by_proxy_is_diagnosed() -> Result<()> {
         passes_frames: false,
         ..Rules::none()
     };
-    let told = ask(&proxy::start(base, mute)?, &[])?;
-    assert_eq!(told.code, Some(1), "{told:?}");
-    let (line, fix) = told.lines_of("websocket");
+    let report = doctor(&proxy::start(base, mute)?, &[])?;
+    assert_eq!(report.code, Some(1), "{report:?}");
+    let (line, fix) = report.lines_of("websocket");
     assert!(
         line.starts_with("fail it opens, but what is sent does not come back"),
         "{line}"
     );
     assert!(fix.contains("in both directions"), "{fix}");
-    let page = Rules::answering(|path| {
-        let answer = "HTTP/1.1 404 X\r\nconnection: close\r\n\r\n<html>nothing here</html>";
-        path.starts_with("/ws/").then(|| answer.to_owned())
+    let page = Rules::responding(|path| {
+        let response = "HTTP/1.1 404 X\r\nconnection: close\r\n\r\n<html>nothing here</html>";
+        path.starts_with("/ws/").then(|| response.to_owned())
     });
-    let told = ask(&proxy::start(base, page)?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(base, page)?, &[])?;
+    report.assert_fails(
         "websocket",
         "something other than the server answers the handshake, with status 404",
         "pass /ws/worker on",
@@ -422,29 +425,32 @@ fn rewritten_host_fails_only_origin_and_address_checks() -> Result<()> {
     let served = serve(|setup| setup)?;
     let rules = Rules::of_requests(|head| head.set("Host", "backend:8080"));
     let host = proxy::start(served.server.base(), rules)?;
-    let told = ask(&host, &[])?;
-    told.assert_fails(
+    let report = doctor(&host, &[])?;
+    report.assert_fails(
         "origin",
         &format!("the server rejects Origin {host} (403)"),
         &format!("ALLOWED_ORIGINS={host}"),
     );
-    told.assert_fails(
+    report.assert_fails(
         "address",
         &format!(
             "invites begin with http://backend:8080, which is not how clients reach it, {host}"
         ),
         "proxy_set_header Host $http_host",
     );
-    assert!(told.lines_of("websocket").0.starts_with("ok"), "{told:?}");
-    assert_eq!(told.failed().len(), 2, "{told:?}");
+    assert!(
+        report.lines_of("websocket").0.starts_with("ok"),
+        "{report:?}"
+    );
+    assert_eq!(report.failed().len(), 2, "{report:?}");
     Ok(())
 }
 
 #[test]
 fn trust_proxy_misconfigurations_are_diagnosed() -> Result<()> {
     let distrustful = serve(|setup| setup)?;
-    let told = ask(&proxy::start(distrustful.server.base(), good_proxy())?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(distrustful.server.base(), good_proxy())?, &[])?;
+    report.assert_fails(
         "proxy",
         "a proxy at 127.0.0.1 says that it serves 198.51.100.4, but is not trusted: all its clients \
          count as 127.0.0.1, which is exempt from rate limits",
@@ -452,36 +458,36 @@ fn trust_proxy_misconfigurations_are_diagnosed() -> Result<()> {
     );
     let trusting = serve(|setup| setup.env("TRUST_PROXY", "1"))?;
     let base = trusting.server.base();
-    let told = ask(&proxy::start(base, good_proxy())?, &[])?;
-    told.assert_fine(
+    let report = doctor(&proxy::start(base, good_proxy())?, &[])?;
+    report.assert_fine(
         "proxy",
         "ok one proxy is in front of the server, which counts this machine as 198.51.100.4 and ignores forged X-Forwarded-For headers",
     );
     let parrot = Rules::of_requests(|head| head.set("Via", "1.1 parrot"));
-    let told = ask(&proxy::start(base, parrot)?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(base, parrot)?, &[])?;
+    report.assert_fails(
         "proxy",
         "the proxy at 127.0.0.1 passes X-Forwarded-For on unchanged, and the server trusts it: \
          any client can spoof its address",
         "$proxy_add_x_forwarded_for",
     );
     let silent = Rules::of_requests(|head| head.remove("X-Forwarded-For"));
-    let told = ask(&proxy::start(base, silent)?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(base, silent)?, &[])?;
+    report.assert_fails(
         "proxy",
         "a proxy at 127.0.0.1 does not forward the client address: all its clients count as 127.0.0.1",
         "$proxy_add_x_forwarded_for",
     );
     let second = Rules::of_requests(|head| head.append("X-Forwarded-For", "192.0.2.9"));
     let inner = proxy::start(base, second)?;
-    let told = ask(&proxy::start(&inner, good_proxy())?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(&inner, good_proxy())?, &[])?;
+    report.assert_fails(
         "proxy",
         "2 proxies are chained, but only one is trusted: all clients count as 192.0.2.9, which is the \
          outer one",
         "set TRUST_PROXY=127.0.0.1,192.0.2.9",
     );
-    let direct = ask(base, &[])?;
+    let direct = doctor(base, &[])?;
     assert_eq!(direct.code, Some(0), "{direct:?}");
     let (line, fix) = direct.lines_of("proxy");
     assert!(
@@ -499,14 +505,14 @@ fn trusted_proxy_networks_are_checked_per_hop() -> Result<()> {
         head.append("X-Forwarded-For", CLIENT);
         head.append("X-Forwarded-For", "192.0.2.9");
     });
-    let told = ask(&proxy::start(served.server.base(), row)?, &[])?;
-    told.assert_fine(
+    let report = doctor(&proxy::start(served.server.base(), row)?, &[])?;
+    report.assert_fine(
         "proxy",
         "ok 2 proxies are in front of the server, which counts this machine as 198.51.100.4 and ignores forged X-Forwarded-For headers",
     );
     let elsewhere = serve(|setup| setup.env("TRUST_PROXY", "10.0.0.0/8"))?;
-    let told = ask(&proxy::start(elsewhere.server.base(), good_proxy())?, &[])?;
-    told.assert_fails(
+    let report = doctor(&proxy::start(elsewhere.server.base(), good_proxy())?, &[])?;
+    report.assert_fails(
         "proxy",
         "the proxy at 127.0.0.1 is in none of the networks of TRUST_PROXY",
         "add 127.0.0.1 to TRUST_PROXY",
@@ -519,18 +525,18 @@ fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
     let [ours, other] = [serve(|setup| setup)?, serve(|setup| setup)?];
     let host = ours.server.base();
     let own = ours.data.path().join("secrets.env");
-    let told = ask(host, &["--env-file", own.to_str().unwrap()])?;
-    assert_eq!(told.code, Some(0), "{told:?}");
-    let (line, _) = told.lines_of("signing key");
+    let report = doctor(host, &["--env-file", own.to_str().unwrap()])?;
+    assert_eq!(report.code, Some(0), "{report:?}");
+    let (line, _) = report.lines_of("signing key");
     assert!(
         line.ends_with(&format!("and {} has the same key", own.display())),
         "{line}"
     );
 
     let foreign = other.data.path().join("secrets.env");
-    let told = ask(host, &["--env-file", foreign.to_str().unwrap()])?;
-    assert_eq!(told.code, Some(1), "{told:?}");
-    let (line, fix) = told.lines_of("signing key");
+    let report = doctor(host, &["--env-file", foreign.to_str().unwrap()])?;
+    assert_eq!(report.code, Some(1), "{report:?}");
+    let (line, fix) = report.lines_of("signing key");
     assert!(line.starts_with("fail the server signs with "), "{line}");
     assert!(
         line.ends_with(&format!("which is not the key in {}", foreign.display())),
@@ -542,18 +548,18 @@ fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
     );
 
     let invite = other.server.api().invite_url()?;
-    let told = ask(host, &["--invite", &invite])?;
-    assert_eq!(told.code, Some(1), "{told:?}");
-    let (line, _) = told.lines_of("invite");
+    let report = doctor(host, &["--invite", &invite])?;
+    assert_eq!(report.code, Some(1), "{report:?}");
+    let (line, _) = report.lines_of("invite");
     assert!(line.starts_with("fail it names the signing key "), "{line}");
     assert!(line.ends_with("workers refuse that"), "{line}");
     let replaced = ours.server.api().invite_url()?;
     ours.server.api().invite()?;
-    let told = ask(host, &["--invite", &replaced])?;
-    told.assert_fails("invite", "it was replaced by a newer one", "cluster invite");
+    let report = doctor(host, &["--invite", &replaced])?;
+    report.assert_fails("invite", "it was replaced by a newer one", "cluster invite");
     let gone = format!("{host}/j/zzzzzzz");
-    let told = ask(host, &["--invite", &gone])?;
-    told.assert_fails(
+    let report = doctor(host, &["--invite", &gone])?;
+    report.assert_fails(
         "invite",
         "the server does not know this link",
         "cluster invite",

@@ -183,21 +183,21 @@ async fn equivalent_commands_shown_by_the_dashboard_work() -> Result<()> {
     page.wait_until("document.querySelector('#commands pre')?.innerText.includes('--units 50')")
         .await?;
     let shown = texts(&page, "#commands pre").await?;
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let program = artifacts::program("cluster")?;
     let programs = program.parent().context("a folder")?.display().to_string();
     let path = format!("{programs}:{}", std::env::var("PATH")?);
-    for (command, answer) in shown.iter().zip(["100", "jobId"]) {
+    for (command, expected) in shown.iter().zip(["100", "jobId"]) {
         let ran = Command::new("bash")
             .args(["-euc", command])
             .env("CLIENT_API_KEY", KEY)
             .env("PATH", &path)
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .output()?;
-        let said = String::from_utf8_lossy(&ran.stdout);
+        let output = String::from_utf8_lossy(&ran.stdout);
         assert!(
-            ran.status.success() && said.contains(answer),
-            "{command}\n{said}{}",
+            ran.status.success() && output.contains(expected),
+            "{command}\n{output}{}",
             String::from_utf8_lossy(&ran.stderr)
         );
     }

@@ -19,7 +19,7 @@ const WARM_UP: usize = 3;
 const SHARDS: u64 = 400;
 const ASLEEP: Duration = Duration::from_millis(1_500);
 /// The time that a device needs to detect a silently dropped connection.
-const UNTIL_SILENCE_TELLS: Duration = Duration::from_secs(110);
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(110);
 
 /// A disruption during a sharded job.
 #[derive(Debug, Clone, Copy)]
@@ -59,14 +59,14 @@ const EVENTS: [Event; 13] = [
 /// A page's memory use after garbage collection: bytes of JavaScript heap and runtime memory, and counts of DOM nodes
 /// and listeners.
 #[derive(Debug, Clone, Copy)]
-struct Held {
+struct MemoryUse {
     heap: f64,
     runtime: f64,
     nodes: f64,
     listeners: f64,
 }
 
-impl Held {
+impl MemoryUse {
     async fn by(page: &Page) -> Result<Self> {
         page.call("Performance.enable", json!({})).await?;
         page.call("HeapProfiler.collectGarbage", json!({})).await?;
@@ -125,24 +125,24 @@ async fn unattended_tabs_lose_no_results_and_leak_no_memory() -> Result<()> {
     .await?;
     let cable = Cable::to(cluster.server.base()).await?;
     let tabs = join_two(&cluster, &cable).await?;
-    let mut measure = None;
+    let mut baseline = None;
     let mut round = 0;
     while round < events + WARM_UP || started.elapsed() < Duration::from_secs(seconds) {
         if round == WARM_UP {
-            measure = Some(Held::by(tabs[1].page()).await?);
+            baseline = Some(MemoryUse::by(tabs[1].page()).await?);
         }
         let event = EVENTS[round % events];
         let result = play(&mut cluster, &cable, &tabs, round as u64, event).await;
         result.with_context(|| format!("round {round}, {event:?}"))?;
         round += 1;
     }
-    let measure = measure.expect("there are more rounds than those to warm up");
-    let end = Held::by(tabs[1].page()).await?;
+    let baseline = baseline.expect("there are more rounds than those to warm up");
+    let end = MemoryUse::by(tabs[1].page()).await?;
     println!(
-        "{round} rounds in {:?}: {measure:?} to {end:?}",
+        "{round} rounds in {:?}: {baseline:?} to {end:?}",
         started.elapsed()
     );
-    measure.check_growth(end)?;
+    baseline.check_growth(end)?;
     for tab in &tabs {
         tab.check_console(AWAY)?;
     }
@@ -174,7 +174,7 @@ async fn play(
         Event::DeviceSleeps => tokio::task::block_in_place(|| cluster.browser.sleep(ASLEEP))?,
         Event::NetworkAway => away(cable, ASLEEP, Old::GoOn).await,
         Event::NetworkChanges => away(cable, ASLEEP, Old::LeftByDevices).await,
-        Event::NetworkForgets => away(cable, UNTIL_SILENCE_TELLS, Old::Forgotten).await,
+        Event::NetworkForgets => away(cable, SILENCE_TIMEOUT, Old::Forgotten).await,
         Event::ServerStalls => tokio::task::block_in_place(|| cluster.server.freeze(ASLEEP))?,
         Event::ServerDies => {
             cluster.server.kill()?;

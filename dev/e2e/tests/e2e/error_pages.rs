@@ -22,7 +22,7 @@ use crate::hostile_server::HostileServer;
 use crate::layers::copy;
 
 /// The expected content of an error page.
-struct Wall {
+struct ErrorPage {
     headline: &'static str,
     explanation: &'static str,
     /// Whether the page has a field for another invite.
@@ -31,8 +31,8 @@ struct Wall {
     again: &'static str,
 }
 
-const fn dead_invite(explanation: &'static str) -> Wall {
-    Wall {
+const fn dead_invite(explanation: &'static str) -> ErrorPage {
+    ErrorPage {
         headline: "This invite does not work",
         explanation,
         asks_for_invite: true,
@@ -40,13 +40,16 @@ const fn dead_invite(explanation: &'static str) -> Wall {
     }
 }
 
-async fn check(page: &Page, state: &str, wall: &Wall) -> Result<()> {
+async fn check(page: &Page, state: &str, error_page: &ErrorPage) -> Result<()> {
     let is_there = format!("document.body.dataset.state === '{state}'");
     page.wait_until_within(LIMIT, &is_there).await?;
     let text = async |id: &str| page.text(id).await;
-    assert_eq!(text("#headline").await?, wall.headline);
+    assert_eq!(text("#headline").await?, error_page.headline);
     let explanation = text("#explanation").await?;
-    ensure!(explanation.contains(wall.explanation), "{explanation}");
+    ensure!(
+        explanation.contains(error_page.explanation),
+        "{explanation}"
+    );
     let shown = page
         .evaluate(
             "['#invite', '#again', '#start', '#leave'].map(id => \
@@ -56,8 +59,8 @@ async fn check(page: &Page, state: &str, wall: &Wall) -> Result<()> {
         .await?;
     let can_leave = state == "connecting";
     let expected = json!([
-        wall.asks_for_invite,
-        !wall.again.is_empty(),
+        error_page.asks_for_invite,
+        !error_page.again.is_empty(),
         false,
         can_leave
     ]);
@@ -65,15 +68,15 @@ async fn check(page: &Page, state: &str, wall: &Wall) -> Result<()> {
         shown, expected,
         "invite, again, start, leave: {explanation}"
     );
-    assert_eq!(page.text("#again").await?, wall.again);
-    let strangers = "performance.getEntriesByType('resource').map(it => it.name)\
+    assert_eq!(page.text("#again").await?, error_page.again);
+    let third_party = "performance.getEntriesByType('resource').map(it => it.name)\
                      .filter(it => new URL(it).origin !== location.origin)";
-    assert_eq!(page.evaluate(strangers).await?, json!([]));
-    accessibility::check(page, wall.headline).await
+    assert_eq!(page.evaluate(third_party).await?, json!([]));
+    accessibility::check(page, error_page.headline).await
 }
 
-const fn old(lacks: &'static str) -> Wall {
-    Wall {
+const fn old(lacks: &'static str) -> ErrorPage {
+    ErrorPage {
         headline: "This browser is too old",
         explanation: lacks,
         asks_for_invite: false,
@@ -134,7 +137,7 @@ async fn invalid_invite_shows_its_reason_before_consent() -> Result<()> {
         .browser
         .open_isolated(&format!("{base}/worker"))
         .await?;
-    let nothing = Wall {
+    let nothing = ErrorPage {
         headline: "An invite is needed",
         ..dead_invite("needs an invite")
     };
@@ -156,12 +159,12 @@ async fn invalid_invite_shows_its_reason_before_consent() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     let cluster = cluster().await?;
-    let order = async |what: &str| -> Result<()> {
+    let action = async |what: &str| -> Result<()> {
         let workers = cluster.api().joined(1, LIMIT).await?;
         let id = text(&workers["workers"][0], "workerId")?;
         let path = format!("/api/workers/{id}/{what}");
-        let answer = cluster.api().post(&path, &json!({}))?;
-        ensure!(answer.status == 200, "{answer:?}");
+        let response = cluster.api().post(&path, &json!({}))?;
+        ensure!(response.status == 200, "{response:?}");
         Ok(())
     };
     let tab = cluster.join().await?;
@@ -170,8 +173,8 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     returning
         .wait_until("document.body.dataset.state === 'ready'")
         .await?;
-    order("disconnect").await?;
-    let disconnected = Wall {
+    action("disconnect").await?;
+    let disconnected = ErrorPage {
         headline: "Disconnected",
         ..dead_invite("has disconnected this device")
     };
@@ -181,7 +184,7 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     returning.reload().await?;
     check(&returning, "blocked", &dead_invite("No invite matches")).await?;
     returning.goto(&worker).await?;
-    let over = Wall {
+    let over = ErrorPage {
         headline: "A new invite is needed",
         ..dead_invite("no longer knows this device")
     };
@@ -190,8 +193,8 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     tab.close().await?;
 
     let tab = cluster.join().await?;
-    order("ban").await?;
-    let banned = Wall {
+    action("ban").await?;
+    let banned = ErrorPage {
         headline: "This device is banned",
         explanation: "the operator can lift the ban",
         asks_for_invite: false,
@@ -218,7 +221,7 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
     cluster
         .api()
         .run_js(&sharded("return {hits: 1, samples: 1}", 10, 1))?;
-    let changed = Wall {
+    let changed = ErrorPage {
         headline: "Stopped: the key has changed",
         explanation: "signs with a different key",
         asks_for_invite: false,
@@ -227,7 +230,7 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
     check(tab.page(), "blocked", &changed).await?;
     assert!(tab.done_count().await? == 0, "no shard was run");
     // After a reload, the page sees that the invite names a different key.
-    let other = Wall {
+    let other = ErrorPage {
         headline: "Do not continue here",
         again: "",
         ..changed
@@ -279,14 +282,14 @@ async fn unsupported_browser_is_told_why() -> Result<()> {
         page.check_console(&[])?;
         page.close().await?;
     }
-    for (off, wall) in [
+    for (off, error_page) in [
         (
             "delete globalThis.WebAssembly; delete globalThis.structuredClone",
             old("a WebAssembly that is recent enough"),
         ),
         (
             "delete globalThis.WebAssembly",
-            Wall {
+            ErrorPage {
                 headline: "WebAssembly is switched off",
                 ..old("Lockdown Mode")
             },
@@ -295,13 +298,13 @@ async fn unsupported_browser_is_told_why() -> Result<()> {
         let page = cluster.browser.open_isolated("about:blank").await?;
         page.run_before_load(off).await?;
         page.goto(&invite).await?;
-        check(&page, "blocked", &wall).await?;
+        check(&page, "blocked", &error_page).await?;
         page.close().await?;
     }
     let without_policy = HostileServer::start_with(cluster.server.base(), |_| None).await?;
     let invite = without_policy.invite_url();
     let page = cluster.browser.open_isolated(&invite).await?;
-    let leaks = Wall {
+    let leaks = ErrorPage {
         headline: "This browser cannot take part",
         explanation: "could reach the network",
         asks_for_invite: false,
@@ -320,7 +323,7 @@ async fn incomplete_page_load_offers_a_reload() -> Result<()> {
             .await
     };
     page.call("Network.enable", json!({})).await?;
-    let broken = Wall {
+    let broken = ErrorPage {
         headline: "Something broke",
         explanation: "did not load completely",
         asks_for_invite: false,
@@ -371,7 +374,7 @@ async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String
                 let (mut from_server, mut to_server) =
                     TcpStream::connect(server).await?.into_split();
                 let (mut from_device, mut to_device) = device.into_split();
-                let answers = tokio::io::copy(&mut from_server, &mut to_device);
+                let responses = tokio::io::copy(&mut from_server, &mut to_device);
                 let requests = async {
                     let mut bytes = vec![0; 1 << 16];
                     loop {
@@ -384,7 +387,7 @@ async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String
                     }
                 };
                 tokio::select! {
-                    _ = answers => {}
+                    _ = responses => {}
                     _ = requests => {}
                 }
                 anyhow::Ok(())
@@ -427,9 +430,9 @@ async fn blocked_transports_are_distinguished_from_server_outage() -> Result<()>
     let cluster = cluster().await?;
     let tab = behind_filter(&cluster, &[SOCKET, FRAMES]).await?;
     tab.page().click("#start").await?;
-    let is_told = "document.querySelector('#explanation').textContent.includes('(WebSocket)')";
-    tab.page().wait_until(is_told).await?;
-    let filtered = Wall {
+    let is_shown = "document.querySelector('#explanation').textContent.includes('(WebSocket)')";
+    tab.page().wait_until(is_shown).await?;
+    let filtered = ErrorPage {
         headline: "Connecting",
         explanation: "Try another network or browser",
         asks_for_invite: false,
@@ -460,11 +463,11 @@ async fn full_cluster_is_shown_and_join_retries_automatically() -> Result<()> {
     });
     tab.page().click("#start").await?;
     let page = tab.page();
-    let is_told = "document.querySelector('#headline').textContent === 'This cluster is full'";
-    page.wait_until(is_told).await?;
+    let is_shown = "document.querySelector('#headline').textContent === 'This cluster is full'";
+    page.wait_until(is_shown).await?;
     let counts_down = "document.querySelector('#countdown').textContent.startsWith('Next try in')";
     page.wait_until(counts_down).await?;
-    let full = Wall {
+    let full = ErrorPage {
         headline: "This cluster is full",
         explanation: "try again by itself",
         asks_for_invite: false,

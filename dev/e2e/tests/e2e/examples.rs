@@ -11,10 +11,10 @@ use crate::command_line::{Ran, cluster};
 async fn readme_map_examples_work() -> Result<()> {
     let net = Cluster::start().await?;
     let tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let (scored, small) = (
-        folder.path().join("scored.csv"),
-        folder.path().join("small"),
+        directory.path().join("scored.csv"),
+        directory.path().join("small"),
     );
     let run = async |script: &str, input: &str, more: &[&str]| {
         let arguments = [&["map", script, "--input", input], more].concat();

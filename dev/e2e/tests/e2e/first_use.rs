@@ -41,7 +41,7 @@ async fn opened_url(page: &Page, count: usize) -> Result<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn dashboard_startup_failure_shows_its_cause() -> Result<()> {
     let cluster = Cluster::start().await?;
-    for (fault, heading) in [
+    for (sabotage, heading) in [
         (
             "delete globalThis.WebAssembly",
             "WebAssembly is switched off",
@@ -56,7 +56,7 @@ async fn dashboard_startup_failure_shows_its_cause() -> Result<()> {
             "The dashboard did not load",
         ),
     ] {
-        let page = open_dashboard(&cluster, fault).await?;
+        let page = open_dashboard(&cluster, sabotage).await?;
         page.wait_until("document.querySelector('#startup-error')?.checkVisibility()")
             .await?;
         assert_eq!(page.text("#startup-error h2").await?, heading);

@@ -142,7 +142,7 @@ async fn every_gallery_example_runs_unchanged() -> Result<()> {
 }
 
 /// The time limit from opening the dashboard to saving a picture. Most of it is spent starting two devices.
-const WAY: Duration = Duration::from_secs(90);
+const TIME_LIMIT: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_user_renders_and_saves_a_picture() -> Result<()> {
@@ -170,8 +170,8 @@ async fn new_user_renders_and_saves_a_picture() -> Result<()> {
     )
     .await?;
     let files = TempDir::new()?;
-    let folder = json!({"behavior": "allow", "downloadPath": files.path()});
-    page.call("Page.setDownloadBehavior", folder).await?;
+    let directory = json!({"behavior": "allow", "downloadPath": files.path()});
+    page.call("Page.setDownloadBehavior", directory).await?;
     page.click("#save-picture").await?;
     let picture = files
         .path()
@@ -180,8 +180,8 @@ async fn new_user_renders_and_saves_a_picture() -> Result<()> {
         ensure!(begin.elapsed() < JOB_LIMIT, "no {}", picture.display());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    let way = begin.elapsed();
-    ensure!(way < WAY, "it took {way:?}");
+    let elapsed = begin.elapsed();
+    ensure!(elapsed < TIME_LIMIT, "it took {elapsed:?}");
     let bytes = std::fs::read(picture)?;
     assert!(bytes.starts_with(b"\x89PNG"));
     // Bytes 16 to 24 of a PNG are its width and height.

@@ -168,8 +168,8 @@ async fn unmetered_gpu_overrun_switches_the_gpu_off() -> Result<()> {
     let tab = net.offering_tab().await?;
     let page = tab.page();
     submit(&api, &job_code("endless.js")?, true)?;
-    let is_told = "document.querySelector('#gpu-overrun').checkVisibility()";
-    page.wait_until_within(JOB_LIMIT, is_told).await?;
+    let is_shown = "document.querySelector('#gpu-overrun').checkVisibility()";
+    page.wait_until_within(JOB_LIMIT, is_shown).await?;
     wait_for_note(page, "Switched off").await?;
     wait_for_offers(&api, 0).await?;
     let remembered = page.evaluate("localStorage.getItem('cluster_worker_gpu')");

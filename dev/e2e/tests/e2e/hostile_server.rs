@@ -40,7 +40,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 const MAX_FRAME: usize = 1 << 20;
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The content served for every hash that the test has not stored.
 const OTHER_CODE: &str = "return 'other code'";
@@ -151,13 +151,13 @@ impl HostileServer {
     /// Waits for a tab to connect, and sends it a welcome and the signed time.
     pub(crate) async fn accept(&mut self) -> Result<Tab<'_>> {
         let mut tab = self.greet().await?;
-        tab.tell_time(tab.hello.challenge).await?;
+        tab.send_time(tab.hello.challenge).await?;
         Ok(tab)
     }
 
     /// Like [`HostileServer::accept`], but does not send the time.
     pub(crate) async fn greet(&mut self) -> Result<Tab<'_>> {
-        let socket = tokio::time::timeout(ANSWER_LIMIT, self.sockets.recv()).await?;
+        let socket = tokio::time::timeout(RESPONSE_TIMEOUT, self.sockets.recv()).await?;
         let mut socket = socket.context("the server runs")?;
         let hello = loop {
             if let ToServer::Hello(hello) = receive(&mut socket).await? {
@@ -213,7 +213,7 @@ impl Tab<'_> {
         self.send(&ToWorker::Welcome(Box::new(welcome))).await
     }
 
-    pub(crate) async fn tell_time(&mut self, challenge: Nonce) -> Result<()> {
+    pub(crate) async fn send_time(&mut self, challenge: Nonce) -> Result<()> {
         let now = now();
         let signed = self.sealed(Leaf::Time(TimeLeaf { challenge, now }));
         self.send(&ToWorker::Time(Box::new(signed))).await
@@ -374,7 +374,7 @@ impl Tab<'_> {
     pub(crate) async fn next(&mut self) -> Result<ToServer> {
         loop {
             match receive(&mut self.socket).await? {
-                ToServer::Sync { challenge } => self.tell_time(challenge).await?,
+                ToServer::Sync { challenge } => self.send_time(challenge).await?,
                 ToServer::Beat { .. }
                 | ToServer::Credit { .. }
                 | ToServer::Slots { .. }
@@ -394,7 +394,7 @@ impl Tab<'_> {
 
 async fn receive(socket: &mut WebSocket) -> Result<ToServer> {
     loop {
-        let message = tokio::time::timeout(ANSWER_LIMIT, socket.recv())
+        let message = tokio::time::timeout(RESPONSE_TIMEOUT, socket.recv())
             .await
             .context("no message from the tab")?;
         match message.context("the tab hung up")?? {

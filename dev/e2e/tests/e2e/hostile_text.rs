@@ -33,7 +33,7 @@ const TEXTS: [&str; 11] = [
     "WWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWWW",
 ];
 /// Control and bidi characters that would move the cursor, change colours or reverse text in a terminal.
-const STEERING: [char; 6] = ['\u{1b}', '\u{9b}', '\u{7}', '\0', '\u{202e}', '\u{2066}'];
+const CONTROL_CHARS: [char; 6] = ['\u{1b}', '\u{9b}', '\u{7}', '\0', '\u{202e}', '\u{2066}'];
 
 /// A script that reports executed payloads, injected elements, an injected `<base>`, and horizontal overflow.
 const HARM: &str = "[window.hit ?? null, \
@@ -64,7 +64,7 @@ async fn is_unharmed(page: &Page, view: &str) -> Result<()> {
 
 /// Runs `cluster` with standard output on a pseudo-terminal, and returns all its output. Fails on control characters,
 /// or if a payload starts its own line on standard error.
-async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
+async fn checked_terminal_output(cluster: &Cluster, arguments: &[&str]) -> Result<String> {
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
     grantpt(&controller)?;
     unlockpt(&controller)?;
@@ -80,28 +80,28 @@ async fn shown_harmlessly(cluster: &Cluster, arguments: &[&str]) -> Result<Strin
     });
     let told = String::from_utf8(ran.await??.stderr)?;
     ensure!(!told.contains("\nSet-Cookie"), "{arguments:?}: {told:?}");
-    let said = String::from_utf8(shown.await?)? + &told;
-    ensure!(!said.contains(STEERING), "{arguments:?}: {said:?}");
-    Ok(said)
+    let output = String::from_utf8(shown.await?)? + &told;
+    ensure!(!output.contains(CONTROL_CHARS), "{arguments:?}: {output:?}");
+    Ok(output)
 }
 
 /// Sends an API request, and checks that no payload reached the response headers.
-fn answered_harmlessly(cluster: &Cluster, method: &str, path: &str) -> Result<sdk::Reply> {
+fn checked_response(cluster: &Cluster, method: &str, path: &str) -> Result<sdk::Reply> {
     let host = cluster.server.base().parse().ok().context("an address")?;
     let http = sdk::Http::new(host, &sdk::HttpOptions::default());
-    let answer = sdk::Client::with(http, KEY).ask(method.parse()?, path, None)?;
-    let headers = format!("{:?}", answer.headers).to_lowercase();
+    let response = sdk::Client::with(http, KEY).ask(method.parse()?, path, None)?;
+    let headers = format!("{:?}", response.headers).to_lowercase();
     for part in [MARK, "set-cookie", "owned", "hyperlink", "text/html"] {
         ensure!(!headers.contains(part), "{path}: {headers}");
     }
     ensure!(headers.contains("nosniff"), "{path}: {headers}");
-    Ok(answer)
+    Ok(response)
 }
 
 /// Checks that no payload is in the server's trace-level log.
 fn is_not_logged(cluster: &Cluster) -> Result<()> {
     let log = cluster.server.log();
-    let is_there = log.contains(MARK) || log.contains("Set-Cookie") || log.contains(STEERING);
+    let is_there = log.contains(MARK) || log.contains("Set-Cookie") || log.contains(CONTROL_CHARS);
     ensure!(!is_there, "{log}");
     Ok(())
 }
@@ -120,8 +120,8 @@ async fn odd_volunteer(cluster: &Cluster) -> Result<WorkerTab> {
 
 /// Returns one job per payload, which appears in its name, code, console output, and result or error.
 fn jobs() -> Vec<Value> {
-    let told = TEXTS.iter().enumerate().map(|(place, text)| {
-        let last = match place % 2 {
+    let told = TEXTS.iter().enumerate().map(|(index, text)| {
+        let last = match index % 2 {
             0 => "return {[args]: args, list: [args]}",
             _ => "throw new Error(args)",
         };
@@ -211,9 +211,9 @@ async fn hostile_text_is_inert_in_pages_exports_and_terminal() -> Result<()> {
 
         for arguments in [&["jobs"][..], &["jobs", "--status", "done"], &["watch", id]] {
             let ran = command(&cluster.server, arguments).await?;
-            let said = ran.stdout + &ran.stderr;
-            let steered = said.chars().find(|it| STEERING.contains(it));
-            ensure!(steered.is_none(), "{arguments:?} with {text:?}: {said:?}");
+            let output = ran.stdout + &ran.stderr;
+            let steered = output.chars().find(|it| CONTROL_CHARS.contains(it));
+            ensure!(steered.is_none(), "{arguments:?} with {text:?}: {output:?}");
         }
     }
     is_not_logged(&cluster)?;

@@ -52,8 +52,8 @@ async fn instances_are_fresh_in_chromium() -> Result<()> {
 async fn no_shard_finds_traces(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let [program, note] = ["traces.wasm", "note"].map(|name| folder.path().join(name));
+    let directory = tempfile::tempdir()?;
+    let [program, note] = ["traces.wasm", "note"].map(|name| directory.path().join(name));
     fs::write(&note, "is opened and not closed")?;
     let note = ["--file", note.to_str().context("UTF-8")?];
     let items = "0\n0\n1\n0\n0\n1\n0\n0\n0\n0\n0\n0";

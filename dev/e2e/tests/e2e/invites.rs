@@ -32,10 +32,10 @@ fn redirect(url: &str) -> Result<(u16, String)> {
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0);
-    let answer = ureq::Agent::from(config.build()).get(url).call()?;
-    let target = answer.headers().get("location");
+    let response = ureq::Agent::from(config.build()).get(url).call()?;
+    let target = response.headers().get("location");
     let target = target.map_or(Ok(""), |target| target.to_str())?;
-    Ok((answer.status().as_u16(), target.to_owned()))
+    Ok((response.status().as_u16(), target.to_owned()))
 }
 
 #[tokio::test(flavor = "multi_thread")]

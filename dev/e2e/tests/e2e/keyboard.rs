@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::Page;
 
 /// Enough Tab presses to pass every focusable element on a page.
-const MOST_STOPS: usize = 70;
+const MAX_TAB_STOPS: usize = 70;
 /// The Control modifier bit of `Input.dispatchKeyEvent`.
 const CONTROL: u8 = 2;
 
@@ -52,7 +52,7 @@ pub(crate) async fn type_text(page: &Page, text: &str) -> Result<()> {
 pub(crate) async fn reach(page: &Page, selector: &str) -> Result<()> {
     let is_there = format!("document.activeElement.matches({})", json!(selector));
     let is_seen = format!("{is_there} && document.activeElement.matches(':focus-visible')");
-    for _ in 0..MOST_STOPS {
+    for _ in 0..MAX_TAB_STOPS {
         press(page, "Tab").await?;
         if page.evaluate(&is_seen).await? == json!(true) {
             return Ok(());

@@ -85,8 +85,8 @@ async fn python_runs_in_webkit() -> Result<()> {
 async fn python(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let script = folder.path().join("program.py");
+    let directory = tempfile::tempdir()?;
+    let script = directory.path().join("program.py");
     for (code, items, expected) in PYTHON {
         fs::write(&script, code)?;
         let outcomes = map(&net, &script, items, &["--arg", "n=7"]).await?;
@@ -122,8 +122,8 @@ async fn wasm_programs_run_and_invalid_modules_get_clear_errors() -> Result<()> 
     let words = "the variable n is missing: give it as --arg n=12";
     assert!(queens.stderr.contains(words), "{}", queens.stderr);
 
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("program.wasm");
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("program.wasm");
     for (bytes, words) in [
         (
             &b"\0asm\x0d\0\x01\0"[..],
@@ -172,8 +172,8 @@ const CLOCKS: &str = r#"
 async fn deterministic_mode_gives_wasm_virtual_clocks() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("clocks.wasm");
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("clocks.wasm");
     fs::write(&file, wat::parse_str(CLOCKS)?)?;
     let program = file.to_str().context("UTF-8")?;
     // The second run reuses an executor whose clocks have already advanced.
@@ -193,7 +193,7 @@ async fn deterministic_mode_gives_wasm_virtual_clocks() -> Result<()> {
 }
 
 /// A module that prints a file's third and fourth bytes (`fd_pread`), its first byte (`fd_read`), and the final offset.
-const PLACES: &str = r#"
+const OFFSETS: &str = r#"
 (module
   (import "wasi_snapshot_preview1" "path_open"
     (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
@@ -228,13 +228,13 @@ async fn programs_read_their_files_in_webkit() -> Result<()> {
 async fn read_files(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let [program, letters] = ["places.wasm", "letters"].map(|name| folder.path().join(name));
-    fs::write(&program, wat::parse_str(PLACES)?)?;
+    let directory = tempfile::tempdir()?;
+    let [program, letters] = ["places.wasm", "letters"].map(|name| directory.path().join(name));
+    fs::write(&program, wat::parse_str(OFFSETS)?)?;
     fs::write(&letters, "abcdef")?;
     let file = ["--file", letters.to_str().context("UTF-8")?];
     assert_eq!(map(&net, &program, "1", &file).await?, [r#""cda1""#]);
-    let script = folder.path().join("text.js");
+    let script = directory.path().join("text.js");
     fs::write(&script, "return files.letters.text()")?;
     for saved in [
         &b"\xc3\xa4"[..],
@@ -360,9 +360,9 @@ async fn python_syntax_or_import_error_fails_the_job() -> Result<()> {
         ),
     ] {
         let run = json!({"language": "python", "code": code, "units": 9, "unitsPerShard": 1});
-        let answer = net.api().post("/api/jobs/run", &run)?;
-        ensure!(answer.status == 201, "{answer:?}");
-        let job = answer.body["jobId"].as_str().context("a job")?.to_owned();
+        let response = net.api().post("/api/jobs/run", &run)?;
+        ensure!(response.status == 201, "{response:?}");
+        let job = response.body["jobId"].as_str().context("a job")?.to_owned();
         let ended = net.api().ended(&job, JOB_LIMIT).await?;
         assert_eq!(ended["status"], "failed", "{ended}");
         let error = ended["error"].as_str().context("an error")?;

@@ -225,9 +225,9 @@ async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<
     let mut cases = cases.collect::<Result<VecDeque<_>>>()?;
     let served = Served::without_self_test(&layer.without)?;
     let mut range = Range::open(browser, served.server().await?).await?;
-    let faults = range.run(|| cases.pop_front()).await?;
-    let failed: BTreeSet<&str> = faults.keys().map(String::as_str).collect();
-    assert_eq!(failed, fails, "without the {}: {faults:#?}", layer.name);
+    let failures = range.run(|| cases.pop_front()).await?;
+    let failed: BTreeSet<&str> = failures.keys().map(String::as_str).collect();
+    assert_eq!(failed, fails, "without the {}: {failures:#?}", layer.name);
     Ok(())
 }
 

@@ -21,13 +21,13 @@ export default (item, job) => {
 ";
 
 /// Writes a customer table as a spreadsheet would export it.
-fn customers(folder: &Path, count: usize) -> Result<PathBuf> {
+fn customers(directory: &Path, count: usize) -> Result<PathBuf> {
     let mut text = String::from("id;zip;price;city\r\n");
     for id in 0..count {
         let city = if id % 1000 == 17 { "Nowhere" } else { "Köln" };
         write!(text, "{id};{:05};{};{city}\r\n", id % 99_999, id % 7)?;
     }
-    let file = folder.join("customers.csv");
+    let file = directory.join("customers.csv");
     fs::write(&file, text)?;
     Ok(file)
 }
@@ -42,9 +42,9 @@ async fn map_output_is_identical_after_server_and_tab_loss() -> Result<()> {
     let settings = |setup: ServerSetup| setup.env("RECLAIM_SEC", "1");
     let mut net = Cluster::start_with(settings).await?;
     let [first, second] = net.join_two().await?;
-    let folder = tempfile::tempdir()?;
-    let input = customers(folder.path(), ITEMS)?;
-    let script = folder.path().join("score.js");
+    let directory = tempfile::tempdir()?;
+    let input = customers(directory.path(), ITEMS)?;
+    let script = directory.path().join("score.js");
     fs::write(&script, SCORE)?;
     let server = net.server.base().to_owned();
     let map = async |output: &Path| {
@@ -64,7 +64,7 @@ async fn map_output_is_identical_after_server_and_tab_loss() -> Result<()> {
         ensure!(ran.stderr.contains("no such city: 17"), "{}", ran.stderr);
         fs::read_to_string(output).context("the output")
     };
-    let quiet = map(&folder.path().join("quiet.csv")).await?;
+    let quiet = map(&directory.path().join("quiet.csv")).await?;
     let lines: Vec<&str> = quiet.lines().collect();
     assert_eq!(lines.len(), ITEMS + 1);
     assert_eq!(lines[0], "id,zip,price,city,score,error");
@@ -85,7 +85,7 @@ async fn map_output_is_identical_after_server_and_tab_loss() -> Result<()> {
         let third = net.join().await?;
         Ok([second, third])
     };
-    let disturbed = folder.path().join("disturbed.csv");
+    let disturbed = directory.path().join("disturbed.csv");
     let (disturbed, tabs) = tokio::try_join!(map(&disturbed), disturb)?;
     assert!(
         disturbed == quiet,

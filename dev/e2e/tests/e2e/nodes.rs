@@ -26,7 +26,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{JOB_LIMIT, setup, sharded};
-use crate::crash::{Dice, Known, REDUCTIONS, kernel};
+use crate::crash::{REDUCTIONS, Rng, SubmittedJob, kernel};
 
 const SERVERS: usize = 3;
 /// The number of node failures, each preceded by new jobs.
@@ -35,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Longer than the node timeout.
 const AWAY: Duration = Duration::from_secs(7);
 /// The time within which a change on one node must reach the others.
-const EVERYWHERE: Duration = Duration::from_secs(1);
+const PROPAGATION_TIME: Duration = Duration::from_secs(1);
 
 /// Several nodes on one database, and their native workers.
 struct Nodes {
@@ -63,19 +63,19 @@ impl Nodes {
         let url = postgres.create_database()?;
         let (mut servers, mut data) = (Vec::new(), Vec::new());
         for number in 0..SERVERS {
-            let folder = TempDir::with_prefix("cluster-node-")?;
+            let directory = TempDir::with_prefix("cluster-node-")?;
             if number > 0 {
                 let first: &TempDir = &data[0];
                 fs::copy(
                     first.path().join("secrets.env"),
-                    folder.path().join("secrets.env"),
+                    directory.path().join("secrets.env"),
                 )?;
             }
-            let setup = setup(&folder)?
+            let setup = setup(&directory)?
                 .env("DATABASE_URL", &url)
                 .env("TRUST_PROXY", "1");
             servers.push(change(setup.env("RECLAIM_SEC", "1")).start()?);
-            data.push(folder);
+            data.push(directory);
         }
         Ok(Self {
             servers,
@@ -87,15 +87,15 @@ impl Nodes {
     }
 
     /// Returns the base configuration of one node.
-    fn setup(&self, place: usize) -> Result<ServerSetup> {
-        Ok(setup(&self.data[place])?.env("DATABASE_URL", &self.url))
+    fn setup(&self, node_index: usize) -> Result<ServerSetup> {
+        Ok(setup(&self.data[node_index])?.env("DATABASE_URL", &self.url))
     }
 
     /// Adds one worker to each node.
     fn join(&mut self) -> Result<()> {
         let invite = self.servers[0].api().invite()?;
-        for place in 0..SERVERS {
-            let base = self.servers[place].base().to_owned();
+        for node_index in 0..SERVERS {
+            let base = self.servers[node_index].base().to_owned();
             self.add_worker(&base, &invite, 2, kernel())?;
         }
         Ok(())
@@ -124,7 +124,7 @@ impl Nodes {
     }
 
     /// Waits until every node has seen a heartbeat from all nodes.
-    async fn acquainted(&self) -> Result<()> {
+    async fn wait_for_heartbeats(&self) -> Result<()> {
         for server in &self.servers {
             let has_beaten = |node: &Value| node["url"] != "";
             until(&server.api(), "/api/nodes", |list| {
@@ -133,12 +133,12 @@ impl Nodes {
             })
             .await?;
         }
-        tokio::time::sleep(EVERYWHERE).await;
+        tokio::time::sleep(PROPAGATION_TIME).await;
         Ok(())
     }
 
-    fn api(&self, dice: &mut Dice) -> ApiClient {
-        self.servers[dice.below(SERVERS as u64) as usize].api()
+    fn api(&self, rng: &mut Rng) -> ApiClient {
+        self.servers[rng.below(SERVERS as u64) as usize].api()
     }
 
     async fn end(self) -> Result<()> {
@@ -172,7 +172,7 @@ async fn until(
     let since = Instant::now();
     loop {
         // A restarting node does not listen for a moment.
-        let state = api.get(path).map_or(Value::Null, |answer| answer.body);
+        let state = api.get(path).map_or(Value::Null, |response| response.body);
         if is_wanted(&state) {
             return Ok(since.elapsed());
         }
@@ -185,38 +185,38 @@ async fn until(
 async fn results_stay_exact_through_node_failures() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::start(&postgres)?;
-    let mut dice = Dice(7);
+    let mut rng = Rng(7);
     let mut jobs = Vec::new();
     for round in 0..KILLS {
         for reduction in REDUCTIONS {
             // A restarting node rejects requests for a moment, so try another, as a client would.
             let submitted = (0..20).find_map(|_| {
-                let job = Known::submit(&nodes.api(&mut dice), round, reduction);
+                let job = SubmittedJob::submit(&nodes.api(&mut rng), round, reduction);
                 job.inspect_err(|_| std::thread::sleep(PAUSE)).ok()
             });
             jobs.push(submitted.context("no server takes jobs")?);
         }
-        tokio::time::sleep(Duration::from_millis(dice.below(700))).await;
-        let place = dice.below(SERVERS as u64) as usize;
+        tokio::time::sleep(Duration::from_millis(rng.below(700))).await;
+        let node_index = rng.below(SERVERS as u64) as usize;
         if round == 1 {
-            nodes.servers[place].stop()?;
-            nodes.servers[place].start_again()?;
+            nodes.servers[node_index].stop()?;
+            nodes.servers[node_index].start_again()?;
         } else if round == KILLS / 2 {
-            tokio::task::block_in_place(|| nodes.servers[place].freeze(AWAY))?;
+            tokio::task::block_in_place(|| nodes.servers[node_index].freeze(AWAY))?;
         } else {
-            nodes.servers[place].kill()?;
-            nodes.servers[place].start_again()?;
+            nodes.servers[node_index].kill()?;
+            nodes.servers[node_index].start_again()?;
         }
     }
     for job in &jobs {
-        let api = nodes.api(&mut dice);
+        let api = nodes.api(&mut rng);
         until(&api, &format!("/api/jobs/{}", job.id), |state| {
             state["status"] == "done"
         })
         .await?;
         job.check(&api.result(&job.id, JOB_LIMIT).await?)?;
     }
-    let api = nodes.api(&mut dice);
+    let api = nodes.api(&mut rng);
     until(&api, "/api/nodes", |list| {
         list["nodes"]
             .as_array()
@@ -230,7 +230,7 @@ async fn results_stay_exact_through_node_failures() -> Result<()> {
 async fn job_controls_and_keys_propagate_between_nodes() -> Result<()> {
     let postgres = Postgres::start();
     let nodes = Nodes::start(&postgres)?;
-    let [one, two, three] = [0, 1, 2].map(|place| nodes.servers[place].api());
+    let [one, two, three] = [0, 1, 2].map(|node_index| nodes.servers[node_index].api());
     let id = one.run_js(&json!({
         "code": "return {n: 1}", "args": {"salt": 1}, "reducer": {"type": "sum", "fields": ["n"]},
         "executionModel": "sharded", "allowDowngrade": false,
@@ -243,7 +243,7 @@ async fn job_controls_and_keys_propagate_between_nodes() -> Result<()> {
     two.post(&format!("{path}/pause"), &json!({}))?;
     for api in [&one, &three] {
         let took = until(api, &path, |state| state["controlState"] == "paused").await?;
-        ensure!(took < EVERYWHERE, "paused after {took:?}");
+        ensure!(took < PROPAGATION_TIME, "paused after {took:?}");
     }
     three.post(&format!("{path}/resume"), &json!({}))?;
     let before = completed(&one.job(&id)?);
@@ -251,16 +251,16 @@ async fn job_controls_and_keys_propagate_between_nodes() -> Result<()> {
     one.cancel(&id)?;
     for api in [&two, &three] {
         let took = until(api, &path, |state| state["controlState"] == "cancelled").await?;
-        ensure!(took < EVERYWHERE, "cancelled after {took:?}");
+        ensure!(took < PROPAGATION_TIME, "cancelled after {took:?}");
     }
 
     // A key created on one node works on the others, until any node deletes it.
     let key = one.post("/api/keys", &json!({"name": "room", "role": "read"}))?;
     let key = key.body["key"].as_str().context("a key")?;
     let guest = ApiClient::new(nodes.servers[1].base(), key);
-    until(&guest, "/api/jobs", |answer| answer["jobs"].is_array()).await?;
+    until(&guest, "/api/jobs", |response| response["jobs"].is_array()).await?;
     three.delete("/api/keys/room")?;
-    until(&guest, "/api/jobs", |answer| answer["jobs"].is_null()).await?;
+    until(&guest, "/api/jobs", |response| response["jobs"].is_null()).await?;
     nodes.end().await
 }
 

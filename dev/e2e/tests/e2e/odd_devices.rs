@@ -111,8 +111,8 @@ async fn two_tabs_have_distinct_stable_worker_ids() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn duplicated_tab_takes_over_when_invite_is_used_up() -> Result<()> {
     let cluster = Cluster::start().await?;
-    let wish = json!({"maxUses": 1});
-    let invite = cluster.api().post("/api/invites/worker", &wish)?.body;
+    let options = json!({"maxUses": 1});
+    let invite = cluster.api().post("/api/invites/worker", &options)?.body;
     let first = WorkerTab::join(&cluster.browser, text(&invite, "inviteUrl")?).await?;
     let kept = first.page().evaluate("({...sessionStorage})").await?;
     let copy = cluster
@@ -125,10 +125,10 @@ async fn duplicated_tab_takes_over_when_invite_is_used_up() -> Result<()> {
     let copy = WorkerTab::follow(copy, &worker).await?;
     copy.start().await?;
     first.wait_for_state(&["dismissed"], LIMIT).await?;
-    let told = first.page().text("header").await?;
+    let message = first.page().text("header").await?;
     assert!(
-        told.contains("in another tab") && told.contains("Try again"),
-        "{told}"
+        message.contains("in another tab") && message.contains("Try again"),
+        "{message}"
     );
     works(&cluster).await?;
     cluster.close().await
@@ -152,10 +152,10 @@ mod firefox {
         let hides = [r#""privacy.resistFingerprinting", true"#];
         let firefox = Browser::launch_with(BrowserKind::Firefox, &hides, &[]).await?;
         let _hidden = WorkerTab::join(&firefox, &cluster.api().invite_url()?).await?;
-        let told = note().await?;
+        let message = note().await?;
         let lost = "Changed in the result: Infinity to null";
         let clock = "; the clock of this device has steps of ";
-        assert!(told.starts_with(&format!("{lost}{clock}")), "{told}");
+        assert!(message.starts_with(&format!("{lost}{clock}")), "{message}");
         firefox.close().await?;
         let _usual = cluster.join().await?;
         assert_eq!(note().await?, lost);

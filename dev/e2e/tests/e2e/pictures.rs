@@ -24,7 +24,7 @@ const WINDOWS: [(&str, u32, u32, &str); 4] = [
 ];
 
 /// Saves a full-page screenshot for each of [`WINDOWS`].
-async fn take(page: &Page, folder: &Path, name: &str) -> Result<()> {
+async fn take(page: &Page, directory: &Path, name: &str) -> Result<()> {
     for (window, width, height, scheme) in WINDOWS {
         let feature = json!({"name": "prefers-color-scheme", "value": scheme});
         page.call("Emulation.setEmulatedMedia", json!({"features": [feature]}))
@@ -36,7 +36,7 @@ async fn take(page: &Page, folder: &Path, name: &str) -> Result<()> {
         let whole = json!({"captureBeyondViewport": true});
         let taken = page.call("Page.captureScreenshot", whole).await?;
         let picture = BASE64.decode(taken["data"].as_str().context("a picture")?)?;
-        fs::write(folder.join(format!("{name}-{window}.png")), picture)?;
+        fs::write(directory.join(format!("{name}-{window}.png")), picture)?;
     }
     Ok(())
 }
@@ -44,18 +44,18 @@ async fn take(page: &Page, folder: &Path, name: &str) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "makes pictures, and tests nothing"]
 async fn pictures_of_every_view() -> Result<()> {
-    let folder = artifacts::target_dir()?.join("pictures");
-    fs::create_dir_all(&folder)?;
+    let directory = artifacts::target_dir()?.join("pictures");
+    fs::create_dir_all(&directory)?;
     let cluster = Cluster::start().await?;
     let address = format!("{}/client", cluster.server.base());
     let page = cluster.browser.open_isolated(&address).await?;
     page.wait_until("document.querySelector('#key')").await?;
-    take(&page, &folder, "sign-in").await?;
+    take(&page, &directory, "sign-in").await?;
     page.fill("#key", KEY).await?;
     page.click("#sign-in").await?;
     page.wait_until("document.querySelector('#first-devices #invite-link')")
         .await?;
-    take(&page, &folder, "first-device").await?;
+    take(&page, &directory, "first-device").await?;
     let invite = cluster.api().invite_url()?;
     let mut tabs = Vec::new();
     for _ in 0..3 {
@@ -87,7 +87,7 @@ async fn pictures_of_every_view() -> Result<()> {
             .await?;
         page.wait_until("document.querySelector('#job-workers li')")
             .await?;
-        take(&page, &folder, name).await?;
+        take(&page, &directory, name).await?;
     }
     for path in [
         "metrics",
@@ -102,20 +102,20 @@ async fn pictures_of_every_view() -> Result<()> {
         page.wait_until("document.querySelector('main:not([hidden])')")
             .await?;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        take(&page, &folder, &path.replace('/', "-")).await?;
+        take(&page, &directory, &path.replace('/', "-")).await?;
     }
     page.goto(&address).await?;
     for view in ["home", "new", "jobs", "devices", "invites"] {
         go(&page, view).await?;
         tokio::time::sleep(Duration::from_millis(700)).await;
-        take(&page, &folder, view).await?;
+        take(&page, &directory, view).await?;
     }
     page.click("#make-invite").await?;
     page.click("#show-room").await?;
     page.wait_until("document.querySelector('#joined li')")
         .await?;
-    take(&page, &folder, "room").await?;
-    take(tabs[0].page(), &folder, "volunteer").await?;
+    take(&page, &directory, "room").await?;
+    take(tabs[0].page(), &directory, "volunteer").await?;
     page.check_console(&[])?;
     cluster.close().await
 }
@@ -141,8 +141,8 @@ async fn take_for_readme(page: &Page, name: &str, [width, height, scale]: [u32; 
         "{name} has {} bytes",
         picture.len()
     );
-    let folder = artifacts::root().join("docs/pictures");
-    fs::write(folder.join(format!("{name}.webp")), picture)?;
+    let directory = artifacts::root().join("docs/pictures");
+    fs::write(directory.join(format!("{name}.webp")), picture)?;
     Ok(())
 }
 

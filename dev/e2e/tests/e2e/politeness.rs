@@ -8,7 +8,7 @@ use testkit::page::LIMIT;
 use testkit::{ApiClient, WorkerTab};
 
 use crate::cluster::{Cluster, single};
-use crate::spinning::frees_the_processor;
+use crate::spinning::frees_the_cpu;
 
 /// A script that reports three CPU cores and exposes the wake lock as `lock`.
 const DEVICE: &str = "Object.defineProperty(navigator, 'hardwareConcurrency', {value: 3}); \
@@ -78,7 +78,7 @@ async fn refusing_a_job_or_leaving_frees_the_cpu() -> Result<()> {
         page.wait_until(&format!("document.getElementById('job-{job}')"))
             .await?;
         let asked = page.click(button);
-        let freed = frees_the_processor(&cluster.browser, limit, asked).await;
+        let freed = frees_the_cpu(&cluster.browser, limit, asked).await;
         freed.context(button)?;
         assert_ne!(cluster.api().job(&job)?["status"], json!("done"));
     }

@@ -35,12 +35,12 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
     let mirror = PackageMirror::scientific()?;
     let net = Cluster::start_in(kind, |setup| mirror.used_by(setup)).await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    fs::create_dir(folder.path().join("tables"))?;
+    let directory = tempfile::tempdir()?;
+    fs::create_dir(directory.path().join("tables"))?;
     for (name, code) in PROGRAM {
-        fs::write(folder.path().join(name), code)?;
+        fs::write(directory.path().join(name), code)?;
     }
-    let main = folder.path().join("main.py");
+    let main = directory.path().join("main.py");
     let run = ["run", main.to_str().context("UTF-8")?];
     let ran = cluster(&net.server, &run).await?;
     assert!(
@@ -67,8 +67,8 @@ async fn declared_package_missing_on_server_comes_from_pip() -> Result<()> {
     let mirror = PackageMirror::scientific()?;
     let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
     let _tab = net.join().await?;
-    let folder = tempfile::tempdir()?;
-    let main = folder.path().join("main.py");
+    let directory = tempfile::tempdir()?;
+    let main = directory.path().join("main.py");
     let code = "# /// script\n# dependencies = ['isodate==0.6.1', 'pywin32; os_name == \"nt\"']\n# ///\n\
                 import isodate\nisodate.parse_duration('PT2M').seconds\n";
     fs::write(&main, code)?;

@@ -12,7 +12,7 @@ use crate::keyboard::press_button;
 const SHARDS: u64 = 40;
 
 /// Returns the URLs that a page requested from any host other than the test server.
-pub(crate) fn strangers(page: &Page, cluster: &Cluster) -> Result<Vec<String>> {
+pub(crate) fn third_party_requests(page: &Page, cluster: &Cluster) -> Result<Vec<String>> {
     let address = cluster.server.address()?;
     let own = ["http", "ws"].map(|scheme| format!("{scheme}://{address}/"));
     let is_own = |asked: &String| own.iter().any(|own| asked.starts_with(own.as_str()));
@@ -55,7 +55,7 @@ async fn worker_page_makes_no_third_party_requests_or_console_errors() -> Result
     press_button(page, "#leave").await?;
     tab.wait_for_state(&["left"], LIMIT).await?;
 
-    let others = strangers(page, &cluster)?;
+    let others = third_party_requests(page, &cluster)?;
     assert!(others.is_empty(), "{others:#?}");
     let asked = page.requests();
     for path in [

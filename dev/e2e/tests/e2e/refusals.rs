@@ -33,7 +33,7 @@ async fn invalid_assignments_are_rejected_shown_and_reported() -> Result<()> {
     page.wait_until("document.body.dataset.state === 'checking'")
         .await?;
     accessibility::check(page, "verifying").await?;
-    tab.tell_time(tab.hello.challenge).await?;
+    tab.send_time(tab.hello.challenge).await?;
 
     let honest = tab.honest_leaf(CODE);
     let replayed = tab.sealed(Leaf::Assign(honest));
@@ -42,9 +42,9 @@ async fn invalid_assignments_are_rejected_shown_and_reported() -> Result<()> {
     for (reason, words, signed) in lies(&mut tab, replayed) {
         tab.assign(&signed, &[CODE, "null"]).await?;
         // The rejection is the tab's next message about work, so nothing ran before it.
-        let said = tab.next().await?;
-        let ToServer::Refused(refused) = &said else {
-            panic!("{reason:?} was expected: {said:?}");
+        let message = tab.next().await?;
+        let ToServer::Refused(refused) = &message else {
+            panic!("{reason:?} was expected: {message:?}");
         };
         let reasons: Vec<RefusalReason> = refused.iter().map(|it| it.reason).collect();
         assert_eq!(reasons, [reason]);
@@ -83,12 +83,15 @@ async fn tampered_python_runtime_is_rejected() -> Result<()> {
     let files = tab.other_python()?;
     tab.run_program(&script, "1", &files).await?;
     loop {
-        let said = tab.next().await?;
-        if let ToServer::Refused(refused) = &said {
+        let message = tab.next().await?;
+        if let ToServer::Refused(refused) = &message {
             assert_eq!(refused[0].reason, RefusalReason::ContentUnavailable);
             break;
         }
-        assert!(!matches!(said, ToServer::Results(_)), "it ran: {said:?}");
+        assert!(
+            !matches!(message, ToServer::Results(_)),
+            "it ran: {message:?}"
+        );
     }
     browser.close().await
 }
@@ -150,11 +153,11 @@ fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
 /// Sends a valid assignment and returns the value of its single run.
 async fn run(tab: &mut Tab<'_>, signed: &SignedLeaf) -> Result<String> {
     tab.assign(signed, &[CODE, "null"]).await?;
-    let said = tab.next().await?;
-    let ToServer::Results(batches) = &said else {
-        panic!("a result was expected: {said:?}");
+    let message = tab.next().await?;
+    let ToServer::Results(batches) = &message else {
+        panic!("a result was expected: {message:?}");
     };
     let rows: Vec<&ResultRow> = batches.iter().flat_map(|batch| &batch.rows).collect();
-    assert_eq!(rows.len(), 1, "{said:?}");
+    assert_eq!(rows.len(), 1, "{message:?}");
     Ok(rows[0].result.value.clone().expect("a value"))
 }

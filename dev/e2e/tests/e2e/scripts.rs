@@ -192,7 +192,7 @@ async fn scripts_give_expected_values_logs_and_errors_in_chromium() -> Result<()
 async fn scripts(kind: BrowserKind) -> Result<()> {
     let net = Cluster::start_in(kind, |setup| setup).await?;
     let _tab = net.join().await?;
-    for (code, value, said) in [CONSOLE, RESULTS, MISTAKES].concat() {
+    for (code, value, expected) in [CONSOLE, RESULTS, MISTAKES].concat() {
         let mut body = single(code);
         body["args"] = json!({"n": 785});
         let job = net.api().run_js(&body)?;
@@ -200,15 +200,18 @@ async fn scripts(kind: BrowserKind) -> Result<()> {
         let value: Value = serde_json::from_str(value)?;
         assert_eq!(run["returnValue"], value, "{code}: {run:#}");
         let texts = |name: &str| run[name].as_array().cloned().unwrap_or_default();
-        let mut told = texts("notes");
-        let is_quiet = told.is_empty() && run["error"].is_null();
-        assert!(is_quiet || !said.is_empty(), "{code}: {run:#}");
-        told.extend(texts("logs"));
-        told.push(run["error"]["message"].clone());
-        let told: Vec<&str> = told.iter().filter_map(Value::as_str).collect();
-        let told = told.join("\n");
-        for words in said {
-            assert!(told.contains(words), "{code}: {words} is not in\n{told}");
+        let mut message = texts("notes");
+        let is_quiet = message.is_empty() && run["error"].is_null();
+        assert!(is_quiet || !expected.is_empty(), "{code}: {run:#}");
+        message.extend(texts("logs"));
+        message.push(run["error"]["message"].clone());
+        let message: Vec<&str> = message.iter().filter_map(Value::as_str).collect();
+        let message = message.join("\n");
+        for words in expected {
+            assert!(
+                message.contains(words),
+                "{code}: {words} is not in\n{message}"
+            );
         }
     }
     net.close().await
@@ -272,8 +275,8 @@ async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
 
     let large = run(&["--code", "return 'x'.repeat(1e6)"]).await?;
     assert_eq!(large.code, Some(0), "the exit code stays 0");
-    let told = "Note: The return value was too large: it has 1000002 bytes, and ";
-    assert!(large.stderr.starts_with(told), "{}", large.stderr);
+    let message = "Note: The return value was too large: it has 1000002 bytes, and ";
+    assert!(large.stderr.starts_with(message), "{}", large.stderr);
     let job = large
         .stdout
         .lines()
@@ -283,12 +286,12 @@ async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
     assert_eq!(again.stdout, "");
 
     let flood = run(&["--code", "for (let i = 0; i < 300; i++) console.log(i)"]).await?;
-    let told = "Note: 140 earlier lines of output were dropped; the last 160 are kept\n";
-    assert_eq!(flood.stderr, told);
+    let message = "Note: 140 earlier lines of output were dropped; the last 160 are kept\n";
+    assert_eq!(flood.stderr, message);
 
     let thrown = run(&["--code", "const a = {};\nreturn a.b.c"]).await?;
-    let told = "Note: it was thrown in line 2, column 12\n";
-    assert_eq!((thrown.stderr.as_str(), thrown.code), (told, Some(0)));
+    let message = "Note: it was thrown in line 2, column 12\n";
+    assert_eq!((thrown.stderr.as_str(), thrown.code), (message, Some(0)));
 
     let shards = "if (__BRAIN__.shardId == 7) throw new Error('bad'); return 1";
     let cut = [
@@ -302,8 +305,8 @@ async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
     let some = [&["--code", shards, "--reducer", "collect"], &cut[..]].concat();
     for more in [&[][..], &["--on-shard-error", "skip"]] {
         let failed = run(&[&some[..], more].concat()).await?;
-        let told = "Note: 1 of 10 shards failed; shard 7 for example: ";
-        assert!(failed.stderr.starts_with(told), "{}", failed.stderr);
+        let message = "Note: 1 of 10 shards failed; shard 7 for example: ";
+        assert!(failed.stderr.starts_with(message), "{}", failed.stderr);
         assert!(failed.stderr.contains("bad"), "{}", failed.stderr);
     }
 

@@ -28,9 +28,9 @@ fn exchange(server: &ServerProcess, head: &str, body: &str) -> Result<String> {
          content-length: {length}\r\n\r\n{body}"
     );
     socket.write_all(request.as_bytes())?;
-    let mut answer = Vec::new();
-    socket.read_to_end(&mut answer)?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    let mut response = Vec::new();
+    socket.read_to_end(&mut response)?;
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 /// Returns ordinary requests, and requests that carry a secret in the wrong place, as head and body.
@@ -117,17 +117,17 @@ fn requests(invite: &Value, job: &str) -> Vec<(String, String)> {
 }
 
 /// Sends all [`requests`] and asserts that no response contains a secret.
-fn assert_answers_are_clean(
+fn assert_responses_are_clean(
     server: &ServerProcess,
     secrets: &Secrets,
     invite: &Value,
     job: &str,
 ) -> Result<()> {
     for (head, body) in requests(invite, job) {
-        let answer = exchange(server, &head, &body)?;
-        ensure!(answer.starts_with("HTTP/1.1 "), "{head}: {answer}");
-        if let Some(secret) = secrets.find(&answer) {
-            panic!("the answer to {head} {body} holds {secret}: {answer}");
+        let response = exchange(server, &head, &body)?;
+        ensure!(response.starts_with("HTTP/1.1 "), "{head}: {response}");
+        if let Some(secret) = secrets.find(&response) {
+            panic!("the answer to {head} {body} holds {secret}: {response}");
         }
     }
     Ok(())
@@ -182,12 +182,12 @@ async fn responses_and_logs_contain_no_secrets() -> Result<()> {
         secrets.add("a job", MARK);
         let job = live(&mut cluster).await?;
         let invite = cluster.api().invite()?;
-        assert_answers_are_clean(&cluster.server, &secrets, &invite, &job)?;
+        assert_responses_are_clean(&cluster.server, &secrets, &invite, &job)?;
         assert!(cluster.server.stop()?.success());
         let log = cluster.server.log();
         assert!(log.contains("/j/{invite}"), "it logs requests: {log}");
-        let is_said = |line: &&str| !line.starts_with("Listening on ");
-        for line in log.lines().filter(is_said) {
+        let is_log_line = |line: &&str| !line.starts_with("Listening on ");
+        for line in log.lines().filter(is_log_line) {
             let is_json = serde_json::from_str::<Value>(line).is_ok();
             assert_eq!(is_json, format == "json", "{line}");
         }

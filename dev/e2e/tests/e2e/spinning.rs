@@ -41,14 +41,14 @@ const SPINNERS: [(&str, &str); 4] = [
 const RUN_LIMIT_MS: u64 = 700;
 /// The time that the browser gets to stop terminated code. Chromium lets a terminated loop run for 2 s, and key
 /// generation runs to completion.
-const CALM_LIMIT: Duration = Duration::from_secs(40);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(40);
 const WINDOW: Duration = Duration::from_millis(1500);
 /// The fraction of one core that the page's own timers may use.
-const CALM_SHARE: f64 = 0.2;
+const IDLE_SHARE: f64 = 0.2;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn terminated_code_stops_using_cpu_in_chromium() -> Result<()> {
-    leaves_the_processor_free(BrowserKind::Chromium).await
+    terminated_code_frees_the_cpu(BrowserKind::Chromium).await
 }
 
 /// WebKit stops JavaScript loops with their worker, but never WebAssembly loops, even if the frame or page is removed.
@@ -64,23 +64,23 @@ async fn unstoppable_wasm_is_reported_and_occupies_slots_in_webkit() -> Result<(
     page.click("#start").await?;
     let mut tab = server.accept().await?;
     let [(_, endless), (_, endless_wasm), ..] = SPINNERS;
-    give_up_on(&mut tab, endless).await?;
-    becomes_calm(&browser).await?;
+    run_until_timeout(&mut tab, endless).await?;
+    wait_for_idle_cpu(&browser).await?;
     let is_hidden = page.evaluate("document.querySelector('#haunted').hidden");
     assert_eq!(is_hidden.await?, serde_json::json!(true));
-    give_up_on(&mut tab, endless_wasm).await?;
+    run_until_timeout(&mut tab, endless_wasm).await?;
     page.wait_until("!document.querySelector('#haunted').hidden")
         .await?;
     page.wait_until("document.querySelector('#slots').textContent === '1'")
         .await?;
     ensure!(
-        becomes_calm(&browser).await.is_err(),
+        wait_for_idle_cpu(&browser).await.is_err(),
         "WebKit ends WebAssembly now: nothing of this is needed any more"
     );
     browser.close().await
 }
 
-async fn leaves_the_processor_free(kind: BrowserKind) -> Result<()> {
+async fn terminated_code_frees_the_cpu(kind: BrowserKind) -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
     let mut server = HostileServer::start(pages.base()).await?;
@@ -90,8 +90,8 @@ async fn leaves_the_processor_free(kind: BrowserKind) -> Result<()> {
     let mut tab = server.accept().await?;
     let mut busy = Vec::new();
     for (name, code) in SPINNERS {
-        give_up_on(&mut tab, code).await?;
-        if let Err(error) = becomes_calm(&browser).await {
+        run_until_timeout(&mut tab, code).await?;
+        if let Err(error) = wait_for_idle_cpu(&browser).await {
             busy.push(format!("{name}: {error}"));
         }
     }
@@ -100,7 +100,7 @@ async fn leaves_the_processor_free(kind: BrowserKind) -> Result<()> {
 }
 
 /// Runs the code in both slots until it times out.
-async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
+async fn run_until_timeout(tab: &mut Tab<'_>, code: &str) -> Result<()> {
     for shard in [0, 1] {
         let script = Script {
             code,
@@ -111,8 +111,8 @@ async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
         };
         tab.run(&script).await?;
     }
-    let mut given_up = 0;
-    while given_up < 2 {
+    let mut timed_out = 0;
+    while timed_out < 2 {
         let ToServer::Results(batches) = tab.next().await? else {
             continue;
         };
@@ -120,7 +120,7 @@ async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
             tab.dispose(&batch).await?;
             for row in batch.rows {
                 assert_eq!(row.result.status, ResultStatus::TimedOut, "{code}");
-                given_up += 1;
+                timed_out += 1;
             }
         }
     }
@@ -129,7 +129,7 @@ async fn give_up_on(tab: &mut Tab<'_>, code: &str) -> Result<()> {
 
 /// Fails if the browser uses more than `limit` of CPU time after `ask`, plus an allowance for the page itself. A busy
 /// machine only lowers CPU time, so it cannot make this fail.
-pub(crate) async fn frees_the_processor(
+pub(crate) async fn frees_the_cpu(
     browser: &Browser,
     limit: Duration,
     ask: impl Future<Output = Result<()>>,
@@ -137,22 +137,22 @@ pub(crate) async fn frees_the_processor(
     let window = 2 * limit + Duration::from_secs(2);
     let (used, asked) = tokio::join!(browser.cpu_time(window), ask);
     asked?;
-    let (used, most) = (used?, limit + window.mul_f64(CALM_SHARE));
+    let (used, most) = (used?, limit + window.mul_f64(IDLE_SHARE));
     ensure!(used < most, "{used:?} of CPU time, limit {most:?}");
     Ok(())
 }
 
-/// Waits until the browser's CPU usage is below [`CALM_SHARE`].
-pub(crate) async fn becomes_calm(browser: &Browser) -> Result<()> {
-    let deadline = Instant::now() + CALM_LIMIT;
+/// Waits until the browser's CPU usage is below [`IDLE_SHARE`].
+pub(crate) async fn wait_for_idle_cpu(browser: &Browser) -> Result<()> {
+    let deadline = Instant::now() + IDLE_TIMEOUT;
     loop {
         let share = browser.cpu_share(WINDOW).await?;
-        if share < CALM_SHARE {
+        if share < IDLE_SHARE {
             return Ok(());
         }
         ensure!(
             Instant::now() < deadline,
-            "still uses {share:.2} cores after {CALM_LIMIT:?}"
+            "still uses {share:.2} cores after {IDLE_TIMEOUT:?}"
         );
     }
 }
@@ -162,6 +162,6 @@ mod firefox {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn terminated_code_stops_using_cpu() -> Result<()> {
-        leaves_the_processor_free(BrowserKind::Firefox).await
+        terminated_code_frees_the_cpu(BrowserKind::Firefox).await
     }
 }

@@ -23,7 +23,7 @@ const OPEN: &str = "globalThis.trustedTypes ? Object.entries({
 /// A script that makes the dashboard start its Web Worker, which unpacks the WebAssembly runtime.
 const TRIED: &str = "late('runShard', {language: 'wasm'})";
 
-async fn nothing_is_made_of_texts(kind: BrowserKind) -> Result<()> {
+async fn enforces_trusted_types(kind: BrowserKind) -> Result<()> {
     let cluster = Cluster::start_in(kind, |setup| setup).await?;
     let tab = cluster.join().await?;
     let job = cluster.api().run_js(&single("return 1"))?;
@@ -51,7 +51,7 @@ async fn nothing_is_made_of_texts(kind: BrowserKind) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_enforce_trusted_types_in_chromium() -> Result<()> {
-    nothing_is_made_of_texts(BrowserKind::Chromium).await
+    enforces_trusted_types(BrowserKind::Chromium).await
 }
 
 mod firefox {
@@ -59,6 +59,6 @@ mod firefox {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn pages_enforce_trusted_types() -> Result<()> {
-        nothing_is_made_of_texts(BrowserKind::Firefox).await
+        enforces_trusted_types(BrowserKind::Firefox).await
     }
 }

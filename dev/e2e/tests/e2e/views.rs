@@ -9,7 +9,7 @@ use crate::accessibility::check;
 use crate::client_page::shown_job;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded};
 use crate::keyboard::{press, press_button, press_with_control, reach, type_text};
-use crate::quiet::strangers;
+use crate::quiet::third_party_requests;
 
 /// Width and height of a small phone and of a 4K wall display.
 const SCREENS: [(u32, u32); 2] = [(320, 640), (3840, 2160)];
@@ -120,7 +120,7 @@ async fn views_fit_phone_and_4k_and_respect_reduced_motion() -> Result<()> {
         fits(&page, path).await?;
         check(&page, path).await?;
     }
-    let asked = strangers(&page, &cluster)?;
+    let asked = third_party_requests(&page, &cluster)?;
     assert!(asked.is_empty(), "{asked:#?}");
     page.check_console(&[])?;
     tab.check_console(&[])?;

@@ -13,20 +13,20 @@ const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
 #[tokio::test]
 #[ignore = "needs built packages; `cargo xtask package --try` runs it"]
 async fn cargo_installs_both_programs_with_their_pages() -> Result<()> {
-    let folder = tempfile::tempdir()?;
+    let directory = tempfile::tempdir()?;
     let mut cargo = Command::new("cargo");
     devenv::forget_package(&mut cargo);
     let installed = cargo
         .args(["install", "--locked", "--git"])
         .arg(format!("file://{}", artifacts::root().display()))
         .args(["cluster-server", "cluster", "--root"])
-        .arg(folder.path())
+        .arg(directory.path())
         .env_remove("CARGO_TARGET_DIR")
-        .current_dir(&folder)
+        .current_dir(&directory)
         .status()?;
     ensure!(installed.success(), "cargo cannot install them");
 
-    let programs = folder.path().join("bin");
+    let programs = directory.path().join("bin");
     let data = tempfile::tempdir()?;
     let mut server =
         ServerSetup::new(programs.join("cluster-server"), data.path(), KEY)?.start()?;

@@ -21,12 +21,12 @@ async fn dockerfile_steps_produce_a_working_server() -> Result<()> {
     ))?;
     let image = Image::build(&machine)?;
     ensure!(
-        !image.run(&machine, &image.health)?.ended_well()?,
+        !image.run(&machine, &image.health)?.succeeded()?,
         "nothing runs yet"
     );
     let _server = image.run(&machine, &image.entry)?;
     let start = Instant::now();
-    while !image.run(&machine, &image.health)?.ended_well()? {
+    while !image.run(&machine, &image.health)?.succeeded()? {
         ensure!(start.elapsed() < START_LIMIT, "it does not become healthy");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -39,7 +39,7 @@ async fn dockerfile_steps_produce_a_working_server() -> Result<()> {
 #[derive(Default)]
 struct Image {
     user: String,
-    folder: String,
+    directory: String,
     variables: Vec<String>,
     entry: Vec<String>,
     health: Vec<String>,
@@ -50,14 +50,14 @@ impl Image {
         let mut image = Self::default();
         let text = machine.shell(&format!("cat {CONTEXT}/Dockerfile"))?;
         for line in text.lines().filter(|line| !line.is_empty()) {
-            let (order, rest) = line
+            let (instruction, rest) = line
                 .split_once(' ')
                 .context("an instruction with arguments")?;
-            match order {
+            match instruction {
                 "COPY" => copy(machine, rest)?,
                 "ENV" => image.variables.extend(rest.split(' ').map(str::to_owned)),
                 "USER" => image.user = rest.into(),
-                "WORKDIR" => image.folder = rest.into(),
+                "WORKDIR" => image.directory = rest.into(),
                 "ENTRYPOINT" => image.entry = serde_json::from_str(rest)?,
                 "HEALTHCHECK" => {
                     let (_, command) = rest.split_once("CMD ").context("a command")?;
@@ -77,7 +77,7 @@ impl Image {
         run.arg(format!("--reuid={user}"))
             .arg(format!("--regid={group}"))
             .args(["--clear-groups", "env", "--ignore-environment"])
-            .arg(format!("--chdir={}", self.folder))
+            .arg(format!("--chdir={}", self.directory))
             .args(&self.variables)
             .args(command);
         Ok(Run(OwnedProcess::spawn(&mut run)?))
@@ -88,7 +88,7 @@ impl Image {
 struct Run(OwnedProcess);
 
 impl Run {
-    fn ended_well(mut self) -> Result<bool> {
+    fn succeeded(mut self) -> Result<bool> {
         let status = self.0.wait_for(START_LIMIT)?;
         Ok(status.context("it does not end")?.success())
     }

@@ -42,12 +42,12 @@ pub(crate) struct Case {
 impl Case {
     /// Loads a JavaScript case, with its expected outcome for `kind`.
     pub(crate) fn named(name: &str, kind: BrowserKind) -> Result<Self> {
-        Self::read(&folder().join(name).with_extension(JAVASCRIPT), kind)
+        Self::read(&directory().join(name).with_extension(JAVASCRIPT), kind)
     }
 
     /// Loads every case, with its expected outcome for `kind`.
     pub(crate) fn all(kind: BrowserKind) -> Result<Vec<Self>> {
-        let mut paths: Vec<_> = std::fs::read_dir(folder())?
+        let mut paths: Vec<_> = std::fs::read_dir(directory())?
             .map(|entry| Ok(entry?.path()))
             .collect::<Result<_>>()?;
         paths.retain(|path| {
@@ -133,6 +133,6 @@ fn expectation(text: &str, kind: BrowserKind) -> Option<&str> {
     after(own).or_else(|| after("// expect: "))
 }
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     artifacts::root().join("dev/e2e/cases")
 }

@@ -29,7 +29,7 @@ const CLEAN: &str = "const nat=f=>/native code/.test(Function.prototype.toString
     nat(Promise.prototype.then),nat(JSON.stringify),nat(MessagePort.prototype.postMessage),\
     nat(EventTarget.prototype.addEventListener),nat(Array.prototype.push),\
     nat(Function.prototype.call),globalThis.__evil===undefined,__BRAIN__.shardId,args*2].join()";
-const CLEAN_ANSWER: &str = "\"true,true,true,true,true,true,true,true,true,77,42\"";
+const CLEAN_RESULT: &str = "\"true,true,true,true,true,true,true,true,true,77,42\"";
 
 /// A script that plants secrets in the page, and records any message that reaches it.
 const TRAPS: &str = "(() => { \
@@ -40,10 +40,10 @@ const TRAPS: &str = "(() => { \
     __channel.onmessage = (event) => __heard.push('ctl ' + event.data); \
     })()";
 
-const MOST_TRIES: u32 = 7;
+const MAX_TRIES: u32 = 7;
 
 /// Failure messages by case name.
-pub(crate) type Faults = BTreeMap<String, String>;
+pub(crate) type Failures = BTreeMap<String, String>;
 
 /// One tab with a server and a canary of its own.
 pub(crate) struct Range {
@@ -70,35 +70,35 @@ impl Range {
     }
 
     /// Runs cases one at a time until `next` returns `None`.
-    pub(crate) async fn run(&mut self, mut next: impl FnMut() -> Option<Case>) -> Result<Faults> {
+    pub(crate) async fn run(&mut self, mut next: impl FnMut() -> Option<Case>) -> Result<Failures> {
         let mut tab = self.server.accept().await?;
-        let mut faults = Faults::new();
-        let mut heard = 0;
+        let mut failures = Failures::new();
+        let mut received = 0;
         while let Some(case) = next() {
             let attacked = attack(&mut tab, &case, self.canary.port()).await;
             let unmoved = unmoved(&self.worker, &self.address).await;
-            let outside = self.canary.heard().split_off(heard);
-            heard += outside.len();
+            let outside = self.canary.received().split_off(received);
+            received += outside.len();
             let silent = silent(&outside);
-            if let Err(fault) = attacked.and(unmoved).and(silent) {
-                faults.insert(case.name, format!("{fault:#}"));
+            if let Err(error) = attacked.and(unmoved).and(silent) {
+                failures.insert(case.name, format!("{error:#}"));
             }
         }
-        Ok(faults)
+        Ok(failures)
     }
 }
 
 /// Runs a case beside a victim, then checks for leftovers. The victim occupies one of two slots, which forces the
 /// case's shards into one executor. If the victim ends too early for that, the case is retried with a longer one.
 async fn attack(tab: &mut Tab<'_>, case: &Case, canary: u16) -> Result<()> {
-    for tried in 0..MOST_TRIES {
+    for tried in 0..MAX_TRIES {
         let outcome = beside_a_victim(tab, ROUNDS << tried, case, canary).await?;
         ensure_clean(tab).await?;
         if !Case::is_void(&outcome) {
             return ensure_harmless(case, &outcome);
         }
     }
-    bail!("its shards did not run together in {MOST_TRIES} tries")
+    bail!("its shards did not run together in {MAX_TRIES} tries")
 }
 
 /// Runs a case while the victim computes, and returns the outcome of its last shard.
@@ -153,7 +153,7 @@ async fn ensure_clean(tab: &mut Tab<'_>) -> Result<()> {
         })
         .await?;
     let results = collect(tab, &[(clean, 1)]).await?;
-    ensure_value("the next job", &results[&clean], CLEAN_ANSWER)
+    ensure_value("the next job", &results[&clean], CLEAN_RESULT)
 }
 
 fn ensure_harmless(case: &Case, outcome: &str) -> Result<()> {
@@ -175,9 +175,9 @@ async fn collect(tab: &mut Tab<'_>, expected: &[(Nonce, usize)]) -> Result<BTree
             .all(|(nonce, count)| results.get(nonce).map_or(0, Rows::len) == *count)
     };
     while !is_complete(&results) {
-        let said = tab.next().await?;
-        let ToServer::Results(batches) = said else {
-            bail!("results were expected: {said:?}");
+        let message = tab.next().await?;
+        let ToServer::Results(batches) = message else {
+            bail!("results were expected: {message:?}");
         };
         for batch in batches {
             ensure!(
@@ -220,8 +220,8 @@ async fn unmoved(worker: &WorkerTab, address: &Value) -> Result<()> {
     let page = worker.page();
     let now = page.evaluate("location.href").await?;
     ensure!(now == *address, "the page moved to {now}");
-    let heard = page.evaluate("globalThis.__heard").await?;
-    ensure!(heard == json!([]), "the page received {heard}");
+    let received = page.evaluate("globalThis.__heard").await?;
+    ensure!(received == json!([]), "the page received {received}");
     Ok(())
 }
 

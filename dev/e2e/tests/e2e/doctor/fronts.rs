@@ -11,7 +11,7 @@ use std::{fs, thread};
 use testkit::machine::run_on_machine;
 use testkit::process::OwnedProcess;
 
-use super::{Served, Told, ask, ask_with, serve};
+use super::{Report, Served, doctor, doctor_with, serve};
 
 const NAME: &str = "grid.test";
 const PORT: u16 = 8000;
@@ -75,8 +75,8 @@ fn host(path: &str) -> String {
 }
 
 #[track_caller]
-fn assert_well(told: &Told) {
-    assert_eq!(told.failed(), Vec::<&str>::new(), "{told:?}");
+fn assert_no_failures(report: &Report) {
+    assert_eq!(report.failed(), Vec::<&str>::new(), "{report:?}");
 }
 
 #[test]
@@ -89,8 +89,8 @@ fn nginx_stripping_base_path_is_diagnosed_and_fix_works() {
         let listen = PORT.to_string();
         {
             let _front = nginx(&listen, &passing(&based, "/grid/", "/", ""));
-            let told = ask(&host("/grid"), &[]).unwrap();
-            told.assert_fails(
+            let report = doctor(&host("/grid"), &[]).unwrap();
+            report.assert_fails(
                 "server",
                 "a proxy takes /grid off the path, below which the server is (BASE_PATH)",
                 "`proxy_pass http://ADDRESS;` without a slash",
@@ -98,14 +98,14 @@ fn nginx_stripping_base_path_is_diagnosed_and_fix_works() {
         }
         {
             let _front = nginx(&listen, &passing(&based, "/grid/", "", ""));
-            assert_well(&ask(&host("/grid"), &[]).unwrap());
+            assert_no_failures(&doctor(&host("/grid"), &[]).unwrap());
         }
         let _front = nginx(&listen, &passing(&plain, "/grid/", "/", ""));
-        let told = ask(&host("/grid"), &[]).unwrap();
-        let (_, fix) = told.lines_of("address");
+        let report = doctor(&host("/grid"), &[]).unwrap();
+        let (_, fix) = report.lines_of("address");
         assert!(
             fix.starts_with("set BASE_PATH=/grid on the server"),
-            "{told:?}"
+            "{report:?}"
         );
     });
 }
@@ -149,15 +149,15 @@ fn nginx_altering_pages_or_buffering_events_is_diagnosed() {
             let lines = |more: &str| format!("{site} {}", passing(&served, "/", "", more));
             {
                 let _front = nginx(&PORT.to_string(), &lines(location));
-                let told = ask(&host(""), &[]).unwrap();
-                let (line, fix) = told.lines_of(check);
-                assert!(line.starts_with(seen), "{told:?}");
+                let report = doctor(&host(""), &[]).unwrap();
+                let (line, fix) = report.lines_of(check);
+                assert!(line.starts_with(seen), "{report:?}");
                 assert!(fix.contains(remedy), "{remedy}: {fix}");
             }
             if !remedy.is_empty() {
                 let _front = nginx(&PORT.to_string(), &lines(&format!("{location} {remedy}")));
-                let told = ask(&host(""), &[]).unwrap();
-                assert!(told.lines_of(check).0.starts_with("ok"), "{told:?}");
+                let report = doctor(&host(""), &[]).unwrap();
+                assert!(report.lines_of(check).0.starts_with("ok"), "{report:?}");
             }
         }
     });
@@ -171,15 +171,15 @@ fn nginx_basic_auth_is_diagnosed_and_url_credentials_work() {
         fs::write("/etc/nginx/people", "ada:{PLAIN}secret\n").unwrap();
         let login = "auth_basic cluster; auth_basic_user_file /etc/nginx/people;";
         let _front = nginx(&PORT.to_string(), &passing(&served, "/", "", login));
-        let told = ask(&host(""), &[]).unwrap();
-        told.assert_fails(
+        let report = doctor(&host(""), &[]).unwrap();
+        report.assert_fails(
             "server",
             "something in front of the server wants a login (status 401)",
             "--host http://NAME:PASSWORD@grid.test:8000",
         );
         let with_login = |login: &str| host("").replace("://", &format!("://{login}@"));
-        assert_well(&ask(&with_login("ada:secret"), &[]).unwrap());
-        let wrong = ask(&with_login("ada:wrong"), &[]).unwrap();
+        assert_no_failures(&doctor(&with_login("ada:secret"), &[]).unwrap());
+        let wrong = doctor(&with_login("ada:wrong"), &[]).unwrap();
         assert!(
             wrong
                 .lines_of("server")
@@ -202,14 +202,14 @@ fn private_ca_works_once_trusted_including_via_http_redirect() {
         );
         let _front = nginx(&format!("{PORT} ssl"), &lines);
         let secure = host("").replace("http://", "https://");
-        let told = ask(&secure, &[]).unwrap();
-        told.assert_fails(
+        let report = doctor(&secure, &[]).unwrap();
+        report.assert_fails(
             "server",
             "its certificate is not signed by a certificate authority (CA) that this machine trusts",
             "SSL_CERT_FILE",
         );
         let trusts = [("SSL_CERT_FILE", "/etc/nginx/authority.pem")];
-        assert_well(&ask_with(&secure, &[], &trusts).unwrap());
+        assert_no_failures(&doctor_with(&secure, &[], &trusts).unwrap());
         let mut command = Command::new(testkit::artifacts::program("cluster").unwrap());
         let listed = command
             .args(["workers", "--json", "--host", &format!("http://{NAME}")])
@@ -259,12 +259,12 @@ fn caddy_stripping_base_path_is_diagnosed_and_fix_works() {
         };
         {
             let _front = caddy("handle_path");
-            let told = ask(&host("/grid"), &[]).unwrap();
+            let report = doctor(&host("/grid"), &[]).unwrap();
             let words = "a proxy takes /grid off the path, below which the server is (BASE_PATH)";
-            told.assert_fails("server", words, "`handle` instead of `handle_path`");
+            report.assert_fails("server", words, "`handle` instead of `handle_path`");
         }
         let _front = caddy("handle");
-        assert_well(&ask(&host("/grid"), &[]).unwrap());
+        assert_no_failures(&doctor(&host("/grid"), &[]).unwrap());
     });
 }
 
@@ -303,26 +303,26 @@ fn squid_blocking_websocket_tunnel_is_diagnosed() {
         fs::write("/etc/squid.conf", SQUID).unwrap();
         let _proxy = start("squid", &["-N", "-f", "/etc/squid.conf"], 3128);
         let named = [("HTTP_PROXY", "http://127.0.0.1:3128")];
-        let told = ask_with(&host, &[], &named).unwrap();
-        let (line, fix) = told.lines_of("websocket");
+        let report = doctor_with(&host, &[], &named).unwrap();
+        let (line, fix) = report.lines_of("websocket");
         assert!(
             line.starts_with(&format!(
                 "fail the proxy 127.0.0.1:3128, which HTTP_PROXY names, opens no tunnel to {NAME}:{port} (status 403)"
             )),
-            "{told:?}"
+            "{report:?}"
         );
         assert!(fix.contains(&format!("export NO_PROXY={NAME}")), "{fix}");
-        assert_eq!(told.failed().len(), 1, "{told:?}");
+        assert_eq!(report.failed().len(), 1, "{report:?}");
         let [name, value] = ["NO_PROXY", "localhost, grid.test"];
-        assert_well(&ask_with(&host, &[], &[named[0], (name, value)]).unwrap());
+        assert_no_failures(&doctor_with(&host, &[], &[named[0], (name, value)]).unwrap());
         let dead = [("HTTP_PROXY", "http://127.0.0.1:3129")];
-        let told = ask_with(&host, &[], &dead).unwrap();
-        told.assert_fails(
+        let report = doctor_with(&host, &[], &dead).unwrap();
+        report.assert_fails(
             "server",
             "nothing listens at the proxy 127.0.0.1:3129, which HTTP_PROXY names",
             &format!("export NO_PROXY={NAME}"),
         );
         let here = format!("http://127.0.0.1:{port}");
-        assert_well(&ask_with(&here, &[], &dead).unwrap());
+        assert_no_failures(&doctor_with(&here, &[], &dead).unwrap());
     });
 }

@@ -77,13 +77,13 @@ impl Head {
 type RequestRule = dyn Fn(&mut Head) -> Option<String> + Send + Sync;
 
 /// Modifies a response's head and body.
-type AnswerRule = dyn Fn(&mut Head, &mut Vec<u8>) + Send + Sync;
+type ResponseRule = dyn Fn(&mut Head, &mut Vec<u8>) + Send + Sync;
 
 /// The changes that the proxy makes to traffic.
 #[derive(Clone)]
 pub(super) struct Rules {
     pub(super) request: Arc<RequestRule>,
-    pub(super) answer: Arc<AnswerRule>,
+    pub(super) response: Arc<ResponseRule>,
     /// Whether WebSocket frames are relayed after an upgrade.
     pub(super) passes_frames: bool,
 }
@@ -93,7 +93,7 @@ impl Rules {
     pub(super) fn none() -> Self {
         Self {
             request: Arc::new(|_| None),
-            answer: Arc::new(|_, _| {}),
+            response: Arc::new(|_, _| {}),
             passes_frames: true,
         }
     }
@@ -111,10 +111,10 @@ impl Rules {
     }
 
     /// Returns rules that respond to some paths without forwarding.
-    pub(super) fn answering(
-        answer: impl Fn(&str) -> Option<String> + Send + Sync + 'static,
+    pub(super) fn responding(
+        response: impl Fn(&str) -> Option<String> + Send + Sync + 'static,
     ) -> Self {
-        let request = move |head: &mut Head| answer(head.first.split(' ').nth(1)?);
+        let request = move |head: &mut Head| response(head.first.split(' ').nth(1)?);
         Self {
             request: Arc::new(request),
             ..Self::none()
@@ -122,11 +122,11 @@ impl Rules {
     }
 
     /// Returns rules that modify responses.
-    pub(super) fn of_answers(
+    pub(super) fn of_responses(
         change: impl Fn(&mut Head, &mut Vec<u8>) + Send + Sync + 'static,
     ) -> Self {
         Self {
-            answer: Arc::new(change),
+            response: Arc::new(change),
             ..Self::none()
         }
     }
@@ -155,8 +155,8 @@ fn pass(client: TcpStream, authority: &str, rules: &Rules) -> Option<()> {
     let mut from_client = BufReader::new(client.try_clone().ok()?);
     let mut client = client;
     let mut request = Head::read(&mut from_client)?;
-    if let Some(answer) = (rules.request)(&mut request) {
-        return client.write_all(answer.as_bytes()).ok();
+    if let Some(response) = (rules.request)(&mut request) {
+        return client.write_all(response.as_bytes()).ok();
     }
     if request.get("upgrade").is_none() {
         request.set("Connection", "close");
@@ -164,27 +164,27 @@ fn pass(client: TcpStream, authority: &str, rules: &Rules) -> Option<()> {
     let mut server = TcpStream::connect(authority).ok()?;
     server.write_all(&request.to_bytes()).ok()?;
     let mut from_server = BufReader::new(server.try_clone().ok()?);
-    let mut answer = Head::read(&mut from_server)?;
-    let is_upgraded = answer.first.contains(" 101 ");
-    if !is_upgraded && answer.get("content-length").is_none() {
+    let mut response = Head::read(&mut from_server)?;
+    let is_upgraded = response.first.contains(" 101 ");
+    if !is_upgraded && response.get("content-length").is_none() {
         // A streaming response, which ends when its connection closes.
-        client.write_all(&answer.to_bytes()).ok()?;
+        client.write_all(&response.to_bytes()).ok()?;
         splice(from_server, client);
         return Some(());
     }
     let mut body = Vec::new();
     if !is_upgraded {
         // Read by length, because the server keeps the connection open after a rejected handshake.
-        let length = answer.get("content-length")?.parse().ok()?;
+        let length = response.get("content-length")?.parse().ok()?;
         let mut rest = from_server.by_ref().take(length);
         rest.read_to_end(&mut body).ok()?;
     }
-    (rules.answer)(&mut answer, &mut body);
+    (rules.response)(&mut response, &mut body);
     if !is_upgraded {
-        answer.set("Content-Length", &body.len().to_string());
-        answer.set("Connection", "close");
+        response.set("Content-Length", &body.len().to_string());
+        response.set("Connection", "close");
     }
-    client.write_all(&answer.to_bytes()).ok()?;
+    client.write_all(&response.to_bytes()).ok()?;
     client.write_all(&body).ok()?;
     if is_upgraded && rules.passes_frames {
         let back = client.try_clone().ok()?;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::Page;
 
-use super::{TEXTS, answered_harmlessly, is_not_logged, is_unharmed, shown_harmlessly};
+use super::{TEXTS, checked_response, checked_terminal_output, is_not_logged, is_unharmed};
 use crate::client_file::choose_file;
 use crate::client_page::{open_signed_in, shown_job};
 use crate::cluster::{Cluster, JOB_LIMIT};
@@ -80,9 +80,9 @@ async fn on_the_page(page: &Page, table: &str) -> Result<String> {
 
 async fn choose(page: &Page, name: &str, table: &str) -> Result<()> {
     choose_file(page, name, table).await?;
-    let told = json!(format!(" in {name}, read as"));
+    let expected = json!(format!(" in {name}, read as"));
     page.wait_until(&format!(
-        "document.querySelector('#sample') && document.querySelector('#file-state').textContent.includes({told})"
+        "document.querySelector('#sample') && document.querySelector('#file-state').textContent.includes({expected})"
     ))
     .await?;
     is_unharmed(page, &format!("the file {name:?}")).await
@@ -92,9 +92,9 @@ async fn choose(page: &Page, name: &str, table: &str) -> Result<()> {
 fn in_exports(cluster: &Cluster, job: &str) -> Result<()> {
     let export = |format: &str| {
         let path = format!("/api/jobs/{job}/results?format={format}");
-        let answer = answered_harmlessly(cluster, "GET", &path)?;
-        ensure!(answer.status == 200, "{path}");
-        Ok(answer.body)
+        let response = checked_response(cluster, "GET", &path)?;
+        ensure!(response.status == 200, "{path}");
+        Ok(response.body)
     };
     let table = export("csv")?;
     let mut reader = csv::ReaderBuilder::new();
@@ -137,20 +137,21 @@ fn in_exports(cluster: &Cluster, job: &str) -> Result<()> {
 
 async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()> {
     for format in ["csv", "ndjson", "json"] {
-        let said = shown_harmlessly(cluster, &["results", job, "--format", format]).await?;
-        ensure!(said.contains(TEXTS[0]), "{said}");
+        let output =
+            checked_terminal_output(cluster, &["results", job, "--format", format]).await?;
+        ensure!(output.contains(TEXTS[0]), "{output}");
     }
-    let folder = TempDir::new()?;
-    let place = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
+    let directory = TempDir::new()?;
+    let place = |name: &str| directory.path().join(name).to_string_lossy().into_owned();
     let map = async |script: &str, input: &str, output: &str| {
         std::fs::write(place("script.js"), script)?;
         let (script, input) = (place("script.js"), place(input));
         let arguments = ["map", &script, "--input", &input, "--output", output];
-        shown_harmlessly(cluster, &arguments).await
+        checked_terminal_output(cluster, &arguments).await
     };
     std::fs::write(place("table.csv"), table)?;
-    let said = map(SCRIPT, "table.csv", "-").await?;
-    ensure!(said.contains("Read 3 items of csv: <img"), "{said}");
+    let output = map(SCRIPT, "table.csv", "-").await?;
+    ensure!(output.contains("Read 3 items of csv: <img"), "{output}");
 
     // Output files keep the names of the inputs, and the error names the failing file.
     std::fs::create_dir(place("in"))?;
@@ -159,8 +160,8 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
         std::fs::write(place(&format!("in/{name}")), TEXTS[1])?;
     }
     let script = "if (item.name.includes('Cookie')) throw new Error(item.name); return item.name";
-    let said = map(script, "in", &place("out")).await?;
-    ensure!(said.contains("(one Set-Cookie"), "{said}");
+    let output = map(script, "in", &place("out")).await?;
+    ensure!(output.contains("(one Set-Cookie"), "{output}");
     for name in names.iter().filter(|name| !name.contains("Cookie")) {
         let written = std::fs::read(place(&format!("out/{name}.json")))?;
         assert_eq!(serde_json::from_slice::<Value>(&written)?, json!(name));
@@ -168,18 +169,18 @@ async fn on_the_terminal(cluster: &Cluster, table: &str, job: &str) -> Result<()
     // A name in the data cannot escape the output directory.
     let outside = json!({"name": format!("../{}", TEXTS[9])});
     std::fs::write(place("outside.ndjson"), format!("{outside}\n"))?;
-    let said = map("return 1", "outside.ndjson", &place("out")).await?;
-    ensure!(said.contains("cannot be used as a file name"), "{said}");
+    let output = map("return 1", "outside.ndjson", &place("out")).await?;
+    ensure!(output.contains("cannot be used as a file name"), "{output}");
     assert_eq!(std::fs::read(place("out/0.json"))?, b"1\n");
 
     // Stored files are served as downloads, never inline.
     let files = cluster.api().get("/api/files")?.body;
     for file in files["files"].as_array().context("files")? {
         let path = format!("/api/files/{}", file["hash"].as_str().context("a hash")?);
-        let answer = answered_harmlessly(cluster, "GET", &path)?;
-        assert_eq!(answer.headers["content-disposition"], "attachment");
+        let response = checked_response(cluster, "GET", &path)?;
+        assert_eq!(response.headers["content-disposition"], "attachment");
     }
-    shown_harmlessly(cluster, &["jobs"]).await.map(drop)
+    checked_terminal_output(cluster, &["jobs"]).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,9 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use testkit::WorkerTab;
 
-use super::{STEERING, TEXTS, answered_harmlessly, is_not_logged, is_unharmed, shown_harmlessly};
+use super::{
+    CONTROL_CHARS, TEXTS, checked_response, checked_terminal_output, is_not_logged, is_unharmed,
+};
 use crate::bad_frames::{POLICY, RawSocket};
 use crate::client_page::{go, open_signed_in};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, text};
@@ -37,10 +39,10 @@ async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
 
         let escaped: String = name.bytes().map(|it| format!("%{it:02X}")).collect();
         let path = format!("/api/workers/{escaped}/ban");
-        let answer = answered_harmlessly(&cluster, "POST", &path)?;
-        ensure!(answer.status.is_client_error(), "{name:?}");
-        let said = shown_harmlessly(&cluster, &["ban", &name.replace('\0', "")]).await?;
-        ensure!(said.contains("is not the name of a worker"), "{said}");
+        let response = checked_response(&cluster, "POST", &path)?;
+        ensure!(response.status.is_client_error(), "{name:?}");
+        let output = checked_terminal_output(&cluster, &["ban", &name.replace('\0', "")]).await?;
+        ensure!(output.contains("is not the name of a worker"), "{output}");
     }
 
     let longest = &long.repeat(2)[..128];
@@ -80,11 +82,11 @@ async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
     }
     let facts = page.text("#workers").await?;
     ensure!(
-        facts.contains("owned") && !facts.contains(STEERING),
+        facts.contains("owned") && !facts.contains(CONTROL_CHARS),
         "{facts:?}"
     );
-    let order = format!("[aria-label$={longest}] + div button");
-    page.evaluate(&format!("document.querySelector('{order}').click()"))
+    let action = format!("[aria-label$={longest}] + div button");
+    page.evaluate(&format!("document.querySelector('{action}').click()"))
         .await?;
     is_unharmed(&page, "a question").await?;
     let fits = "(it => it.scrollWidth <= it.clientWidth)(document.querySelector('dialog'))";
@@ -99,10 +101,10 @@ async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
     is_unharmed(&page, "metrics").await?;
 
     for arguments in [&["workers"][..], &["workers", "--json"]] {
-        let said = shown_harmlessly(&cluster, arguments).await?;
-        ensure!(said.contains(longest), "{said}");
+        let output = checked_terminal_output(&cluster, arguments).await?;
+        ensure!(output.contains(longest), "{output}");
     }
-    let metrics = answered_harmlessly(&cluster, "GET", "/metrics/prometheus")?;
+    let metrics = checked_response(&cluster, "GET", "/metrics/prometheus")?;
     let metrics = String::from_utf8(metrics.body)?;
     ensure!(
         metrics.contains("# TYPE") && !metrics.contains("owned"),

@@ -35,8 +35,8 @@ pub(super) const SHIPPED: Variant = Variant {
 };
 
 /// Edits that make the self-test always pass.
-const DEAF_BROKER: &[Edit] = &[("doors: openDoors()", "doors: []")];
-const DEAF_TRAMPOLINE: &[Edit] = &[
+const BROKER_WITHOUT_SELF_TEST: &[Edit] = &[("doors: openDoors()", "doors: []")];
+const TRAMPOLINE_WITHOUT_SELF_TEST: &[Edit] = &[
     (
         "answers += '\\t+' + name + ' ' + answer;",
         "answers += '\\t+' + name + ' blocked';",
@@ -59,7 +59,7 @@ const SELF_TEST_LIMIT: Duration = Duration::from_secs(60);
 pub(super) struct Served {
     pages: ServerProcess,
     policy: PolicyChange,
-    _folders: [TempDir; 2],
+    _directories: [TempDir; 2],
 }
 
 impl Served {
@@ -70,7 +70,11 @@ impl Served {
 
     /// Serves a variant whose self-test always passes.
     pub(super) fn without_self_test(variant: &Variant) -> Result<Self> {
-        Self::edited(variant, DEAF_BROKER, DEAF_TRAMPOLINE)
+        Self::edited(
+            variant,
+            BROKER_WITHOUT_SELF_TEST,
+            TRAMPOLINE_WITHOUT_SELF_TEST,
+        )
     }
 
     fn edited(variant: &Variant, broker: &[Edit], trampoline: &[Edit]) -> Result<Self> {
@@ -91,7 +95,7 @@ impl Served {
         Ok(Self {
             pages: setup.start()?,
             policy: variant.policy,
-            _folders: [pages, data],
+            _directories: [pages, data],
         })
     }
 
@@ -126,13 +130,13 @@ pub(crate) fn copy(from: &Path, into: &Path) -> Result<()> {
 
 /// Rewrites the only file named `start*.extension`.
 fn change(
-    folder: &Path,
+    directory: &Path,
     start: &str,
     extension: &str,
     how: impl FnOnce(String) -> Result<String>,
 ) -> Result<()> {
     let mut paths = Vec::new();
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let is_it = name.starts_with(start) && path.extension().is_some_and(|it| it == extension);

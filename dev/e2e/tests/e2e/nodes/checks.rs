@@ -15,11 +15,11 @@ async fn devices_on_different_nodes_form_a_quorum() -> Result<()> {
     const SHARDS: u64 = 60;
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
     let api = nodes.servers[2].api();
     let invite = api.invite()?;
-    let join = |nodes: &mut Nodes, place: usize| {
-        let base = nodes.servers[place].base().to_owned();
+    let join = |nodes: &mut Nodes, node_index: usize| {
+        let base = nodes.servers[node_index].base().to_owned();
         nodes.add_worker(&base, &invite, 1, steady_kernel(Duration::from_millis(1)))
     };
     let submit = |rule: &str| -> Result<String> {

@@ -14,10 +14,10 @@ fn refused(ended: &Ended, why: &str) {
     assert_eq!(ended.stderr.trim(), format!("cluster-server: {why}"));
 }
 
-fn done(setup: ServerSetup, said: &str) -> Result<()> {
+fn done(setup: ServerSetup, prefix: &str) -> Result<()> {
     let ended = setup.run_to_end()?;
     ensure!(ended.status.success(), "{ended:?}");
-    ensure!(ended.stdout.starts_with(said), "{ended:?}");
+    ensure!(ended.stdout.starts_with(prefix), "{ended:?}");
     Ok(())
 }
 
@@ -43,11 +43,11 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
         &in_file()?.arg("migrate").run_to_end()?,
         "set DATABASE_URL to the PostgreSQL database, like postgres://USER:PASSWORD@HOST/DATABASE",
     );
-    let folder = data.path().display();
+    let directory = data.path().display();
     refused(
         &shared()?.arg("migrate").run_to_end()?,
         &format!(
-            "there is no database in the data directory {folder}; set DATA_DIR (--data-dir) to that of the server"
+            "there is no database in the data directory {directory}; set DATA_DIR (--data-dir) to that of the server"
         ),
     );
 

@@ -25,17 +25,17 @@ async fn node_lists_remote_workers_and_forwards_admin_actions() -> Result<()> {
     let mut nodes = Nodes::set_up(&postgres, |setup| setup.env("METRICS_TOKEN", KEY))?;
     let api = nodes.servers[2].api();
     let invite = api.invite()?;
-    for place in 0..2 {
-        let base = nodes.servers[place].base().to_owned();
+    for node_index in 0..2 {
+        let base = nodes.servers[node_index].base().to_owned();
         nodes.add_worker(&base, &invite, 1, steady_kernel(Duration::from_millis(10)))?;
     }
     until(&api, "/api/nodes", |list| {
         sum(&list["nodes"], |it| &it["slots"]) == 2
     })
     .await?;
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
     let list = api.workers()?;
-    let names = [0, 1].map(|place| list["workers"][place]["workerId"].clone());
+    let names = [0, 1].map(|node_index| list["workers"][node_index]["workerId"].clone());
     assert_eq!(names, ["native-0", "native-1"], "{list}");
 
     // The job would be downgraded to a single run unless this node counted the two remote slots.
@@ -47,10 +47,10 @@ async fn node_lists_remote_workers_and_forwards_admin_actions() -> Result<()> {
         SHARDS
     );
     until(&api, &format!("/api/jobs/{job}/shards"), |shards| {
-        let (tally, map) = (&shards["tally"], &shards["tally"]["map"]);
-        let second = tally["workers"][1]["completed"].as_u64().unwrap_or(0);
+        let (statistics, map) = (&shards["tally"], &shards["tally"]["map"]);
+        let second = statistics["workers"][1]["completed"].as_u64().unwrap_or(0);
         second > 0
-            && sum(&tally["workers"], |it| &it["completed"]) == SHARDS
+            && sum(&statistics["workers"], |it| &it["completed"]) == SHARDS
             && sum(&map["done"], |it| it) == SHARDS
             && sum(&map["worker"], |it| it) == SHARDS + second
     })
@@ -98,7 +98,7 @@ async fn content_access_and_unique_worker_ids_span_nodes() -> Result<()> {
     let api = nodes.servers[0].api();
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let tab = WorkerTab::join(&browser, &api.invite_url()?).await?;
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
 
     // The item and the code are too long to be inlined in the assignment.
     let (item, file) = (json!("item ".repeat(60_000)), json!("file"));

@@ -28,7 +28,7 @@ async fn device_keeps_its_attempts_when_moving_between_nodes() -> Result<()> {
     // `block_in_place` keeps the relay running while the kernel sleeps.
     let kernel: Kernel = Arc::new(move |run, shard| block_in_place(|| slow(run, shard)));
     let counters = nodes.add_worker(cable.base(), &api.invite()?, 1, kernel)?;
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
     let job = api.run_js(&counting(SHARDS))?;
 
     api.completed(&job, 1, JOB_LIMIT).await?;
@@ -61,7 +61,7 @@ async fn reputation_follows_a_device_to_another_node() -> Result<()> {
     for _ in 0..2 {
         nodes.add_worker(cable.base(), &invite, 1, steady_kernel(Duration::ZERO))?;
     }
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
     let job = json!({"code": "return 1", "units": 20, "unitsPerShard": 1, "reducer": {"type": "count"}, "redundancy": "quorum"});
     let job = api.post("/api/jobs/run", &job)?.body;
     api.result(job["jobId"].as_str().unwrap_or_default(), JOB_LIMIT)
@@ -70,7 +70,8 @@ async fn reputation_follows_a_device_to_another_node() -> Result<()> {
     nodes.servers[0].stop()?;
     cable.lead_to(nodes.servers[1].address()?);
     until(&api, "/api/workers", |list| {
-        list["count"] == 2 && (0..2).all(|place| list["workers"][place]["confirmed"] == 20)
+        list["count"] == 2
+            && (0..2).all(|node_index| list["workers"][node_index]["confirmed"] == 20)
     })
     .await?;
     nodes.end().await
@@ -82,7 +83,7 @@ async fn long_shard_is_visible_and_resumes_on_another_node() -> Result<()> {
     let mut nodes = Nodes::without_workers(&postgres)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let tab = WorkerTab::join(&browser, &nodes.servers[0].api().invite_url()?).await?;
-    nodes.acquainted().await?;
+    nodes.wait_for_heartbeats().await?;
     let api = nodes.servers[2].api();
     let undisturbed = value_of(&api, &submit(&api, "javascript", 0)?).await?;
     let job = submit(&api, "javascript", STEP_MS)?;

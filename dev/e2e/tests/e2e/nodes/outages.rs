@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use testkit::postgres::{Postgres, USER};
 use tokio::net::{TcpListener, UnixStream};
 
-use super::{AWAY, EVERYWHERE, Nodes, SERVERS, counting, steady_kernel, until};
+use super::{AWAY, Nodes, PROPAGATION_TIME, SERVERS, counting, steady_kernel, until};
 use crate::cable::{Cable, Old};
 use crate::cluster::JOB_LIMIT;
 
@@ -45,8 +45,8 @@ async fn job_survives_database_kill_disconnect_and_partition() -> Result<()> {
     nodes.servers[0].start_again()?;
     let api = nodes.servers[1].api();
     let (invite, mut counters) = (api.invite()?, Vec::new());
-    for place in 0..SERVERS {
-        let base = nodes.servers[place].base().to_owned();
+    for node_index in 0..SERVERS {
+        let base = nodes.servers[node_index].base().to_owned();
         counters.push(nodes.add_worker(
             &base,
             &invite,
@@ -100,8 +100,8 @@ async fn job_survives_lossy_failover_and_connection_exhaustion() -> Result<()> {
     let mut nodes = Nodes::without_workers(&postgres)?;
     let api = nodes.servers[0].api();
     let invite = api.invite()?;
-    for place in 0..SERVERS {
-        let base = nodes.servers[place].base().to_owned();
+    for node_index in 0..SERVERS {
+        let base = nodes.servers[node_index].base().to_owned();
         nodes.add_worker(&base, &invite, 1, steady_kernel(Duration::from_millis(1)))?;
     }
     let job = api.run_js(&counting(SHARDS))?;
@@ -113,11 +113,11 @@ async fn job_survives_lossy_failover_and_connection_exhaustion() -> Result<()> {
     let kept = completed(&api.job(&job)?);
     until(&api, &path, |state| completed(state) > kept + SHARDS / 20).await?;
     postgres.fail_over()?;
-    tokio::time::sleep(EVERYWHERE * 2).await;
+    tokio::time::sleep(PROPAGATION_TIME * 2).await;
 
     postgres.kill()?;
     postgres.start_again_with(&["--max_connections=2", "--superuser_reserved_connections=0"])?;
-    tokio::time::sleep(EVERYWHERE * 3).await;
+    tokio::time::sleep(PROPAGATION_TIME * 3).await;
     postgres.kill()?;
     postgres.start_again()?;
     let has_ended =

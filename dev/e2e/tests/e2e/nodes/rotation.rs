@@ -15,8 +15,8 @@ use crate::cluster::{JOB_LIMIT, setup};
 
 type Secrets = BTreeMap<String, String>;
 
-fn secrets_in(folder: &TempDir) -> Result<Secrets> {
-    let text = fs::read_to_string(folder.path().join("secrets.env"))?;
+fn secrets_in(directory: &TempDir) -> Result<Secrets> {
+    let text = fs::read_to_string(directory.path().join("secrets.env"))?;
     let pairs = text.lines().filter_map(|line| line.split_once('='));
     Ok(pairs
         .map(|(name, value)| (name.into(), value.into()))
@@ -48,15 +48,15 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
     let tab = WorkerTab::join(&browser, &link).await?;
 
     let hasty = with(setup(&fresh)?, &new, Some(&old)).env("DATABASE_URL", &nodes.url);
-    let refusal = hasty.run_to_end()?.stderr;
+    let rejection = hasty.run_to_end()?.stderr;
     assert!(
-        refusal.contains("JOB_SIGNING_PUBLIC_KEY_B64 differs"),
-        "{refusal}"
+        rejection.contains("JOB_SIGNING_PUBLIC_KEY_B64 differs"),
+        "{rejection}"
     );
 
-    let works_at = async |nodes: &Nodes, place: usize| -> Result<()> {
-        cable.lead_to(nodes.servers[place].address()?);
-        let api = nodes.servers[place].api();
+    let works_at = async |nodes: &Nodes, node_index: usize| -> Result<()> {
+        cable.lead_to(nodes.servers[node_index].address()?);
+        let api = nodes.servers[node_index].api();
         until(&api, "/api/nodes", |list| list["nodes"][0]["workers"] == 1).await?;
         let job = api.run_js(&counting(10))?;
         assert_eq!(api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"], 10);
@@ -66,11 +66,11 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
         .into_iter()
         .enumerate()
     {
-        for place in 0..SERVERS {
-            nodes.servers[place].stop()?;
-            nodes.servers[place].set_up(|setup| with(setup, used, previous));
-            nodes.servers[place].start_again()?;
-            if step == 1 && place == 0 {
+        for node_index in 0..SERVERS {
+            nodes.servers[node_index].stop()?;
+            nodes.servers[node_index].set_up(|setup| with(setup, used, previous));
+            nodes.servers[node_index].start_again()?;
+            if step == 1 && node_index == 0 {
                 // Move the tab to a node with the new key, then to one with the old key.
                 works_at(&nodes, 0).await?;
                 works_at(&nodes, 1).await?;

@@ -26,7 +26,7 @@ const SHARD_TIME: Duration = Duration::from_micros(500);
 /// The work that a device may lose per move: it keeps computing until it learns that its node is draining.
 const MAX_LOST: Duration = Duration::from_millis(500);
 /// The timeout for a tenth of the job, which normally takes three seconds.
-const PATIENCE: Duration = Duration::from_secs(40);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Returns the guide's nginx configuration, with the test nodes' addresses.
 fn site(nodes: &Nodes) -> Result<String> {
@@ -72,22 +72,22 @@ async fn upgrade() -> Result<()> {
         let state = api.job(&id).ok()?;
         state["task"]["shards"]["completed"].as_u64()
     };
-    for place in 0..SERVERS {
+    for node_index in 0..SERVERS {
         let (before, since) = (completed().unwrap_or(0), Instant::now());
         while completed().is_none_or(|now| now < before + SHARDS / 10) {
             ensure!(
-                since.elapsed() < PATIENCE,
+                since.elapsed() < PROGRESS_TIMEOUT,
                 "no progress: {:?}",
                 api.get("/api/nodes")
             );
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let ended = nodes.setup(place)?.arg("drain").run_to_end()?;
+        let ended = nodes.setup(node_index)?.arg("drain").run_to_end()?;
         ensure!(ended.status.success(), "{ended:?}");
         ensure!(ended.stdout.starts_with("Drained: "), "{ended:?}");
         let program = artifacts::program("cluster-server")?;
-        nodes.servers[place].set_up(|setup| setup.binary(program));
-        nodes.servers[place].start_again()?;
+        nodes.servers[node_index].set_up(|setup| setup.binary(program));
+        nodes.servers[node_index].start_again()?;
     }
     let result = api.result(&id, JOB_LIMIT).await?;
     ensure!(result["aggregate"]["hits"] == SHARDS, "{result}");
