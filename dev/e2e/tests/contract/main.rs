@@ -4,7 +4,7 @@
 //! `pattern` check the recordings, and `mutate` proves that they would detect a change. `cargo xtask
 //! contract` runs it alone and prints the figures.
 
-#![allow(clippy::unwrap_used, reason = "the helpers of tests, too")]
+#![allow(clippy::unwrap_used, reason = "test helpers")]
 
 mod answer;
 mod mutate;
@@ -20,7 +20,7 @@ use anyhow::{Result, ensure};
 
 use crate::record::Recorded;
 
-/// What every stage of the table answers, each as it must be.
+/// Runs every stage and returns the recordings. Fails if any response differs from the table.
 async fn record() -> Result<Vec<Recorded>> {
     let mut playing = Vec::new();
     for stage in table::stages() {

@@ -9,7 +9,7 @@ use testkit::{ApiClient, WorkerTab};
 
 use crate::cluster::{AWAY, Cluster, JOB_LIMIT, text};
 
-/// Count their calls in a global.
+/// Programs that count their calls in a global.
 const COUNTERS: [(&str, &str); 2] = [
     (
         "javascript",
@@ -21,7 +21,7 @@ const COUNTERS: [(&str, &str); 2] = [
     ),
 ];
 
-/// The lines of a response without buffers, except progress.
+/// Posts to `/api/calls` and returns the response lines, without progress lines. The response must have no buffers.
 fn lines(api: &ApiClient, body: &Value) -> Result<Vec<Value>> {
     let response = api.post_bytes("/api/calls", body)?;
     let lines = serde_json::Deserializer::from_slice(&response).into_iter::<Value>();
@@ -44,7 +44,7 @@ async fn call(api: &ApiClient, mut job: Value) -> Result<Value> {
     Ok(lines[1].clone())
 }
 
-/// Uploads a file of so many bytes, and returns its hash.
+/// Uploads a file of this size, and returns its hash.
 fn upload(api: &ApiClient, bytes: usize) -> Result<Value> {
     let response = api.post("/api/files", &json!("x".repeat(bytes - 2)))?;
     Ok(response.body["hash"].clone())
@@ -56,7 +56,7 @@ async fn join(cluster: &Cluster) -> Result<WorkerTab> {
     Ok(tab)
 }
 
-/// Tabs get one slot, so that every call meets the same executors.
+/// Starts a cluster whose tabs get one slot, so that every call uses the same executors.
 async fn start() -> Result<Cluster> {
     Cluster::start_with(|setup| {
         setup
@@ -212,7 +212,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
         );
         tab.page().evaluate(&script).await
     };
-    // Neither fits into the 2 MB that are left.
+    // Neither job fits into the remaining 2 MB of the data limit.
     set_limit(6).await?;
     let files = json!({"a": upload(&api, 4_000_000)?});
     let blocked = [
@@ -276,7 +276,7 @@ async fn python_that_leaks_is_replaced() -> Result<()> {
     let _tab = join(&cluster).await?;
     let code = "leaked = []\ndef run(item):\n    leaked.append(bytearray(300_000_000))\n    return len(leaked)";
     let mut counts = Vec::new();
-    // Together more than WebAssembly can address.
+    // In total, these calls leak more than WebAssembly can address.
     for _ in 0..15 {
         let job = json!({"language": "python", "code": code, "session": "a"});
         let line = call(&cluster.api(), job).await?;

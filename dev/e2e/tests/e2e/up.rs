@@ -20,7 +20,7 @@ use crate::cluster::{KEY, setup};
 const LIMIT: Duration = Duration::from_secs(60);
 const NOBODY: u32 = 65_534;
 
-/// A user without settings.
+/// An empty home directory for one test user.
 struct Home(TempDir);
 
 /// A running `cluster up`, and what it printed until it was ready.
@@ -43,7 +43,7 @@ impl Up {
         Ok(Self { process, printed })
     }
 
-    /// The word after `label`.
+    /// Returns the printed word that follows `label`.
     pub(crate) fn after(&self, label: &str) -> &str {
         let (_, rest) = self.printed.split_once(label).expect(&self.printed);
         rest.split_whitespace().next().unwrap()
@@ -80,19 +80,19 @@ impl Home {
         command
     }
 
-    /// The standard output of a command that must succeed.
+    /// Runs a command that must succeed, and returns its standard output.
     fn run(&self, words: &str) -> String {
         succeeded(self.command(words).output().unwrap())
     }
 
-    /// The error output of a command that must fail.
+    /// Runs a command that must fail, and returns its standard error.
     fn fails(&self, words: &str) -> String {
         let output = self.command(words).output().unwrap();
         assert!(!output.status.success(), "{output:?}");
         String::from_utf8(output.stderr).unwrap()
     }
 
-    /// The ids and command lines of the processes that run in this home directory.
+    /// Returns the PIDs and command lines of the processes that run in this home directory.
     fn processes(&self) -> Vec<(i32, String)> {
         let all = fs::read_dir("/proc").unwrap().flatten();
         let is_here = |cwd: PathBuf| cwd.starts_with(self.0.path());
@@ -177,7 +177,7 @@ fn killed_browser_is_restarted() -> Result<()> {
     browser.retain(|(_, line)| line.contains("--user-data-dir"));
     assert_ne!(browser, []);
     for (id, _) in browser {
-        // Its children may end by themselves first.
+        // A child process may have exited already.
         let _ = kill_process(Pid::from_raw(id).unwrap(), Signal::KILL);
     }
     let printed = home.run("submit --a 2 --b 40 --timeout-ms 90000");
