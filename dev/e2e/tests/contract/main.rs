@@ -50,7 +50,7 @@ fn faults(recorded: &[Recorded]) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_answer_is_as_the_contract_says() -> Result<()> {
+async fn responses_match_the_contract() -> Result<()> {
     let recorded = record().await?;
     ensure!(recorded.len() > 500, "only {} answers", recorded.len());
     Ok(())
@@ -58,7 +58,7 @@ async fn every_answer_is_as_the_contract_says() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a minute; `cargo xtask contract --mutate` runs it"]
-async fn no_field_of_an_answer_can_change_unnoticed() -> Result<()> {
+async fn contract_detects_a_mutation_of_every_field() -> Result<()> {
     let figures = mutate::every_field(&record().await?);
     println!(
         "{} answers, {} fields, {} mutations, {} survivors; {} fields may have any value of their kind",

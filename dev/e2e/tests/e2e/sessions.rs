@@ -80,7 +80,7 @@ async fn waiting_reason(api: &ApiClient, job: &str, part: &str) -> Result<String
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn state_survives_within_a_session_and_reaches_no_other() -> Result<()> {
+async fn state_persists_within_a_session_and_is_isolated() -> Result<()> {
     let cluster = start().await?;
     let tab = join(&cluster).await?;
     let api = cluster.api();
@@ -189,7 +189,7 @@ async fn results_of_every_size_arrive_whole() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
+async fn waiting_reason_names_the_memory_or_data_limit() -> Result<()> {
     let cluster = start().await?;
     let tab = join(&cluster).await?;
     let api = cluster.api();
@@ -238,7 +238,7 @@ async fn a_job_says_which_limit_of_the_devices_it_waits_for() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_goes_on_after_its_executor_or_its_device_is_lost() -> Result<()> {
+async fn session_continues_after_executor_or_device_loss() -> Result<()> {
     let cluster = start().await?;
     let tab = join(&cluster).await?;
     let api = cluster.api();
@@ -271,7 +271,7 @@ async fn a_session_goes_on_after_its_executor_or_its_device_is_lost() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_that_leaks_is_replaced() -> Result<()> {
+async fn leaking_python_executor_is_replaced() -> Result<()> {
     let cluster = start().await?;
     let _tab = join(&cluster).await?;
     let code = "leaked = []\ndef run(item):\n    leaked.append(bytearray(300_000_000))\n    return len(leaked)";

@@ -119,7 +119,7 @@ pub(crate) fn succeeded(output: Output) -> String {
 }
 
 #[test]
-fn commands_find_the_cluster_and_its_jobs_outlive_it() -> Result<()> {
+fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     let home = Home::new()?;
     // Settings of the user's own project, which are not meant for this server.
     fs::write(home.at(".env"), "BASE_PATH=/shop\n")?;
@@ -149,7 +149,7 @@ fn commands_find_the_cluster_and_its_jobs_outlive_it() -> Result<()> {
 }
 
 #[test]
-fn the_next_browser_is_tried_and_a_kill_leaves_no_process() -> Result<()> {
+fn falls_back_to_next_browser_and_kill_leaves_no_process() -> Result<()> {
     let home = Home::new()?;
     fs::create_dir(home.at("bin"))?;
     symlink("/bin/false", home.at("bin/chromium"))?;
@@ -186,7 +186,7 @@ fn killed_browser_is_restarted() -> Result<()> {
 }
 
 #[test]
-fn without_a_browser_it_shows_a_link_and_cluster_join_can_use_it() -> Result<()> {
+fn without_a_browser_up_prints_a_link_for_cluster_join() -> Result<()> {
     let home = Home::new()?;
     let mut command = home.command("up");
     command.env("CHROMIUM", "/bin/false");
@@ -210,7 +210,7 @@ fn without_a_browser_it_shows_a_link_and_cluster_join_can_use_it() -> Result<()>
 }
 
 #[test]
-fn a_login_and_a_key_for_another_server_come_first() -> Result<()> {
+fn saved_login_takes_precedence_over_local_cluster() -> Result<()> {
     let (home, data) = (Home::new()?, tempfile::tempdir()?);
     let other = setup(&data)?.start()?;
     let job = other.api().add(1, 2)?;
@@ -237,7 +237,7 @@ fn a_login_and_a_key_for_another_server_come_first() -> Result<()> {
 }
 
 #[test]
-fn a_server_that_cannot_start_says_why() -> Result<()> {
+fn server_startup_failure_is_reported() -> Result<()> {
     let home = Home::new()?;
     let taken = std::net::TcpListener::bind("127.0.0.1:0")?;
     let port = taken.local_addr()?.port();
