@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::pattern::{self, Faults, Known};
+use crate::pattern::{self, Captures, Mismatches};
 
 /// Headers that every response has (`docs/API.md`).
 const ALWAYS: [(&str, &str); 10] = [
@@ -40,13 +40,13 @@ const SOMETIMES: [&str; 12] = [
 ];
 
 /// Whether the contract covers this header.
-pub(crate) fn is_of_the_contract(header: &str) -> bool {
+pub(crate) fn is_contract_header(header: &str) -> bool {
     SOMETIMES.contains(&header) || ALWAYS.iter().any(|(name, _)| *name == header)
 }
 
 /// An HTTP response, or (with status 0) program output or decoded data.
 #[derive(Debug, Clone)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) headers: BTreeMap<String, String>,
     /// The JSON body, or a string if it is not JSON.
@@ -67,13 +67,13 @@ pub(crate) struct Expect {
 
 impl Expect {
     /// Whether the field at a path such as `body/workers/0/draining` is optional.
-    pub(crate) fn may_lack(&self, member: &str) -> bool {
-        let place = member.strip_prefix("body");
-        let Some((parent, name)) = place.and_then(|place| place.rsplit_once('/')) else {
+    pub(crate) fn is_optional(&self, field: &str) -> bool {
+        let pointer = field.strip_prefix("body");
+        let Some((parent, name)) = pointer.and_then(|pointer| pointer.rsplit_once('/')) else {
             return false;
         };
-        let members = self.body.pointer(parent).and_then(Value::as_object);
-        members.is_some_and(|members| members.contains_key(&format!("+{name}?")))
+        let fields = self.body.pointer(parent).and_then(Value::as_object);
+        fields.is_some_and(|fields| fields.contains_key(&format!("+{name}?")))
     }
 
     fn with_type(status: u16, body: Value, media_type: &str) -> Self {
@@ -143,29 +143,29 @@ impl Expect {
     }
 
     /// Returns the differences between a response and this expectation.
-    pub(crate) fn judge(&self, answer: &Answer, known: &Known) -> Faults {
+    pub(crate) fn mismatches_in(&self, response: &Response, known: &Captures) -> Mismatches {
         let mut known = known.clone();
-        pattern::remember(&self.body, &answer.body, &mut known);
-        let mut faults = Faults::new();
-        if answer.status != self.status {
-            faults.push(format!(
+        pattern::capture(&self.body, &response.body, &mut known);
+        let mut mismatches = Mismatches::new();
+        if response.status != self.status {
+            mismatches.push(format!(
                 "status {} instead of {}",
-                answer.status, self.status
+                response.status, self.status
             ));
         }
-        pattern::compare("body", &self.body, &answer.body, &known, &mut faults);
+        pattern::compare("body", &self.body, &response.body, &known, &mut mismatches);
         if self.is_http {
             let mut expected: BTreeMap<String, String> = self.headers.clone();
             expected.extend(ALWAYS.map(|(name, value)| (name.into(), value.into())));
             pattern::compare(
                 "headers",
                 &json!(expected),
-                &json!(answer.headers),
+                &json!(response.headers),
                 &known,
-                &mut faults,
+                &mut mismatches,
             );
         }
-        faults
+        mismatches
     }
 }
 

@@ -29,22 +29,22 @@ async fn record() -> Result<Vec<Recorded>> {
     let (mut recorded, mut broken) = (Vec::new(), Vec::new());
     for stage in playing {
         match stage.await? {
-            Ok(answers) => recorded.extend(answers),
+            Ok(responses) => recorded.extend(responses),
             Err(error) => broken.push(format!("{error:#}")),
         }
     }
-    broken.extend(faults(&recorded));
+    broken.extend(mismatches(&recorded));
     ensure!(broken.is_empty(), "{}", broken.join("\n"));
     Ok(recorded)
 }
 
-fn faults(recorded: &[Recorded]) -> Vec<String> {
+fn mismatches(recorded: &[Recorded]) -> Vec<String> {
     let of_one = |record: &Recorded| {
-        let faults = record.expect.judge(&record.answer, &record.known);
+        let mismatches = record.expect.mismatches_in(&record.response, &record.known);
         let place = record.place.clone();
-        faults
+        mismatches
             .into_iter()
-            .map(move |fault| format!("{place}: {fault}"))
+            .map(move |mismatch| format!("{place}: {mismatch}"))
     };
     recorded.iter().flat_map(of_one).collect()
 }
@@ -59,19 +59,19 @@ async fn responses_match_the_contract() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a minute; `cargo xtask contract --mutate` runs it"]
 async fn contract_detects_a_mutation_of_every_field() -> Result<()> {
-    let figures = mutate::every_field(&record().await?);
+    let statistics = mutate::every_field(&record().await?);
     println!(
         "{} answers, {} fields, {} mutations, {} survivors; {} fields may have any value of their kind",
-        figures.answers,
-        figures.fields,
-        figures.mutations,
-        figures.survivors.len(),
-        figures.fields - figures.pinned,
+        statistics.responses,
+        statistics.fields,
+        statistics.mutations,
+        statistics.survivors.len(),
+        statistics.fields - statistics.pinned,
     );
     ensure!(
-        figures.survivors.is_empty(),
+        statistics.survivors.is_empty(),
         "{}",
-        figures.survivors.join("\n")
+        statistics.survivors.join("\n")
     );
     Ok(())
 }

@@ -7,15 +7,15 @@
 
 use serde_json::{Value, json};
 
-use crate::answer::Answer;
+use crate::answer::Response;
 use crate::record::Recorded;
 
 const DROPPED: &str = "is dropped";
 
 /// Statistics of a mutation run.
 #[derive(Debug, Default)]
-pub(crate) struct Figures {
-    pub(crate) answers: usize,
+pub(crate) struct Statistics {
+    pub(crate) responses: usize,
     pub(crate) fields: usize,
     pub(crate) mutations: usize,
     /// The number of fields for which every mutation was detected.
@@ -27,40 +27,40 @@ pub(crate) struct Figures {
 /// A kind of mutation with its variants, of which at least one must be detected.
 struct Change {
     what: &'static str,
-    answers: Vec<Answer>,
+    responses: Vec<Response>,
 }
 
 /// Mutates every field of every recorded response.
-pub(crate) fn every_field(recorded: &[Recorded]) -> Figures {
-    let mut figures = Figures {
-        answers: recorded.len(),
-        ..Figures::default()
+pub(crate) fn every_field(recorded: &[Recorded]) -> Statistics {
+    let mut statistics = Statistics {
+        responses: recorded.len(),
+        ..Statistics::default()
     };
     for record in recorded {
-        let mut fields = vec![("status".to_owned(), status_changes(&record.answer))];
-        fields.extend(header_fields(&record.answer));
-        fields.extend(body_fields(&record.answer));
+        let mut fields = vec![("status".to_owned(), status_changes(&record.response))];
+        fields.extend(header_fields(&record.response));
+        fields.extend(body_fields(&record.response));
         if !record.expect.is_http {
             fields.retain(|(name, _)| name != "status");
         }
         for (name, changes) in fields {
-            figures.fields += 1;
-            figures.try_field(record, &name, &changes);
+            statistics.fields += 1;
+            statistics.try_field(record, &name, &changes);
         }
     }
-    figures
+    statistics
 }
 
-impl Figures {
+impl Statistics {
     fn try_field(&mut self, record: &Recorded, name: &str, changes: &[Change]) {
         let mut is_pinned = true;
         for change in changes {
-            if change.what == DROPPED && record.expect.may_lack(name) {
+            if change.what == DROPPED && record.expect.is_optional(name) {
                 continue;
             }
-            let noticed = change.answers.iter().map(|answer| {
-                let faults = record.expect.judge(answer, &record.known);
-                !faults.is_empty()
+            let noticed = change.responses.iter().map(|response| {
+                let mismatches = record.expect.mismatches_in(response, &record.known);
+                !mismatches.is_empty()
             });
             let noticed: Vec<bool> = noticed.collect();
             self.mutations += noticed.len();
@@ -74,21 +74,21 @@ impl Figures {
     }
 }
 
-fn status_changes(answer: &Answer) -> Vec<Change> {
-    let with = |status| Answer {
+fn status_changes(response: &Response) -> Vec<Change> {
+    let with = |status| Response {
         status,
-        ..answer.clone()
+        ..response.clone()
     };
-    let other_class = if answer.status < 400 { 500 } else { 200 };
+    let other_class = if response.status < 400 { 500 } else { 200 };
     vec![
-        changed("is the next", vec![with(answer.status + 1)]),
+        changed("is the next", vec![with(response.status + 1)]),
         changed("is of another class", vec![with(other_class)]),
     ]
 }
 
-fn header_fields(answer: &Answer) -> Vec<(String, Vec<Change>)> {
+fn header_fields(response: &Response) -> Vec<(String, Vec<Change>)> {
     let field = |name: &String| {
-        let mut without = answer.clone();
+        let mut without = response.clone();
         let value = without.headers.remove(name).unwrap_or_default();
         let with = |value: String| {
             let mut changed = without.clone();
@@ -102,25 +102,25 @@ fn header_fields(answer: &Answer) -> Vec<(String, Vec<Change>)> {
         ];
         (format!("header {name}"), changes)
     };
-    answer.headers.keys().map(field).collect()
+    response.headers.keys().map(field).collect()
 }
 
-fn body_fields(answer: &Answer) -> Vec<(String, Vec<Change>)> {
-    let mut places = vec![String::new()];
+fn body_fields(response: &Response) -> Vec<(String, Vec<Change>)> {
+    let mut pointers = vec![String::new()];
     let mut fields = Vec::new();
-    while let Some(place) = places.pop() {
-        let value = answer.body.pointer(&place).expect("a place in the body");
-        places.extend(inner(value).map(|name| format!("{place}/{name}")));
+    while let Some(place) = pointers.pop() {
+        let value = response.body.pointer(&place).expect("a place in the body");
+        pointers.extend(inner(value).map(|name| format!("{place}/{name}")));
         let with = |value: Value| {
-            let mut changed = answer.clone();
+            let mut changed = response.clone();
             *changed.body.pointer_mut(&place).expect("the same place") = value;
             changed
         };
         let mut changes = Vec::new();
-        if let Some(without) = without(&answer.body, &place) {
-            let dropped = Answer {
+        if let Some(without) = without(&response.body, &place) {
+            let dropped = Response {
                 body: without,
-                ..answer.clone()
+                ..response.clone()
             };
             changes.push(changed(DROPPED, vec![dropped]));
         }
@@ -132,15 +132,15 @@ fn body_fields(answer: &Answer) -> Vec<(String, Vec<Change>)> {
     fields
 }
 
-fn changed(what: &'static str, answers: Vec<Answer>) -> Change {
-    Change { what, answers }
+fn changed(what: &'static str, responses: Vec<Response>) -> Change {
+    Change { what, responses }
 }
 
 /// Returns an object's keys or an array's indices, escaped as JSON pointer segments.
 fn inner(value: &Value) -> Box<dyn Iterator<Item = String> + '_> {
     match value {
-        Value::Object(members) => {
-            let names = members.keys();
+        Value::Object(fields) => {
+            let names = fields.keys();
             Box::new(names.map(|name| name.replace('~', "~0").replace('/', "~1")))
         }
         Value::Array(elements) => Box::new((0..elements.len()).map(|at| at.to_string())),
@@ -155,8 +155,8 @@ fn without(body: &Value, place: &str) -> Option<Value> {
     let (parent, name) = place.rsplit_once('/')?;
     let mut body = body.clone();
     match body.pointer_mut(parent)? {
-        Value::Object(members) => {
-            members.remove(&name.replace("~1", "/").replace("~0", "~"));
+        Value::Object(fields) => {
+            fields.remove(&name.replace("~1", "/").replace("~0", "~"));
         }
         Value::Array(elements) => {
             elements.remove(name.parse().ok()?);
@@ -218,34 +218,34 @@ fn other_texts(text: &str) -> [String; 2] {
 #[cfg(test)]
 mod tests {
     use crate::answer::Expect;
-    use crate::pattern::Known;
+    use crate::pattern::Captures;
 
     use super::*;
 
-    fn figures(pattern: Value) -> Figures {
+    fn statistics(pattern: Value) -> Statistics {
         let record = Recorded {
             place: "row".into(),
             expect: Expect::seen(pattern),
-            answer: Answer {
+            response: Response {
                 status: 0,
                 headers: Default::default(),
                 body: json!({"n": 7, "list": [null]}),
             },
-            known: Known::new(),
+            known: Captures::new(),
         };
         every_field(&[record])
     }
 
     #[test]
     fn lax_patterns_leave_surviving_mutations() {
-        let strict = figures(json!({"n": "<int>", "list": [null]}));
+        let strict = statistics(json!({"n": "<int>", "list": [null]}));
         assert_eq!(strict.survivors, Vec::<String>::new());
         assert_eq!(
             (strict.fields, strict.pinned),
             (4, 3),
             "n may be any integer"
         );
-        let lax = figures(json!({"n": "<maybe int>", "list": ["<maybe text>"]}));
+        let lax = statistics(json!({"n": "<maybe int>", "list": ["<maybe text>"]}));
         assert_eq!(
             lax.survivors,
             ["row: body/list/0 is a text", "row: body/n is null"],

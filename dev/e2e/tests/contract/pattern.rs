@@ -27,7 +27,7 @@ use regex::Regex;
 use serde_json::{Map, Value};
 
 /// Values captured from earlier responses, by name.
-pub(crate) type Known = BTreeMap<String, Value>;
+pub(crate) type Captures = BTreeMap<String, Value>;
 
 thread_local! {
     /// A cache of compiled regexes: mutation testing uses each about a thousand times.
@@ -35,10 +35,10 @@ thread_local! {
 }
 
 /// Messages that say where and how a value differs from its pattern.
-pub(crate) type Faults = Vec<String>;
+pub(crate) type Mismatches = Vec<String>;
 
 /// Adds the pattern's `<NAME := KIND>` captures to `known`, for the parts that `value` has.
-pub(crate) fn remember(pattern: &Value, value: &Value, known: &mut Known) {
+pub(crate) fn capture(pattern: &Value, value: &Value, known: &mut Captures) {
     match (pattern, value) {
         (Value::String(text), _) => {
             if let Some((name, _)) = kind_of(text).and_then(|kind| kind.split_once(" := ")) {
@@ -48,13 +48,13 @@ pub(crate) fn remember(pattern: &Value, value: &Value, known: &mut Known) {
         (Value::Object(patterns), Value::Object(values)) => {
             for (name, pattern) in patterns {
                 if let Some(value) = values.get(bare(name)) {
-                    remember(pattern, value, known);
+                    capture(pattern, value, known);
                 }
             }
         }
         (Value::Array(patterns), Value::Array(values)) => {
             for (pattern, value) in patterns.iter().zip(values) {
-                remember(pattern, value, known);
+                capture(pattern, value, known);
             }
         }
         _ => {}
@@ -66,27 +66,27 @@ pub(crate) fn compare(
     path: &str,
     pattern: &Value,
     value: &Value,
-    known: &Known,
-    faults: &mut Faults,
+    known: &Captures,
+    mismatches: &mut Mismatches,
 ) {
     match pattern {
-        Value::Object(patterns) => compare_object(path, patterns, value, known, faults),
-        Value::Array(patterns) => compare_array(path, patterns, value, known, faults),
+        Value::Object(patterns) => compare_object(path, patterns, value, known, mismatches),
+        Value::Array(patterns) => compare_array(path, patterns, value, known, mismatches),
         Value::String(text) => {
             if let Some(kind) = kind_of(text) {
                 if !is_kind(kind, value) {
-                    faults.push(format!("{path} is {value}, not {text}"));
+                    mismatches.push(format!("{path} is {value}, not {text}"));
                 }
             } else {
                 let expected = filled_in(text, known);
                 if expected != *value {
-                    faults.push(format!("{path} is {value}, not {expected}"));
+                    mismatches.push(format!("{path} is {value}, not {expected}"));
                 }
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {
             if pattern != value {
-                faults.push(format!("{path} is {value}, not {pattern}"));
+                mismatches.push(format!("{path} is {value}, not {pattern}"));
             }
         }
     }
@@ -96,11 +96,11 @@ fn compare_object(
     path: &str,
     patterns: &Map<String, Value>,
     value: &Value,
-    known: &Known,
-    faults: &mut Faults,
+    known: &Captures,
+    mismatches: &mut Mismatches,
 ) {
-    let Some(members) = value.as_object() else {
-        faults.push(format!("{path} is {value}, not an object"));
+    let Some(fields) = value.as_object() else {
+        mismatches.push(format!("{path} is {value}, not an object"));
         return;
     };
     let patterns: BTreeMap<String, (&Value, bool)> = patterns
@@ -112,16 +112,16 @@ fn compare_object(
             )
         })
         .collect();
-    for (name, (pattern, may_lack)) in &patterns {
-        match members.get(name) {
-            Some(member) => compare(&format!("{path}/{name}"), pattern, member, known, faults),
-            None if *may_lack => {}
-            None => faults.push(format!("{path}/{name} is missing")),
+    for (name, (pattern, is_optional)) in &patterns {
+        match fields.get(name) {
+            Some(field) => compare(&format!("{path}/{name}"), pattern, field, known, mismatches),
+            None if *is_optional => {}
+            None => mismatches.push(format!("{path}/{name} is missing")),
         }
     }
-    for (name, member) in members {
+    for (name, field) in fields {
         if !patterns.contains_key(name) {
-            faults.push(format!("{path}/{name} is {member}, and not in the table"));
+            mismatches.push(format!("{path}/{name} is {field}, and not in the table"));
         }
     }
 }
@@ -130,13 +130,13 @@ fn compare_array(
     path: &str,
     patterns: &[Value],
     value: &Value,
-    known: &Known,
-    faults: &mut Faults,
+    known: &Captures,
+    mismatches: &mut Mismatches,
 ) {
     let elements = value.as_array().map(Vec::as_slice);
     if elements.is_none_or(|elements| elements.len() != patterns.len()) {
         let length = patterns.len();
-        faults.push(format!("{path} is {value}, not a list of {length}"));
+        mismatches.push(format!("{path} is {value}, not a list of {length}"));
         return;
     }
     for (at, (pattern, element)) in patterns
@@ -144,7 +144,7 @@ fn compare_array(
         .zip(elements.unwrap_or_default())
         .enumerate()
     {
-        compare(&format!("{path}/{at}"), pattern, element, known, faults);
+        compare(&format!("{path}/{at}"), pattern, element, known, mismatches);
     }
 }
 
@@ -211,7 +211,7 @@ fn matches(expression: &str, value: &Value) -> bool {
 }
 
 /// Substitutes captured values. A string that is just `{name}` yields the value itself, with its JSON type.
-fn filled_in(text: &str, known: &Known) -> Value {
+fn filled_in(text: &str, known: &Captures) -> Value {
     let alone = text
         .strip_prefix('{')
         .and_then(|rest| rest.strip_suffix('}'));
@@ -222,15 +222,15 @@ fn filled_in(text: &str, known: &Known) -> Value {
 }
 
 /// Replaces each known `{name}` in `text`.
-pub(crate) fn text_filled_in(text: &str, known: &Known) -> String {
+pub(crate) fn text_filled_in(text: &str, known: &Captures) -> String {
     let mut text = text.to_owned();
     for (name, value) in known {
-        let place = format!("{{{name}}}");
-        if text.contains(&place) {
+        let placeholder = format!("{{{name}}}");
+        if text.contains(&placeholder) {
             let shown = value
                 .as_str()
                 .map_or_else(|| value.to_string(), str::to_owned);
-            text = text.replace(&place, &shown);
+            text = text.replace(&placeholder, &shown);
         }
     }
     text
@@ -242,12 +242,12 @@ mod tests {
 
     use super::*;
 
-    fn faults(pattern: &Value, value: &Value) -> Faults {
-        let mut known = Known::from([("job".into(), json!("j1")), ("n".into(), json!(7))]);
-        remember(pattern, value, &mut known);
-        let mut faults = Faults::new();
-        compare("", pattern, value, &known, &mut faults);
-        faults
+    fn mismatches(pattern: &Value, value: &Value) -> Mismatches {
+        let mut known = Captures::from([("job".into(), json!("j1")), ("n".into(), json!(7))]);
+        capture(pattern, value, &mut known);
+        let mut mismatches = Mismatches::new();
+        compare("", pattern, value, &known, &mut mismatches);
+        mismatches
     }
 
     #[test]
@@ -282,8 +282,8 @@ mod tests {
                 json!({"a": "y", "b": "xz"}),
             ),
         ] {
-            assert_eq!(faults(&pattern, &good), Faults::new(), "{pattern}");
-            assert_ne!(faults(&pattern, &bad), Faults::new(), "{pattern}");
+            assert_eq!(mismatches(&pattern, &good), Mismatches::new(), "{pattern}");
+            assert_ne!(mismatches(&pattern, &bad), Mismatches::new(), "{pattern}");
         }
     }
 }

@@ -10,9 +10,9 @@ use shared::wire::ByeReason;
 use tempfile::TempDir;
 use testkit::{ServerProcess, ServerSetup, artifacts};
 
-use crate::answer::{Answer, Expect, is_of_the_contract};
-use crate::pattern::{Known, remember, text_filled_in};
-use crate::row::{Act, Ask, Row, Stage};
+use crate::answer::{Expect, Response, is_contract_header};
+use crate::pattern::{Captures, capture, text_filled_in};
+use crate::row::{Act, Request, Row, Stage};
 use crate::worker::{Device, Worker};
 
 /// The polling timeout of a row that waits for a value.
@@ -24,8 +24,8 @@ const POLL: Duration = Duration::from_millis(10);
 pub(crate) struct Recorded {
     pub(crate) place: String,
     pub(crate) expect: Expect,
-    pub(crate) answer: Answer,
-    pub(crate) known: Known,
+    pub(crate) response: Response,
+    pub(crate) known: Captures,
 }
 
 /// Runs a stage's rows against a new server.
@@ -47,7 +47,7 @@ struct Player {
     agent: ureq::Agent,
     key: String,
     signing_key: String,
-    known: Known,
+    known: Captures,
     workers: BTreeMap<&'static str, Worker>,
 }
 
@@ -73,7 +73,7 @@ impl Player {
             agent: agent.into(),
             key: key.to_owned(),
             signing_key: String::new(),
-            known: Known::from([
+            known: Captures::from([
                 ("base".into(), json!(base)),
                 (
                     "authority".into(),
@@ -83,7 +83,9 @@ impl Player {
             ]),
             workers: BTreeMap::new(),
         };
-        let config = player.ask(&crate::row::get("/api/public-config")).await?;
+        let config = player
+            .request(&crate::row::get("/api/public-config"))
+            .await?;
         let signing_key = config.body["jobSigningPublicKeySpkiB64"].as_str();
         player.signing_key = signing_key.context("a signing key")?.to_owned();
         Ok(player)
@@ -100,35 +102,35 @@ impl Player {
     }
 
     async fn play(&mut self, row: Row, place: &str) -> Result<Option<Recorded>> {
-        let Some(answer) = self.act(row.act).await? else {
+        let Some(response) = self.act(row.act).await? else {
             return Ok(None);
         };
         let Some(expect) = row.expect else {
             return Ok(None);
         };
         let known = self.known.clone();
-        remember(&expect.body, &answer.body, &mut self.known);
+        capture(&expect.body, &response.body, &mut self.known);
         Ok(Some(Recorded {
             place: place.into(),
             expect,
-            answer,
+            response,
             known,
         }))
     }
 
-    async fn act(&mut self, act: Act) -> Result<Option<Answer>> {
+    async fn act(&mut self, act: Act) -> Result<Option<Response>> {
         match act {
-            Act::Ask { ask, until } => {
-                return self.ask_until(&ask, until).await.map(Some);
+            Act::Request { request, until } => {
+                return self.send_until(&request, until).await.map(Some);
             }
-            Act::Repeat(ask, times) => {
+            Act::Repeat(request, times) => {
                 for _ in 0..times {
-                    self.ask(&ask).await?;
+                    self.request(&request).await?;
                 }
             }
             Act::Decode(decode) => return Ok(Some(shown(decode(&self.known)))),
             Act::Run(arguments) => return self.run(&arguments).await.map(Some),
-            Act::Refuse(name, value) => return refused(name, &value).map(Some),
+            Act::RejectSetting(name, value) => return refused(name, &value).map(Some),
             Act::Help(name) => return help(name).map(Some),
             Act::Join(name, invite, device) => {
                 return self.join(name, invite, &device).await.map(Some);
@@ -151,7 +153,12 @@ impl Player {
     }
 
     /// Joins a worker, and returns `"welcome"` or the reason for its rejection.
-    async fn join(&mut self, name: &'static str, invite: &str, device: &Device) -> Result<Answer> {
+    async fn join(
+        &mut self,
+        name: &'static str,
+        invite: &str,
+        device: &Device,
+    ) -> Result<Response> {
         let invite = text_filled_in(invite, &self.known);
         let base = self.server.base();
         let joined = Worker::join(base, &self.signing_key, &invite, name, device).await?;
@@ -165,7 +172,7 @@ impl Player {
         }))
     }
 
-    async fn run(&self, arguments: &[String]) -> Result<Answer> {
+    async fn run(&self, arguments: &[String]) -> Result<Response> {
         let mut command = Command::new(artifacts::program("cluster")?);
         command
             .env_clear()
@@ -189,45 +196,51 @@ impl Player {
         })))
     }
 
-    async fn ask_until(&self, ask: &Ask, until: Option<(&'static str, Value)>) -> Result<Answer> {
+    async fn send_until(
+        &self,
+        request: &Request,
+        until: Option<(&'static str, Value)>,
+    ) -> Result<Response> {
         let deadline = Instant::now() + UNTIL_LIMIT;
         loop {
-            let answer = self.ask(ask).await?;
+            let response = self.request(request).await?;
             let Some((pointer, value)) = &until else {
-                return Ok(answer);
+                return Ok(response);
             };
-            let is_there = answer.body.pointer(pointer) == Some(value);
+            let is_there = response.body.pointer(pointer) == Some(value);
             // On timeout, return the last response so that the comparison reports the mismatch.
             if is_there || Instant::now() > deadline {
-                return Ok(answer);
+                return Ok(response);
             }
             tokio::time::sleep(POLL).await;
         }
     }
 
-    async fn ask(&self, ask: &Ask) -> Result<Answer> {
-        let from = if ask.at_root { "{root}" } else { "{base}" };
-        let url = text_filled_in(&format!("{from}{}", ask.path), &self.known);
-        let mut request = ureq::http::Request::builder().method(ask.method).uri(url);
-        if ask.has_key {
-            request = request.header("authorization", format!("Bearer {}", self.key));
+    async fn request(&self, request: &Request) -> Result<Response> {
+        let from = if request.at_root { "{root}" } else { "{base}" };
+        let url = text_filled_in(&format!("{from}{}", request.path), &self.known);
+        let mut http_request = ureq::http::Request::builder()
+            .method(request.method)
+            .uri(url);
+        if request.has_key {
+            http_request = http_request.header("authorization", format!("Bearer {}", self.key));
         }
-        for (name, value) in &ask.headers {
-            request = request.header(name, text_filled_in(value, &self.known));
+        for (name, value) in &request.headers {
+            http_request = http_request.header(name, text_filled_in(value, &self.known));
         }
-        let body = match String::from_utf8(ask.body.clone()) {
+        let body = match String::from_utf8(request.body.clone()) {
             Ok(text) => text_filled_in(&text, &self.known).into_bytes(),
             Err(no_text) => no_text.into_bytes(),
         };
-        let (request, agent) = (request.body(body)?, self.agent.clone());
+        let (http_request, agent) = (http_request.body(body)?, self.agent.clone());
         tokio::task::spawn_blocking(move || {
-            let mut answer = agent.run(request)?;
-            let text = answer.body_mut().read_to_string()?;
-            let headers = answer.headers().iter();
-            Ok(Answer {
-                status: answer.status().as_u16(),
+            let mut response = agent.run(http_request)?;
+            let text = response.body_mut().read_to_string()?;
+            let headers = response.headers().iter();
+            Ok(Response {
+                status: response.status().as_u16(),
                 headers: headers
-                    .filter(|(name, _)| is_of_the_contract(name.as_str()))
+                    .filter(|(name, _)| is_contract_header(name.as_str()))
                     .map(|(name, value)| Ok((name.to_string(), value.to_str()?.to_owned())))
                     .collect::<Result<_>>()?,
                 body: serde_json::from_str(&text).unwrap_or(Value::String(text)),
@@ -237,8 +250,8 @@ impl Player {
     }
 }
 
-fn shown(body: Value) -> Answer {
-    Answer {
+fn shown(body: Value) -> Response {
+    Response {
         status: 0,
         headers: BTreeMap::new(),
         body,
@@ -258,7 +271,7 @@ fn without_passing_states(mut lines: Vec<&str>) -> Vec<&str> {
 }
 
 /// Starts a server with an invalid setting, and returns its exit code and standard error.
-fn refused(name: &str, value: &str) -> Result<Answer> {
+fn refused(name: &str, value: &str) -> Result<Response> {
     let data = TempDir::with_prefix("cluster-contract-")?;
     let setup = ServerSetup::new(
         artifacts::program("cluster-server")?,
@@ -273,7 +286,7 @@ fn refused(name: &str, value: &str) -> Result<Answer> {
 }
 
 /// Returns a setting's bracketed description from `--help`, on one line.
-fn help(name: &str) -> Result<Answer> {
+fn help(name: &str) -> Result<Response> {
     let output = Command::new(artifacts::program("cluster-server")?)
         .env_clear()
         .arg("--help")

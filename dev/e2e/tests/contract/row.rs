@@ -5,12 +5,12 @@
 use serde_json::Value;
 
 use crate::answer::Expect;
-use crate::pattern::Known;
+use crate::pattern::Captures;
 use crate::worker::Device;
 
 /// An HTTP request.
 #[derive(Debug, Clone)]
-pub(crate) struct Ask {
+pub(crate) struct Request {
     pub(crate) method: &'static str,
     /// The path, relative to the server's base path.
     pub(crate) path: String,
@@ -22,7 +22,7 @@ pub(crate) struct Ask {
     pub(crate) at_root: bool,
 }
 
-impl Ask {
+impl Request {
     fn new(method: &'static str, path: &str) -> Self {
         Self {
             method,
@@ -63,13 +63,13 @@ impl Ask {
 }
 
 /// Builds `GET path` with the client key.
-pub(crate) fn get(path: &str) -> Ask {
-    Ask::new("GET", path)
+pub(crate) fn get(path: &str) -> Request {
+    Request::new("GET", path)
 }
 
 /// Builds `POST path` with the client key and a JSON body.
-pub(crate) fn post(path: &str, body: &Value) -> Ask {
-    Ask::new("POST", path)
+pub(crate) fn post(path: &str, body: &Value) -> Request {
+    Request::new("POST", path)
         .header("content-type", "application/json")
         .body(body.to_string())
 }
@@ -78,18 +78,18 @@ pub(crate) fn post(path: &str, body: &Value) -> Ask {
 #[derive(Debug, Clone)]
 pub(crate) enum Act {
     /// Sends a request once, or repeats it until the body has the value at the JSON pointer.
-    Ask {
-        ask: Box<Ask>,
+    Request {
+        request: Box<Request>,
         until: Option<(&'static str, Value)>,
     },
     /// Sends a request this many times and records nothing.
-    Repeat(Box<Ask>, usize),
+    Repeat(Box<Request>, usize),
     /// Computes a value from earlier captures and records it.
-    Decode(fn(&Known) -> Value),
+    Decode(fn(&Captures) -> Value),
     /// Runs `cluster` with these arguments.
     Run(Vec<String>),
     /// Starts another server with a setting that it must reject.
-    Refuse(&'static str, String),
+    RejectSetting(&'static str, String),
     /// Reads a setting's description from `cluster-server --help`.
     Help(&'static str),
     /// Connects a worker with this name, invite and device.
@@ -114,12 +114,12 @@ pub(crate) struct Row {
 }
 
 /// Builds a row from a request and its expected response.
-pub(crate) fn row(section: &'static str, claim: &str, ask: Ask, expect: Expect) -> Row {
+pub(crate) fn row(section: &'static str, claim: &str, request: Request, expect: Expect) -> Row {
     Row {
         section,
         claim: claim.into(),
-        act: Act::Ask {
-            ask: Box::new(ask),
+        act: Act::Request {
+            request: Box::new(request),
             until: None,
         },
         expect: Some(expect),
@@ -149,7 +149,7 @@ pub(crate) fn step(claim: &str, act: Act) -> Row {
 impl Row {
     /// Repeats the request until the response has `value` at `pointer`.
     pub(crate) fn until(mut self, pointer: &'static str, value: impl Into<Value>) -> Self {
-        if let Act::Ask { until, .. } = &mut self.act {
+        if let Act::Request { until, .. } = &mut self.act {
             *until = Some((pointer, value.into()));
         }
         self

@@ -59,10 +59,10 @@ pub(crate) fn stages() -> Vec<Stage> {
 /// Section 3: expects the rate limit headers on every API response.
 fn expect_rate_headers(stage: &mut Stage) {
     for row in &mut stage.rows {
-        let (Act::Ask { ask, .. }, Some(expect)) = (&row.act, &mut row.expect) else {
+        let (Act::Request { request, .. }, Some(expect)) = (&row.act, &mut row.expect) else {
             continue;
         };
-        if !ask.path.to_ascii_lowercase().starts_with("/api/") || ask.at_root {
+        if !request.path.to_ascii_lowercase().starts_with("/api/") || request.at_root {
             continue;
         }
         for (name, pattern) in [

@@ -49,7 +49,7 @@ impl Device {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Order {
+enum Command {
     Release,
     Leave,
 }
@@ -57,7 +57,7 @@ enum Order {
 /// A joined worker, which runs until told to leave.
 #[derive(Debug)]
 pub(crate) struct Worker {
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<Command>,
     running: JoinHandle<Result<()>>,
 }
 
@@ -77,7 +77,7 @@ impl Worker {
             held: Vec::new(),
         };
         let hello = hello(invite, name, device)?;
-        link.say(&ToServer::Hello(Box::new(hello))).await?;
+        link.send(&ToServer::Hello(Box::new(hello))).await?;
         let first = tokio::time::timeout(JOIN_LIMIT, link.next()).await;
         match first.context("no welcome in time")?? {
             ToWorker::Welcome(_) => {}
@@ -89,21 +89,21 @@ impl Worker {
             | ToWorker::Key(_)
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
-        let (orders, received) = mpsc::channel(4);
+        let (commands, received) = mpsc::channel(4);
         Ok(Ok(Self {
-            orders,
+            commands,
             running: tokio::spawn(link.work(received)),
         }))
     }
 
     /// Sends the held results.
     pub(crate) async fn release(&self) -> Result<()> {
-        Ok(self.orders.send(Order::Release).await?)
+        Ok(self.commands.send(Command::Release).await?)
     }
 
     /// Leaves, and waits until the server has closed the socket.
     pub(crate) async fn leave(self) -> Result<()> {
-        self.orders.send(Order::Leave).await?;
+        self.commands.send(Command::Leave).await?;
         self.running.await?
     }
 }
@@ -144,16 +144,16 @@ struct Link {
 }
 
 impl Link {
-    async fn work(mut self, mut orders: mpsc::Receiver<Order>) -> Result<()> {
+    async fn work(mut self, mut commands: mpsc::Receiver<Command>) -> Result<()> {
         loop {
             tokio::select! {
-                order = orders.recv() => match order {
-                    Some(Order::Release) => {
+                command = commands.recv() => match command {
+                    Some(Command::Release) => {
                         let held = std::mem::take(&mut self.held);
-                        self.say(&ToServer::Results(held)).await?;
+                        self.send(&ToServer::Results(held)).await?;
                     }
-                    Some(Order::Leave) | None => {
-                        self.say(&ToServer::Leave).await?;
+                    Some(Command::Leave) | None => {
+                        self.send(&ToServer::Leave).await?;
                         while let Some(Ok(_)) = self.socket.next().await {}
                         return Ok(());
                     }
@@ -167,7 +167,7 @@ impl Link {
         }
     }
 
-    async fn say(&mut self, message: &ToServer) -> Result<()> {
+    async fn send(&mut self, message: &ToServer) -> Result<()> {
         let frame = wire::encode(message);
         Ok(self.socket.send(Message::Binary(frame.into())).await?)
     }
@@ -208,7 +208,7 @@ impl Link {
             nonce: leaf.nonce,
             rows: ready,
         };
-        self.say(&ToServer::Results(vec![batch])).await
+        self.send(&ToServer::Results(vec![batch])).await
     }
 }
 

@@ -31,7 +31,7 @@ fn plain(claim: &str, arguments: &[&str], exit: i32, stdout: Value, stderr: &[&s
 }
 
 /// Expects a one-line usage error, before any request is sent.
-fn complaint(arguments: &[&str], line: &str) -> Row {
+fn usage_error(arguments: &[&str], line: &str) -> Row {
     let claim = arguments.join(" ");
     run(&claim, arguments, 1, &[], &[line])
 }
@@ -68,7 +68,7 @@ pub(crate) fn stage() -> Stage {
     ];
     rows.extend(submissions());
     rows.extend(keys_and_invites());
-    rows.extend(complaints());
+    rows.extend(usage_errors());
     Stage {
         name: "command line",
         settings: Vec::new(),
@@ -264,33 +264,33 @@ fn keys_and_invites() -> Vec<Row> {
     ]
 }
 
-fn complaints() -> Vec<Row> {
+fn usage_errors() -> Vec<Row> {
     let one_of = "Provide exactly one of --file or --code for run-js.";
     vec![
-        complaint(&["submit", "--b", "1"], "Missing required flag --a"),
-        complaint(
+        usage_error(&["submit", "--b", "1"], "Missing required flag --a"),
+        usage_error(
             &["submit", "--a", "x", "--b", "1"],
             "--a must be an integer",
         ),
-        complaint(
+        usage_error(
             &["run-js", "--code", HITS, "--args-json", "{"],
             "--args-json must be valid JSON",
         ),
-        complaint(&["run-js"], one_of),
-        complaint(&["run-js", "--code", "1", "--file", "x.js"], one_of),
-        complaint(
+        usage_error(&["run-js"], one_of),
+        usage_error(&["run-js", "--code", "1", "--file", "x.js"], one_of),
+        usage_error(
             &["run-js", "--file", "nowhere.js"],
             "<like Failed to read script file 'nowhere\\.js': .+>",
         ),
-        complaint(
+        usage_error(
             &["run-js", "--code", "1", "--execution-model", "auto"],
             "--execution-model must be 'single' or 'sharded'",
         ),
-        complaint(
+        usage_error(
             &sharded("1", &["--sum-fields", ","]),
             "--sum-fields must contain at least one field name",
         ),
-        complaint(
+        usage_error(
             &sharded("1", &["--reducer", "median"]),
             "--reducer must be one of: sum, collect, min, max, mean, count, histogram",
         ),
@@ -308,6 +308,6 @@ fn complaints() -> Vec<Row> {
             json!([]),
             &["<like Could not convert token to mnemonic: .+>"],
         ),
-        complaint(&["conjure"], "Unknown command: conjure"),
+        usage_error(&["conjure"], "Unknown command: conjure"),
     ]
 }

@@ -3,13 +3,13 @@
 use serde_json::json;
 
 use crate::answer::Expect;
-use crate::row::{Ask, Stage, get, post, row};
+use crate::row::{Request, Stage, get, post, row};
 
 const NO_CODE: &str = "code must be a non-empty string.";
 const NO_OBJECT: &str = "Body must be a JSON object.";
 const UNKNOWN: &str = "00000000-0000-4000-8000-000000000000";
 
-fn raw(body: &[u8]) -> Ask {
+fn raw(body: &[u8]) -> Request {
     post("/api/jobs/run-js", &json!({})).body(body)
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn stage() -> Stage {
         row(
             "3",
             "a charset does not matter",
-            Ask {
+            Request {
                 headers: vec![(
                     "content-type".into(),
                     "Application/JSON; charset=utf-8".into(),

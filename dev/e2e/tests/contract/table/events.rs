@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::shapes::{added, config, created, failure, invite, sharded, with};
 use crate::answer::Expect;
-use crate::row::{Act, Ask, Row, Stage, get, post, row, seen, step};
+use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 use crate::script::{HALF, HELD, HITS, TEXTS, THROWS};
 use crate::worker::Device;
 
@@ -48,11 +48,11 @@ fn switched(job: &str, seq: u64, kind: &str, completed: u64) -> Value {
     event(seq, kind, rest)
 }
 
-/// Expects a page of events. `standing` is `[status, controlState]`; `seqs` is `[nextSeq, firstSeq, droppedBeforeSeq]`.
+/// Expects a page of events. `state` is `[status, controlState]`; `seqs` is `[nextSeq, firstSeq, droppedBeforeSeq]`.
 fn page(
     job: &str,
     reducer: &Value,
-    standing: [&str; 2],
+    state: [&str; 2],
     events: &[Value],
     more: bool,
     seqs: [u64; 3],
@@ -60,7 +60,7 @@ fn page(
     Expect::json(
         200,
         json!({
-            "jobId": format!("{{{job}}}"), "status": standing[0], "controlState": standing[1],
+            "jobId": format!("{{{job}}}"), "status": state[0], "controlState": state[1],
             "executionModel": "sharded", "shardConfig": config(CUT), "reducer": reducer,
             "events": events, "hasMore": more, "nextSeq": seqs[0], "firstSeq": seqs[1],
             "droppedBeforeSeq": seqs[2],
@@ -68,7 +68,7 @@ fn page(
     )
 }
 
-fn tell(path: &str) -> Ask {
+fn post_empty(path: &str) -> Request {
     post(path, &json!({}))
 }
 
@@ -87,14 +87,14 @@ fn switch(job: &str, verb: &str, control: &str) -> Row {
     row(
         "6",
         verb,
-        tell(&format!("/api/jobs/{{{job}}}/{verb}")),
+        post_empty(&format!("/api/jobs/{{{job}}}/{verb}")),
         Expect::json(200, body),
     )
 }
 
 /// Checks the events of a job that is paused, resumed and completed.
 fn done_job() -> Vec<Row> {
-    let ask = |query: &str| get(&format!("/api/jobs/{{half}}/events{query}"));
+    let request = |query: &str| get(&format!("/api/jobs/{{half}}/events{query}"));
     let result = json!({
         "reducer": sum(), "aggregate": {"hits": 3, "samples": 25}, "completedShards": 3,
         "totalShards": 3, "derived": {"piEstimate": 0.48, "hitRatio": 0.12},
@@ -128,7 +128,7 @@ fn done_job() -> Vec<Row> {
         row(
             "9",
             "two of three shards",
-            ask(""),
+            request(""),
             page(
                 "half",
                 &sum(),
@@ -144,45 +144,45 @@ fn done_job() -> Vec<Row> {
         row(
             "9",
             "oldest first",
-            ask("?after=0&limit=64"),
+            request("?after=0&limit=64"),
             running(&all[..5], false),
         ),
         row(
             "9",
             "at most limit",
-            ask("?limit=2"),
+            request("?limit=2"),
             running(&all[..2], true),
         ),
         row(
             "9",
             "after the last seen",
-            ask("?after=2&limit=2"),
+            request("?after=2&limit=2"),
             running(&all[2..4], true),
         ),
         row(
             "9",
             "until there are no more",
-            ask("?after=4&limit=2"),
+            request("?after=4&limit=2"),
             running(&all[4..5], false),
         ),
         row(
             "9",
             "nothing after the last",
-            ask("?after=5"),
+            request("?after=5"),
             running(&[], false),
         ),
         step("the rest is finished", Act::Release("device-a")),
-        row("9", "the end", ask("?after=5"), ended(&all[5..], false)).until("/status", "done"),
+        row("9", "the end", request("?after=5"), ended(&all[5..], false)).until("/status", "done"),
         row(
             "9",
             "bad values mean the default",
-            ask("?after=x&limit=-1"),
+            request("?after=x&limit=-1"),
             ended(&all, false),
         ),
         row(
             "9",
             "limit 0 does, too",
-            ask("?limit=0"),
+            request("?limit=0"),
             ended(&all, false),
         ),
     ]
@@ -191,7 +191,7 @@ fn done_job() -> Vec<Row> {
 /// Checks the events of jobs that fail or are cancelled.
 fn other_ends() -> Vec<Row> {
     let collect = json!({"type": "collect"});
-    let ask = |job: &str, after: u64| get(&format!("/api/jobs/{{{job}}}/events?after={after}"));
+    let request = |job: &str, after: u64| get(&format!("/api/jobs/{{{job}}}/events?after={after}"));
     let cancelled = json!({
         "jobId": "{held}", "completedShards": 0, "failedShards": 0, "totalShards": 3,
         "reason": "stopped_by_client",
@@ -237,13 +237,13 @@ fn other_ends() -> Vec<Row> {
         row(
             "6",
             "stop all",
-            tell("/api/jobs/stop-all"),
+            post_empty("/api/jobs/stop-all"),
             Expect::json(200, json!({"ok": true, "stopped": 1})),
         ),
         row(
             "9",
             "a stopped job",
-            ask("held", 1),
+            request("held", 1),
             page(
                 "held",
                 &collect,
@@ -257,7 +257,7 @@ fn other_ends() -> Vec<Row> {
         row(
             "9",
             "a job that fails by itself",
-            ask("texts", 1),
+            request("texts", 1),
             page(
                 "texts",
                 &sum(),
@@ -279,7 +279,7 @@ fn other_ends() -> Vec<Row> {
         row(
             "9",
             "and the end, with what was collected",
-            ask("throws", 4),
+            request("throws", 4),
             end,
         ),
     ]
@@ -291,7 +291,7 @@ pub(crate) fn stage() -> Stage {
         row(
             "4",
             "an invite",
-            tell("/api/invites/worker"),
+            post_empty("/api/invites/worker"),
             Expect::json(201, invite("token", 7, 8, 3600)),
         ),
         seen("11", "a worker joins", act, Expect::seen(json!("welcome"))),
@@ -364,7 +364,7 @@ pub(crate) fn small_buffer() -> Stage {
             row(
                 "4",
                 "an invite",
-                tell("/api/invites/worker"),
+                post_empty("/api/invites/worker"),
                 Expect::json(201, invite("token", 7, 8, 3600)),
             ),
             seen("11", "a worker joins", act, Expect::seen(json!("welcome"))),

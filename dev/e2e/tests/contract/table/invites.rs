@@ -8,23 +8,23 @@ use serde_json::{Value, json};
 
 use super::shapes;
 use crate::answer::Expect;
-use crate::pattern::Known;
-use crate::row::{Act, Ask, Row, Stage, get, post, row, seen, step};
+use crate::pattern::Captures;
+use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 
 const PATH: &str = "/api/invites/worker";
 const UNKNOWN: &str = "This invite link is not known. Check it, or ask for a new one.\n";
 const EXPIRED: &str = "This invite has expired. Ask for a new one.\n";
 
-fn make(body: Value) -> Ask {
+fn make(body: Value) -> Request {
     post(PATH, &body)
 }
 
-fn text<'k>(known: &'k Known, name: &str) -> &'k str {
+fn text<'k>(known: &'k Captures, name: &str) -> &'k str {
     known[name].as_str().expect("a text")
 }
 
 /// Decodes the claims of the captured `token`, and checks them against the other fields of its response.
-fn claims(known: &Known) -> Value {
+fn claims(known: &Captures) -> Value {
     let token = text(known, "token");
     let payload = token
         .split('.')
@@ -50,7 +50,7 @@ fn seconds(time: &str) -> i64 {
 }
 
 /// Decodes the captured QR code.
-fn scanned(known: &Known) -> Value {
+fn scanned(known: &Captures) -> Value {
     let picture = text(known, "token-qr").trim_start_matches("data:image/png;base64,");
     let png = BASE64.decode(picture).expect("base64");
     let mut decoder = png::Decoder::new(Cursor::new(png));
@@ -78,7 +78,7 @@ fn scanned(known: &Known) -> Value {
 
 pub(crate) fn stage() -> Stage {
     let mut rows = created();
-    rows.extend(wishes());
+    rows.extend(options());
     rows.extend(links("token"));
     rows.extend(ends());
     Stage {
@@ -135,7 +135,7 @@ fn at(origin: &str) -> Value {
     serde_json::from_str(&text.replace("{base}", origin)).expect("the same shape")
 }
 
-fn wishes() -> Vec<Row> {
+fn options() -> Vec<Row> {
     let lives = |claim: &str, ttl: Value, ttl_sec| {
         let body = shapes::invite("token", 7, 8, ttl_sec);
         row(
@@ -199,7 +199,7 @@ fn wishes() -> Vec<Row> {
 fn links(token: &str) -> Vec<Row> {
     let target = format!("/worker?invite={{{token}}}");
     let (code, slug) = (format!("{{{token}-code}}"), format!("{{{token}-slug}}"));
-    let upper = |known: &Known| {
+    let upper = |known: &Captures| {
         json!({
             "code": text(known, "token-code").to_uppercase(),
             "slug": text(known, "token-slug").to_uppercase(),

@@ -14,16 +14,16 @@ const WORDS: &str = "abuse boss fly battle rubber wasp afraid hamster guide esse
 const TEXT: &str = "a text that is a key!";
 
 fn check(claim: &str, headers: &[(&str, &str)], is_good: bool) -> Row {
-    let mut ask = get("/api/auth/check").anonymous();
+    let mut request = get("/api/auth/check").anonymous();
     for (name, value) in headers {
-        ask = ask.header(name, value);
+        request = request.header(name, value);
     }
     let expect = if is_good {
         Expect::json(200, json!({"ok": true}))
     } else {
         Expect::error(401, "Unauthorized client token.")
     };
-    row("2", claim, ask, expect)
+    row("2", claim, request, expect)
 }
 
 fn bearer(claim: &str, key: &str, is_good: bool) -> Row {
@@ -37,12 +37,12 @@ fn bearer(claim: &str, key: &str, is_good: bool) -> Row {
 /// Expects a 401 with a hint for an invalid mnemonic.
 fn misspelt(claim: &str, words: &str, hint: &str) -> Row {
     let key = format!("Bearer {words}");
-    let ask = get("/api/auth/check").anonymous();
+    let request = get("/api/auth/check").anonymous();
     let expect = Expect::error(401, "Unauthorized client token.");
     row(
         "2",
         claim,
-        ask.header("authorization", &key),
+        request.header("authorization", &key),
         expect.hint(hint),
     )
 }

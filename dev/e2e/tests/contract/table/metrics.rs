@@ -141,8 +141,8 @@ fn work() -> Vec<Row> {
     };
     let sum = json!({"type": "sum", "fields": ["hits", "samples"]});
     let done = |name: &'static str| {
-        let until = Act::Ask {
-            ask: Box::new(get(&format!("/api/jobs/{{{name}}}?result=none"))),
+        let until = Act::Request {
+            request: Box::new(get(&format!("/api/jobs/{{{name}}}?result=none"))),
             until: Some(("/status", json!("done"))),
         };
         step("until it is done", until)

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::answer::Expect;
-use crate::row::{Ask, Row, Stage, get, post, row};
+use crate::row::{Request, Row, Stage, get, post, row};
 
 /// Routes that require the client key, with their methods.
 const CLIENT_ROUTES: [(&str, &str); 11] = [
@@ -50,20 +50,20 @@ pub(crate) fn stage() -> Stage {
                 Expect::page(),
             ));
         }
-        let ask = get(page).anonymous().method("HEAD");
+        let request = get(page).anonymous().method("HEAD");
         rows.push(row(
             "1",
             &format!("HEAD {page}"),
-            ask,
+            request,
             Expect::page().bodiless(),
         ));
     }
     for (method, path) in CLIENT_ROUTES {
         rows.extend(spellings(path).map(|path| locked(method, &path)));
         if method == "GET" {
-            let ask = get(path).anonymous().method("HEAD");
-            let refusal = Expect::error(401, "").bodiless();
-            rows.push(row("1", &format!("HEAD {path}"), ask, refusal));
+            let request = get(path).anonymous().method("HEAD");
+            let rejection = Expect::error(401, "").bodiless();
+            rows.push(row("1", &format!("HEAD {path}"), request, rejection));
         }
     }
     rows.extend(open_routes());
@@ -80,7 +80,7 @@ fn spellings(path: &str) -> [String; 2] {
 }
 
 fn locked(method: &'static str, path: &str) -> Row {
-    let ask = match method {
+    let request = match method {
         "GET" => get(path),
         _ => post(path, &json!({})),
     };
@@ -88,7 +88,7 @@ fn locked(method: &'static str, path: &str) -> Row {
     row(
         "1",
         &claim,
-        ask.anonymous(),
+        request.anonymous(),
         Expect::error(401, "Unauthorized client token."),
     )
 }
@@ -107,21 +107,21 @@ fn open_routes() -> Vec<Row> {
         ));
     }
     let bodiless = |path: &str, status| {
-        let ask = get(path).anonymous().method("HEAD");
+        let request = get(path).anonymous().method("HEAD");
         let expect = Expect::json(status, json!(""));
-        row("1", &format!("HEAD {path}"), ask, expect)
+        row("1", &format!("HEAD {path}"), request, expect)
     };
     rows.push(bodiless("/health", 200));
     rows.push(bodiless("/api/public-config", 200));
     rows.push(bodiless("/api/worker/metrics", 401));
-    let refusal = "Unauthorized worker invite: invalid_token_format";
+    let rejection = "Unauthorized worker invite: invalid_token_format";
     for path in spellings("/api/worker/metrics") {
         let claim = format!("GET {path} wants an invite");
         rows.push(row(
             "1",
             &claim,
             get(&path).anonymous(),
-            Expect::error(401, refusal),
+            Expect::error(401, rejection),
         ));
     }
     for path in [
@@ -139,9 +139,14 @@ fn open_routes() -> Vec<Row> {
         ));
     }
     let wrong = |method, path: &str| {
-        let ask: Ask = get(path).method(method);
-        let refusal = Expect::error(405, "Method not allowed.");
-        row("1", &format!("{method} {path} is no route"), ask, refusal)
+        let request: Request = get(path).method(method);
+        let rejection = Expect::error(405, "Method not allowed.");
+        row(
+            "1",
+            &format!("{method} {path} is no route"),
+            request,
+            rejection,
+        )
     };
     rows.push(wrong("DELETE", "/api/workers"));
     rows.push(wrong("PUT", "/api/jobs/run-js"));

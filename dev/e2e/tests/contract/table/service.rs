@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::answer::Expect;
-use crate::pattern::Known;
+use crate::pattern::Captures;
 use crate::row::{Act, Stage, get, row, seen};
 
 fn config(ttl_sec: u64, limits: Value) -> Value {
@@ -18,7 +18,7 @@ fn config(ttl_sec: u64, limits: Value) -> Value {
 }
 
 /// Returns the published key's size, whether it is RSA-2048, and its SHA-256.
-fn published_key(known: &Known) -> Value {
+fn published_key(known: &Captures) -> Value {
     let spki = known["spki"]
         .as_str()
         .and_then(|text| BASE64.decode(text).ok());

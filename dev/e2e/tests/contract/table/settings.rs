@@ -102,7 +102,7 @@ fn helped(name: &'static str, help: &str) -> Row {
 fn refused(name: &'static str, value: &str, range: &str) -> Row {
     let line = format!("cluster-server: {name} is \"{value}\", must be {range}");
     let claim = format!("{name}={value} is refused");
-    let act = Act::Refuse(name, value.into());
+    let act = Act::RejectSetting(name, value.into());
     seen(
         "12",
         &claim,

@@ -48,11 +48,11 @@ pub(crate) fn state(name: &str, status: &str, control: &str, task: Value) -> Val
 }
 
 /// Returns `body` with fields replaced or added.
-pub(crate) fn with(mut body: Value, members: Value) -> Value {
-    let (Value::Object(body_members), Value::Object(members)) = (&mut body, members) else {
+pub(crate) fn with(mut body: Value, fields: Value) -> Value {
+    let (Value::Object(body_fields), Value::Object(fields)) = (&mut body, fields) else {
         panic!("two objects");
     };
-    body_members.extend(members);
+    body_fields.extend(fields);
     body
 }
 

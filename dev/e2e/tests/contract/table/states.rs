@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::shapes::{created, invite, sharded, sharded_task, single_task, state, with};
 use crate::answer::Expect;
-use crate::row::{Act, Ask, Row, Stage, get, post, row, seen, step};
+use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 use crate::script::{HALF, HELD};
 use crate::worker::Device;
 
@@ -16,7 +16,7 @@ fn sum() -> Value {
 }
 
 /// Builds a POST with an empty JSON object.
-fn tell(path: &str) -> Ask {
+fn post_empty(path: &str) -> Request {
     post(path, &json!({}))
 }
 
@@ -26,7 +26,7 @@ fn join(slots: u16) -> [Row; 2] {
         row(
             "4",
             "an invite",
-            tell("/api/invites/worker"),
+            post_empty("/api/invites/worker"),
             Expect::json(201, invite("token", 7, 8, 3600)),
         ),
         seen("11", "a worker joins", act, Expect::seen(json!("welcome"))),
@@ -83,13 +83,13 @@ pub(crate) fn stage() -> Stage {
         row(
             "6",
             "pause",
-            tell("/api/jobs/{half}/pause"),
+            post_empty("/api/jobs/{half}/pause"),
             switched("paused"),
         ),
         row(
             "6",
             "pause is idempotent",
-            tell("/API/jobs/{half}/Pause/"),
+            post_empty("/API/jobs/{half}/Pause/"),
             switched("paused"),
         ),
         row(
@@ -101,13 +101,13 @@ pub(crate) fn stage() -> Stage {
         row(
             "6",
             "resume",
-            tell("/api/jobs/{half}/resume"),
+            post_empty("/api/jobs/{half}/resume"),
             switched("running"),
         ),
         row(
             "6",
             "resume is idempotent",
-            tell("/api/jobs/{half}/resume"),
+            post_empty("/api/jobs/{half}/resume"),
             switched("running"),
         ),
         row(
@@ -119,7 +119,7 @@ pub(crate) fn stage() -> Stage {
         row(
             "6",
             "pause again",
-            tell("/api/jobs/{half}/pause"),
+            post_empty("/api/jobs/{half}/pause"),
             switched("paused"),
         ),
         step("what is out may finish", Act::Release("device-a")),
@@ -133,28 +133,28 @@ pub(crate) fn stage() -> Stage {
         row(
             "6",
             "what has ended is not paused",
-            tell("/api/jobs/{half}/pause"),
+            post_empty("/api/jobs/{half}/pause"),
             refused("terminal"),
         ),
         row(
             "6",
             "nor resumed",
-            tell("/api/jobs/{half}/resume"),
+            post_empty("/api/jobs/{half}/resume"),
             refused("terminal"),
         ),
         row(
             "6",
             "nor is what is not there",
-            tell("/api/jobs/x/pause"),
+            post_empty("/api/jobs/x/pause"),
             refused("job_not_found"),
         ),
         row(
             "6",
             "or resumed",
-            tell("/api/jobs/x/resume"),
+            post_empty("/api/jobs/x/resume"),
             refused("job_not_found"),
         ),
-        row("6", "nothing is left to stop", tell(STOP), stopped(0)),
+        row("6", "nothing is left to stop", post_empty(STOP), stopped(0)),
     ]);
     rows.extend(all_stopped());
     Stage {
@@ -205,13 +205,13 @@ fn all_stopped() -> Vec<Row> {
         row(
             "6",
             "a single job is not paused",
-            tell("/api/jobs/{one}/pause"),
+            post_empty("/api/jobs/{one}/pause"),
             Expect::error(400, "not_sharded"),
         ),
         row(
             "6",
             "nor resumed",
-            tell("/api/jobs/{one}/resume"),
+            post_empty("/api/jobs/{one}/resume"),
             Expect::error(400, "not_sharded"),
         ),
         held("two", "<one of queued running>"),
@@ -224,13 +224,13 @@ fn all_stopped() -> Vec<Row> {
         row(
             "6",
             "which is paused",
-            tell("/api/jobs/{many}/pause"),
+            post_empty("/api/jobs/{many}/pause"),
             Expect::json(200, paused),
         ),
         row(
             "6",
             "stop all counts what was not final",
-            tell(STOP),
+            post_empty(STOP),
             Expect::json(200, json!({"ok": true, "stopped": 3})),
         ),
         cancelled("one", single()),
@@ -245,13 +245,13 @@ fn all_stopped() -> Vec<Row> {
         row(
             "6",
             "what was stopped is final",
-            tell("/api/jobs/{many}/resume"),
+            post_empty("/api/jobs/{many}/resume"),
             Expect::error(400, "terminal"),
         ),
         row(
             "6",
             "and stopped once",
-            tell(STOP),
+            post_empty(STOP),
             Expect::json(200, json!({"ok": true, "stopped": 0})),
         ),
     ]

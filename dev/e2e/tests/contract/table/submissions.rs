@@ -20,7 +20,7 @@ pub(crate) fn stage() -> Stage {
     rows.extend(cuts());
     rows.extend(reducers());
     rows.extend(notes());
-    rows.extend(refusals());
+    rows.extend(rejections());
     rows.extend(commands());
     Stage {
         name: "submissions",
@@ -348,7 +348,7 @@ fn commands() -> Vec<Row> {
     .into()
 }
 
-fn refusals() -> Vec<Row> {
+fn rejections() -> Vec<Row> {
     let cut = |units: Value, per_shard: Value| {
         json!({
             "code": "1", "executionModel": "sharded",

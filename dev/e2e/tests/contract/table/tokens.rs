@@ -41,7 +41,7 @@ fn claims(name: &str, value: Value) -> String {
     signed(&claims.to_string())
 }
 
-fn metrics(token: &str) -> crate::row::Ask {
+fn metrics(token: &str) -> crate::row::Request {
     get(&format!("/api/worker/metrics?invite={token}")).anonymous()
 }
 
