@@ -29,13 +29,13 @@ const SOURCES: [&str; 14] = [
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=build.rs");
-    // Whole and real, as it is compared with later.
+    // Canonicalised, because other paths are compared with it later.
     let server = PathBuf::from(variable("CARGO_MANIFEST_DIR")?).canonicalize()?;
     let root = server.parent().ok_or("the server lies in a repository")?;
     let pages = if variable("PROFILE")? == "release" {
         match build(root, Path::new(&variable("OUT_DIR")?)) {
             Err(fault @ BuildError::NoTarget) => {
-                // In one line, where a failure would come with all that was printed.
+                // Prints one line; returning the error would make cargo dump all of the script's output.
                 println!("cargo::error={fault}");
                 return Ok(());
             }
@@ -52,7 +52,7 @@ fn build(root: &Path, out: &Path) -> Result<PathBuf, BuildError> {
     for source in SOURCES.into_iter().chain(PYTHON_CLIENT_MODULES) {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
-    // Out of the folder of the profile, which the cargo around us has locked.
+    // Builds outside the profile's directory, which the outer cargo has locked.
     build_pages::for_release(root, out.ancestors().nth(4).unwrap_or(out))
 }
 

@@ -48,12 +48,12 @@ pub(crate) async fn run_to_completion<T: Send + 'static>(
     tokio::spawn(work).await.unwrap_or(Err(ApiError::Internal))
 }
 
-/// Any path that is not a route.
+/// Handles a path that matches no route.
 pub(crate) async fn not_found() -> ApiError {
     ApiError::NotFound
 }
 
-/// A route with another method.
+/// Handles a method that the route does not support.
 pub(crate) async fn method_not_allowed() -> ApiError {
     ApiError::MethodNotAllowed
 }

@@ -50,28 +50,23 @@ pub(crate) struct App(Arc<AppParts>);
 /// The contents of an [`App`].
 #[derive(Debug)]
 pub(crate) struct AppParts {
-    /// In front of every path; empty or `/…`.
+    /// Prefix of every path; empty or `/…`.
     pub base_path: String,
     /// `Strict-Transport-Security`.
     pub hsts: Hsts,
     /// The proxies whose headers are trusted.
     pub trust_proxy: ProxyTrust,
-    /// Bytes of a request body.
     pub max_body_bytes: usize,
     /// Per-address rate limits.
     pub limits: Limits,
-    /// Limits of jobs.
     pub jobs: JobSettings,
-    /// Settings of the scheduler.
     pub scheduler: SchedulerConfig,
     /// Lifetime of an assignment, in seconds.
     pub signed_job_ttl_sec: u64,
-    /// Our public key: SPKI DER in base64, and its id.
     pub signing_key: PublicKey,
-    /// Lifetime of an invite that names none, in seconds.
+    /// Default lifetime of an invite, in seconds.
     pub invite_ttl_sec: u64,
     pub clock: Clock,
-    /// The accepted client keys.
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
     pub under_way: Mutex<HashSet<IdempotencyKey>>,
@@ -86,23 +81,21 @@ pub(crate) struct AppParts {
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
-    /// Session tokens.
     pub tokens: Arc<SessionTokens>,
-    /// Durable jobs.
     pub store: Arc<dyn Store>,
     /// Files and datasets.
     pub storage: Arc<BlobStore>,
-    /// Items that workers have to fetch.
+    /// Dataset items that workers have to download.
     pub slices: Arc<Slices>,
-    /// Running jobs.
+    /// Handle to the dispatcher, which owns the running jobs.
     pub dispatch: Dispatch,
-    /// Clients that follow something.
+    /// Limits on open streaming responses.
     pub streams: Streams,
     /// The change feeds that streams subscribe to.
     pub feeds: Feeds,
     /// RPC client for the other nodes.
     pub node_client: Arc<NodeClient>,
-    /// Workers' sockets.
+    /// The transport for worker connections.
     pub gateway: Arc<Gateway>,
     pub metrics: Arc<Metrics>,
     /// Path of the metrics endpoint, under the base path.
@@ -130,19 +123,18 @@ pub(crate) struct PublicKey {
     pub spki_b64: String,
     /// SHA-256 of the SPKI.
     pub kid: Digest32,
-    /// The key before it, which vouches for it.
+    /// The previous key, which endorses this one after a rotation.
     pub previous_spki_b64: Option<String>,
 }
 
 impl App {
-    /// Shares the parts.
     pub(crate) fn new(parts: AppParts) -> Self {
         Self(Arc::new(parts))
     }
 }
 
 impl AppParts {
-    /// The base URL as the request's sender sees it, without a trailing slash.
+    /// Returns the base URL as the request's sender sees it, without a trailing slash.
     pub(crate) fn url_for(&self, headers: &HeaderMap, caller: Caller) -> String {
         let scheme = proxy::scheme(headers, caller);
         let authority = Authority::of(headers, caller);
@@ -159,7 +151,7 @@ impl AppParts {
         other.unwrap_or_else(|| self.url_for(headers, caller))
     }
 
-    /// The base URL at one of the listener's addresses.
+    /// Returns the base URL at one of the listener's addresses.
     pub(crate) fn url_at(&self, address: SocketAddr) -> String {
         let scheme = if self.https.is_some() {
             "https"
@@ -169,7 +161,7 @@ impl AppParts {
         format!("{scheme}://{address}{}", self.base_path)
     }
 
-    /// The base URL with the first of `TLS_DOMAIN`, if that is set.
+    /// Returns the base URL with the first domain of `TLS_DOMAIN`, if that is set.
     pub(crate) fn domain_url(&self) -> Option<String> {
         Some(self.https.as_ref()?.origin()? + &self.base_path)
     }

@@ -137,9 +137,6 @@ impl Dispatch {
 
     /// Reserves capacity for a job before it is stored, so that it is not stored in vain. Like every request, it waits
     /// for space in the mailbox, which many workers keep full.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn reserve(&self, spec: &JobSpec) -> Result<JobPermit, Overloaded> {
         let room = self.job_quota.take(spec)?;
         let message = in_time(async {
@@ -158,26 +155,17 @@ impl Dispatch {
         }
     }
 
-    /// A job that has not ended; `None` for any other.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns an unfinished job, or `None` for any other.
     pub(crate) async fn job(&self, job: JobId) -> Result<Option<LiveJob>, Overloaded> {
         self.ask(|reply| Message::Job(job, reply)).await
     }
 
     /// Subscribes to the changes of an unfinished job; `None` for any other.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn watch(&self, job: JobId) -> Result<Option<Watch>, Overloaded> {
         self.ask(|reply| Message::Watch(job, reply)).await
     }
 
-    /// About `limit` retained events of a sharded job after `after`; `None` if none are retained.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns about `limit` retained events of a sharded job after `after`, or `None` if none are retained.
     pub(crate) async fn events(
         &self,
         job: JobId,
@@ -188,10 +176,7 @@ impl Dispatch {
             .await
     }
 
-    /// A job's shard progress and statistics.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns a job's shard progress and statistics.
     pub(crate) async fn shards(&self, job: JobId) -> Result<ShardsSnapshot, Overloaded> {
         self.ask(|reply| Message::Shards(job, reply)).await
     }
@@ -199,9 +184,6 @@ impl Dispatch {
     /// Pauses, resumes or cancels a job. The change is durable once the delta with the returned seq is stored
     /// ([`JobView::stored_seq`]); `None` for a finished job, which is unaffected. Pausing and resuming can be repeated
     /// without limit, so they are rejected while the write queue is full.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn control(
         &self,
         job: JobId,
@@ -215,9 +197,6 @@ impl Dispatch {
     }
 
     /// Removes a finished job from the statistics, because it was deleted or reopened.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn forget(&self, ended: &StoredJob) -> Result<(), Overloaded> {
         let ended = Box::new(ended.clone());
         self.ask(|reply| Message::Forget(ended, reply)).await
@@ -239,33 +218,21 @@ impl Dispatch {
     }
 
     /// Cancels all unfinished jobs, or those of one key, and returns them.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn cancel_all(&self, owner: Option<String>) -> Result<Vec<JobId>, Overloaded> {
         self.ask(|reply| Message::CancelAll(owner, reply)).await
     }
 
-    /// The capacity of the workers, including those in their grace period.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns the capacity of the workers, including those in their grace period.
     pub(crate) async fn capacity(&self) -> Result<Capacity, Overloaded> {
         self.ask(Message::Capacity).await
     }
 
-    /// The connected workers, in order of their names.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Lists the connected workers, sorted by id.
     pub(crate) async fn workers(&self) -> Result<Vec<LiveWorker>, Overloaded> {
         self.ask(Message::Workers).await
     }
 
-    /// The session of a worker that is connected or within grace.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns the session of a worker that is connected or in its grace period.
     pub(crate) async fn session_of(
         &self,
         worker: WorkerId,
@@ -275,25 +242,16 @@ impl Dispatch {
 
     /// Ends sessions immediately, and returns how many were connected. The admin action must already be recorded, so
     /// that it applies to workers that join meanwhile.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn dismiss(&self, whom: Dismissed) -> Result<u64, Overloaded> {
         self.ask(|reply| Message::Dismiss(whom, reply)).await
     }
 
     /// Assigns no more shards to a session, and ends it once it is idle. The admin action must already be recorded.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn drain(&self, session: SessionId) -> Result<(), Overloaded> {
         self.ask(|reply| Message::Drain(session, reply)).await
     }
 
     /// Takes the reputation changes since the last call; the caller must store them.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn take_reputation(&self) -> Result<Reputation, Overloaded> {
         self.ask(Message::Reputation).await
     }
@@ -310,26 +268,17 @@ impl Dispatch {
     }
 
     /// Clears the strikes of the device with this secret digest.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn pardon(&self, secret: Digest32) -> Result<(), Overloaded> {
         self.ask(|reply| Message::Pardon(device_of(secret), reply))
             .await
     }
 
-    /// A snapshot of the cluster, at most a quarter of a second old.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns a snapshot of the cluster, at most a quarter of a second old.
     pub(crate) async fn look(&self) -> Result<Arc<ClusterSnapshot>, Overloaded> {
         self.ask(Message::ClusterSnapshot).await
     }
 
-    /// Code or args of a job that has not ended and that the session was given shards of.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns the code or args with this hash, if the session was given shards of an unfinished job that uses them.
     pub(crate) async fn content(
         &self,
         hash: Digest32,
@@ -339,10 +288,7 @@ impl Dispatch {
             .await
     }
 
-    /// Whether the session was given shards of one of these jobs, which has not ended.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns whether the session was given shards of any of these jobs that is still unfinished.
     pub(crate) async fn works_on(
         &self,
         session: SessionId,
@@ -353,17 +299,12 @@ impl Dispatch {
     }
 
     /// Whether the session holds an attempt of the job.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn holds(&self, session: SessionId, job: JobId) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::Holds(session, job, reply)).await
     }
 
-    /// The session's rights to a shard's checkpoint; `None` if it does not hold the shard, or uploads too often.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns the session's rights to a shard's checkpoint, or `None` if it does not hold the shard or uploads too
+    /// often.
     pub(crate) async fn checkpoint_access(
         &self,
         request: CheckpointRequest,
@@ -373,9 +314,6 @@ impl Dispatch {
     }
 
     /// Passes on the stored checkpoints, and updates the reported progress of all jobs.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn refresh_long_shards(
         &self,
         stored: Vec<ListedCheckpoint>,
@@ -390,25 +328,17 @@ impl Dispatch {
     }
 
     /// Takes the lines that shards have printed since the last call; the caller must store them.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn take_logs(&self) -> Result<BTreeMap<JobId, NewLines>, Overloaded> {
         self.ask(Message::TakeLogs).await
     }
 
-    /// The number of workers, and the bytes left of their daily limits; `None` if one has no limit, or there is none.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Returns the number of workers and the bytes left of their daily limits; `None` if a worker has no limit, or
+    /// there are no workers.
     pub(crate) async fn data_left(&self) -> Result<Option<(usize, u64)>, Overloaded> {
         self.ask(Message::DataLeft).await
     }
 
-    /// The unfinished call jobs that no client has followed on this node for so long.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Lists the unfinished call jobs that no client has followed on this node for `time`.
     pub(crate) async fn unfollowed(&self, time: Duration) -> Result<Vec<JobId>, Overloaded> {
         self.ask(|reply| Message::Unfollowed(time, reply)).await
     }
@@ -422,10 +352,7 @@ impl Dispatch {
         answer.await.map_err(|_| Overloaded::Mailbox)
     }
 
-    /// Applies other nodes' changes as they were `seen`. Returns the jobs that need further lookups.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
+    /// Applies other nodes' changes, polled at time `seen`. Returns the jobs that need further lookups.
     pub(crate) async fn hear(
         &self,
         news: ChangeFeed,
@@ -436,26 +363,17 @@ impl Dispatch {
     }
 
     /// Starts working on a job that was submitted to another node.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn adopt(&self, job: UnfinishedJob) -> Result<(), Overloaded> {
         let job = Box::new(self.make_room(ReadyJob::adopted(job)));
         self.send(Message::Adopt(job)).await
     }
 
     /// Reports that another node has stored a job's end.
-    ///
-    /// # Errors
-    /// [`Overloaded`].
     pub(crate) async fn end(&self, job: JobId, over: SharedJobEnd) -> Result<(), Overloaded> {
         self.send(Message::End(job, over)).await
     }
 
-    /// Adds an admitted worker, whose hello frame had `bytes`. Waits for mailbox capacity.
-    ///
-    /// # Errors
-    /// [`Overloaded`] after waiting 10 s.
+    /// Adds an admitted worker, whose hello frame had `bytes`. Waits up to 10 s for mailbox capacity.
     pub(crate) async fn join(&self, join: Join, bytes: usize) -> Result<(), Overloaded> {
         let joined = async {
             let room = self.frame_budget.take(bytes).await?;
@@ -484,11 +402,8 @@ impl Dispatch {
         let _ = self.letters.try_send(message);
     }
 
-    /// Forwards a worker's report, whose frame had `bytes`. Waits for mailbox capacity. Results also wait for the
-    /// database, or an outage would fill memory with the workers' results.
-    ///
-    /// # Errors
-    /// [`Overloaded`] after waiting 10 s.
+    /// Forwards a worker's report, whose frame had `bytes`. Waits up to 10 s for mailbox capacity. Results also wait
+    /// for the database, or an outage would fill memory with the workers' results.
     pub(crate) async fn report(
         &self,
         session: SessionId,
@@ -524,7 +439,7 @@ impl Dispatch {
         let _ = self.letters.send(Message::Leave).await;
     }
 
-    /// Closes every socket, and every one that comes later.
+    /// Closes all current and future worker connections.
     pub(crate) async fn dismiss_all(&self) {
         let _ = self.letters.send(Message::DismissAll).await;
     }

@@ -21,7 +21,7 @@ use crate::net::proxy::{Authority, Caller, ProxyTrust};
 
 pub use crate::api::fuzzed::{LIMITS, admin_actions, jobs};
 
-/// Longest frame that is read, and longest result in it: the defaults of the settings.
+/// The default size limits of a frame and of a result.
 pub const MAX_FRAME_BYTES: usize = 1_114_112;
 const MAX_RESULT_BYTES: usize = 1024 * 1024;
 
@@ -34,7 +34,7 @@ static TRUSTS: LazyLock<Vec<ProxyTrust>> = LazyLock::new(|| {
     trusts.into_iter().chain(networks).collect()
 });
 
-/// A frame of a worker, as the scheduler gets it; `None` for one that ends its socket.
+/// Decodes and validates a worker's frame. Returns `None` if it would close the connection.
 pub fn frame(frame: &[u8]) -> Option<ToServer> {
     gateway::read_frame(frame, MAX_FRAME_BYTES, MAX_RESULT_BYTES)
 }
@@ -44,17 +44,17 @@ pub fn is_let_in(token: &str) -> bool {
     SESSIONS.check(token, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
 }
 
-/// Reads an invite that says `claims`, as if they had been signed: other versions sign other ones.
+/// Signs arbitrary `claims` and parses the invite, because other versions may sign different claims.
 pub fn read_signed_invite(claims: &[u8]) {
     let _ = INVITES.read(&INVITES.sign(claims));
 }
 
-/// Reads what somebody typed as the code or phrase of an invite.
+/// Parses user input as an invite code or phrase.
 pub fn read_typed(text: &str) {
     let _ = links::typed(text);
 }
 
-/// A request: who sent it from where, and the JSON value of its body. `lines` are its headers, `name: value` each.
+/// Parses a request's caller, URL and token, and returns its JSON body. `lines` has one `name: value` header per line.
 pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
     let headers = headers(lines);
     let peer = IpAddr::V4(Ipv4Addr::LOCALHOST);

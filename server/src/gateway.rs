@@ -84,7 +84,7 @@ async fn socket_permit_for(
     socket_permit.ok_or(ApiError::TooManySockets)
 }
 
-/// A frame as the scheduler gets it from a worker that has joined, or its hello; `None` for one that ends its socket.
+/// Decodes and validates a hello, or a frame from a joined worker. Returns `None` if it would close the connection.
 pub(crate) fn read_frame(
     frame: &[u8],
     max_frame_bytes: usize,

@@ -97,7 +97,7 @@ fn needed_url(given: &Given) -> anyhow::Result<String> {
     )
 }
 
-/// The data directory, if it contains the database.
+/// Returns the data directory. Fails if the database is PostgreSQL, and so is not in it.
 fn own_data_dir(given: &Given) -> anyhow::Result<PathBuf> {
     anyhow::ensure!(
         database_url(given).is_none(),
@@ -120,7 +120,7 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     }
     #[cfg(unix)]
     server::raise_file_limit();
-    // A limit on the size of files is a write that fails, not our end.
+    // Handling SIGXFSZ makes a write beyond the file size limit fail instead of killing the process.
     #[cfg(unix)]
     let _file_size = tokio::signal::unix::signal(rustix::process::Signal::XFSZ.as_raw().into())?;
     let secrets = ServerSecrets::complete(&config.secrets, &config.store.data_dir)?;
@@ -141,7 +141,7 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
         tracing::warn!("this node timed out, or the database lost its last commits; restarting");
         ended = match start(&config, &secrets.secrets).await {
             Ok(server) => server.run(stop.clone()).await?,
-            // The database may still be away.
+            // The database may still be unreachable.
             Err(error) => {
                 tracing::warn!("cannot restart yet: {error:#}");
                 tokio::time::sleep(PAUSE).await;

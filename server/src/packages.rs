@@ -23,7 +23,7 @@ use crate::packages::mirror::Mirror;
 use crate::packages::settings::PackageSettings;
 use crate::packages::wheels::Metadata;
 
-/// Uploaded wheels whose metadata is remembered.
+/// Maximum uploaded wheels whose metadata is cached.
 const MAX_UPLOADED: usize = 1024;
 
 /// The sources of packages.

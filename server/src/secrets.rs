@@ -19,7 +19,6 @@ use settings::SecretSettings;
 /// All secrets, and where they come from.
 #[derive(Debug, Clone)]
 pub struct ServerSecrets {
-    /// The secrets.
     pub secrets: Secrets,
     /// The file that some of them come from, if any.
     pub kept_in: Option<PathBuf>,
@@ -28,45 +27,31 @@ pub struct ServerSecrets {
 /// A failure to load the secrets. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretsError {
-    /// The file cannot be read or written.
     #[error(
         "cannot use {path}: {cause}; check its permissions, or set the secrets by configuration"
     )]
     File {
-        /// The file's path.
         path: PathBuf,
-        /// The underlying error.
         cause: std::io::Error,
     },
-    /// The file lacks a secret.
     #[error(
         "{path} has no {name} of {MIN_SECRET_BYTES} bytes or more; add it, or remove the file to regenerate all \
          secrets"
     )]
-    Missing {
-        /// The file's path.
-        path: PathBuf,
-        /// The secret's name.
-        name: &'static str,
-    },
-    /// The keys in the file are none, or do not match.
+    Missing { path: PathBuf, name: &'static str },
+    /// The keys in the file are invalid, or do not match.
     #[error("in {path}: {cause}, or remove the file to regenerate all secrets")]
     Key {
-        /// The file's path.
         path: PathBuf,
-        /// The underlying error.
         cause: SigningKeyError,
     },
-    /// Another server may be about to make them.
+    /// The data directory cannot be locked; another server may be generating the secrets.
     #[error(transparent)]
     Folder(#[from] DataDirError),
 }
 
 impl ServerSecrets {
     /// Completes the configured secrets from the data directory, generating them there if necessary.
-    ///
-    /// # Errors
-    /// [`SecretsError`].
     pub fn complete(given: &SecretSettings, data_dir: &Path) -> Result<Self, SecretsError> {
         let text = |secret: &Option<Secret>| secret.as_ref().map(|it| it.reveal().to_owned());
         let client = text(&given.client_api_key);
@@ -102,12 +87,12 @@ impl ServerSecrets {
     }
 }
 
-/// Fresh secrets. Some tenths of a second, for the RSA key.
+/// Generates fresh secrets. The RSA key takes a few tenths of a second.
 pub fn generate() -> Secrets {
     Secrets::generate(&mut random::fill)
 }
 
-/// Both halves, once they were seen to match; the error names the file that they come from.
+/// Returns the stored private and public key after checking that they match. The error names their file.
 fn checked_key_pair(kept: &Secrets, path: &Path) -> Result<(String, String), SecretsError> {
     let (private, public) = (&kept.private_key_b64, &kept.public_key_b64);
     SigningKey::from_base64(private, public).map_err(|cause| SecretsError::Key {
@@ -127,8 +112,8 @@ fn kept_or_made(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
     Ok((path, secrets))
 }
 
-/// The secrets in the file; `None` where there is none. A link to nothing is a file that cannot be
-/// read: whoever made it meant other secrets than fresh ones.
+/// Reads the secrets file, or returns `None` if there is none. A dangling symlink is an error, because the operator
+/// meant existing secrets to be used.
 fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),

@@ -67,7 +67,7 @@ macro_rules! settings {
                 settings: &[$($NAME.setting),+],
             };
 
-            /// Their values, or the defaults.
+            /// Reads the group's values, using the defaults for those not given.
             pub(crate) fn read(reader: &mut $crate::settings::Reader<'_>) -> Self {
                 Self { $($field: reader.read(&$NAME)),+ }
             }

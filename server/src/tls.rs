@@ -43,9 +43,6 @@ pub(crate) enum CertificateSource {
 }
 
 /// Loads the certificate, without using the network. `None` if HTTPS is off.
-///
-/// # Errors
-/// A file is unusable. The message says what to do.
 pub(crate) fn open(
     settings: &TlsSettings,
     data_dir: &Path,
@@ -71,10 +68,8 @@ pub(crate) fn open(
 }
 
 impl Acceptor {
-    /// Performs the handshake. `None` for a CA's validation request, which ends with it.
-    ///
-    /// # Errors
-    /// The handshake fails, as all do until there is a certificate.
+    /// Performs the handshake, which fails until there is a certificate. Returns `None` for a CA's validation request,
+    /// which ends with the handshake.
     pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         socket: S,

@@ -55,7 +55,7 @@ pub(crate) async fn show(
             return Ok((Extension(InMemory), respond(text)).into_response());
         }
         Some(content) => Some(content),
-        // A proxy may have passed the worker's socket to another server.
+        // A load balancer may have sent the worker's socket to another node.
         None => app
             .node_client
             .ask(&RpcRequest::Content(session, hash))
@@ -85,11 +85,11 @@ pub(crate) async fn show(
 pub(crate) enum Content {
     Text(SharedText),
     Items(DatasetId, Vec<ShardIndex>),
-    /// The stored one of that hash.
+    /// The stored file with the requested hash.
     File,
 }
 
-/// Content that a session may fetch, according to this node's assignments.
+/// Returns the content if this node's assignments allow the session to fetch it.
 pub(crate) async fn here(
     app: &App,
     session: SessionId,

@@ -56,8 +56,8 @@ async fn refusal_of(app: &App, invite: &str, worker: Option<WorkerId>) -> Option
     }
 }
 
-/// Whether an invite for so many has let in others only, or nobody knows whom any more. Who has come in by it keeps the
-/// name, under a secret that is not asked for here.
+/// Returns whether a use-limited invite has no use left for this worker, or its use count is no longer stored. A worker
+/// that already joined with the invite passes, and its secret is not checked here.
 async fn is_used_up(app: &App, claims: InviteClaims, worker: Option<WorkerId>) -> bool {
     let Some(worker) = worker.filter(|_| claims.max_uses.is_some()) else {
         return false;
@@ -70,7 +70,7 @@ async fn is_used_up(app: &App, claims: InviteClaims, worker: Option<WorkerId>) -
             is_limited: true,
         }),
     };
-    // What cannot be read now is found out on joining.
+    // A database error is ignored here, because joining repeats the check.
     let outlook = app.store.check_entry(entry).await;
     matches!(outlook, Ok(Admission::UsedUp | Admission::Unknown))
 }

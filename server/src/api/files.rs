@@ -122,14 +122,14 @@ pub(crate) async fn show(
     Ok(response)
 }
 
-/// Whether the caller has the file with this tag, of which there is only one version.
+/// Returns whether `If-None-Match` matches the ETag. Files are immutable, so each has only one.
 fn knows(headers: &HeaderMap, tag: &str) -> bool {
     let known = headers.get(header::IF_NONE_MATCH);
     let known = known.and_then(|known| known.to_str().ok());
     known.is_some_and(|known| known == "*" || known.contains(tag))
 }
 
-/// The requested page; invalid numbers mean the default.
+/// Parses the pagination parameters; invalid numbers mean the default.
 pub(super) fn page(query: &HashMap<String, String>) -> Page {
     const ALL: u64 = i64::MAX as u64;
     let (usual, most) = LISTED;
@@ -163,7 +163,7 @@ pub(crate) async fn remove(
     removed(run_to_completion(removal).await?, ApiError::UnknownFile)
 }
 
-/// The response to a deletion.
+/// Converts the outcome of a deletion to a response.
 pub(super) fn removed(removal: Removal, unknown: ApiError) -> Result<StatusCode, ApiError> {
     match removal {
         Removal::Unknown => Err(unknown),

@@ -39,9 +39,6 @@ pub(crate) fn wants_events(headers: &HeaderMap) -> bool {
 
 /// Streams a subject until it is final, the client disconnects or the server stops. `open` is called if it has no
 /// subscribers yet.
-///
-/// # Errors
-/// Errors of `open` and of the first poll, or too many streams.
 pub(crate) async fn follow<S: Source>(
     app: &App,
     client: &ApiClient,
@@ -67,10 +64,10 @@ pub(crate) async fn follow<S: Source>(
     Ok((headers, events).into_response())
 }
 
-/// One client.
+/// One subscriber's position in a feed.
 struct Follower {
     update: watch::Receiver<Arc<Update>>,
-    /// The last update that it received.
+    /// The last update sent to the subscriber.
     told: Option<Arc<Update>>,
 }
 
@@ -80,7 +77,7 @@ impl Follower {
             if self.told.is_some() {
                 match tokio::time::timeout(KEEP_ALIVE, self.update.changed()).await {
                     Ok(Ok(())) => {}
-                    // Nobody looks any more.
+                    // The polling task has ended.
                     Ok(Err(_)) => return None,
                     Err(_) => return Some((Ok(Bytes::from_static(COMMENT)), self)),
                 }

@@ -10,17 +10,17 @@ use super::jobs::misspelt;
 use super::{invites, keys};
 use crate::http::problem::ApiError;
 
-/// The defaults of the settings.
+/// The default job limits.
 pub const LIMITS: JobLimits = JobLimits {
     max_code_bytes: 32 * 1024,
     max_args_bytes: 32 * 1024,
     default_timeout_ms: 0,
     max_collect_bytes: 1 << 30,
 };
-/// The same for a body: 6 × (code + args) + 4 KiB.
+/// The default body limit: 6 × (code + args) + 4 KiB.
 const MAX_BODY_BYTES: usize = 6 * (32 + 32) * 1024 + 4096;
 
-/// Parses a body.
+/// Decompresses and parses a request body.
 pub(crate) fn body(headers: &HeaderMap, bytes: &[u8]) -> Result<Value, ApiError> {
     if bytes.len() > MAX_BODY_BYTES {
         return Err(ApiError::BodyTooLarge {

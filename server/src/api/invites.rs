@@ -28,9 +28,8 @@ use crate::net::reach;
 const TTL_SEC: (u64, u64) = (60, 86_400);
 /// Maximum of `maxUses`.
 const MAX_USES: u64 = 10_000;
-/// Networks that links are given for.
+/// Maximum number of local networks for which an invite gets links.
 const MAX_NETWORKS: usize = 8;
-/// Characters of a label.
 const MAX_LABEL_CHARS: usize = 64;
 
 /// `POST /api/invites/worker`. Responds with 204 if `onlyIfNone` is set and a usable invite exists.
@@ -74,7 +73,7 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, Json(created)).into_response())
 }
 
-/// `base` is the app's root as other devices of the network know it.
+/// Builds an invite's links for one network. `base` is the base URL as devices on that network reach it.
 fn network_links(base: &str, issued: &Issued) -> NetworkLinks {
     let urls = issued.urls(base);
     NetworkLinks {
@@ -85,7 +84,7 @@ fn network_links(base: &str, issued: &Issued) -> NetworkLinks {
     }
 }
 
-/// `base` is the app's root as the client knows it.
+/// Builds the response body. `base` is the base URL as the client reaches it.
 fn answer(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
     let urls = issued.urls(base);
     InviteCreated {
@@ -166,13 +165,12 @@ pub(crate) async fn revoke(
     .await
 }
 
-/// The parsed request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct InviteParams {
     ttl_sec: Option<u64>,
     label: Option<String>,
     max_uses: Option<u32>,
-    /// Not where workers can come in by one that there is.
+    /// Create no invite if a usable one exists.
     is_only_if_none: bool,
 }
 
@@ -215,7 +213,7 @@ impl InviteParams {
     }
 }
 
-/// An integer above 0, also if it is written as `60.0` or `6e1`.
+/// Parses a positive integer, even if it is written as `60.0` or `6e1`.
 fn positive_integer(value: &Value) -> Option<u64> {
     let integer = value.as_u64().or_else(|| {
         let number = value.as_f64()?;

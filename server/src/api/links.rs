@@ -14,7 +14,7 @@ use crate::net::proxy::Caller;
 const EXPIRED: &str = "This invite has expired. Ask for a new one.\n";
 const UNKNOWN: &str = "This invite link is not known. Check it, or ask for a new one.\n";
 
-/// `GET /j/:code` and `GET /p/:phraseSlug`. People mix them up.
+/// `GET /j/:code` and `GET /p/:phraseSlug`. Both accept either form, because people mix them up.
 pub(crate) async fn open(
     State(app): State<App>,
     caller: Caller,
@@ -41,7 +41,7 @@ fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Response) 
     app.pages.of_dead_link(caller, headers, answer, why)
 }
 
-/// `link` is `None` for what cannot be one.
+/// Redirects a short link to the worker page. `link` is `None` if the path is not a well-formed code or phrase.
 async fn follow(app: &App, caller: Caller, link: Option<InviteLink>) -> Result<Response, ApiError> {
     let attempt = app.limits.attempt_link(caller.address)?;
     let destination = match link {

@@ -21,7 +21,7 @@ use crate::http::problem::ApiError;
 /// Maximum other workers shown to a worker.
 const MAX_OTHER_WORKERS: usize = 100;
 
-/// `GET /api/metrics/cluster`; `limit` workers and jobs are listed, or as many as are known.
+/// `GET /api/metrics/cluster`. `limit` caps the number of workers and jobs listed.
 pub(crate) async fn cluster(
     State(app): State<App>,
     client: ApiClient,
@@ -47,12 +47,12 @@ pub(crate) async fn cluster(
         }))
     };
     let subject = Subject::Cluster(limit);
-    // Who come together take the room of one list.
+    // Serialise concurrent subscribers, so that they share one feed and are charged for one list.
     let _alone = app.feeds.opening.acquire(subject).await;
     follow(&app, &client, subject, open).await
 }
 
-/// With the workers of all servers.
+/// Returns the cluster metrics, merged across all nodes.
 async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
     let most = limit.unwrap_or(usize::MAX);
     let others = app.node_client.ask(&RpcRequest::Cluster(most)).await;
@@ -67,7 +67,7 @@ async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, A
     Ok(cluster)
 }
 
-/// The same with fewer rows.
+/// Copies the metrics with at most `limit` workers and jobs.
 pub(crate) fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
     let ClusterMetrics {
         now,
@@ -104,9 +104,9 @@ pub(crate) async fn worker(
 /// The identity of a caller of the worker metrics.
 #[derive(Debug)]
 pub(crate) enum Requester {
-    /// One that proved which worker it is, by the token of its session.
+    /// A worker authenticated by its session token.
     Worker(WorkerId),
-    /// One with an invite, which says that it is this worker.
+    /// The holder of an invite, with the unverified worker id that it claims.
     Invited(Option<WorkerId>),
 }
 
@@ -129,7 +129,7 @@ impl FromRequestParts<App> for Requester {
 }
 
 impl Requester {
-    /// By the token of a session, or by an invite, which then stands in no address.
+    /// Authenticates a session token or an invite sent in a header, which keeps the invite out of the URL.
     async fn of_bearer(shown: &str, parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         if !is_invite(shown) {
             let session = SessionWorker::from_request_parts(parts, app).await?;
@@ -142,8 +142,8 @@ impl Requester {
     }
 }
 
-/// A worker sees its own row, and of others what they have done but not what they are. What is thought of it is not for
-/// it: who lies would know whether that was noticed.
+/// Returns the metrics that a worker may see: its own row, and the work but not the hardware of others. Its
+/// verification counts are hidden, because they would tell a cheating device whether it was caught.
 fn seen_by(asker: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     let row_of = |worker: &WorkerId| all.workers.iter().find(|row| row.worker_id == *worker);
     let own = match asker {

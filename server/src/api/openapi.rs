@@ -44,9 +44,9 @@ pub(crate) fn render(base_path: &str) -> ApiDocs {
     }
 }
 
-/// The document of these routes below a base path.
+/// Builds the OpenAPI document for routes below a base path.
 fn describe(base_path: &str, routes: &[Route]) -> Value {
-    // What JSON Schema has in `$defs` stands elsewhere in OpenAPI.
+    // OpenAPI keeps definitions in `components/schemas` instead of `$defs`.
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.definitions_path = "/components/schemas".into();
     });
@@ -104,7 +104,7 @@ fn reword(schema: &mut Value) {
     }
 }
 
-/// The first paragraph, without links.
+/// Returns the first paragraph, without links.
 fn reworded(text: &str) -> String {
     let text = text.split("\n\n").next().unwrap_or_default();
     let text = text.replace('\n', " ").replace("`None`", "null");
@@ -143,7 +143,7 @@ fn describe_operation(
     described
 }
 
-/// Such as `getJobsJobResults`.
+/// Builds an operation id such as `getJobsJobResults`.
 fn operation_id(path: &str, method: &Method) -> String {
     let words = path.split(|it: char| !it.is_ascii_alphanumeric());
     let words = words.filter(|word| !word.is_empty() && *word != "api");
@@ -151,7 +151,7 @@ fn operation_id(path: &str, method: &Method) -> String {
     method.as_str().to_lowercase() + &words.collect::<String>()
 }
 
-/// The kind of thing that a path is about.
+/// Returns the OpenAPI tag of a path: its resource, or `server`.
 fn tag(path: &str) -> &str {
     let kind = path
         .strip_prefix("/api/")

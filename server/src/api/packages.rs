@@ -100,7 +100,7 @@ async fn uploaded_wheel(
     Ok(wheel)
 }
 
-/// Makes a wheel of the server a file of the client, which the job then needs like any other.
+/// Stores one of the server's wheels as a file of the client, so that the job references it like any other file.
 async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<FileStored, ApiError> {
     if let Some(hash) = wheel.hash()
         && let Some(bytes) = app.storage.use_file(hash, client.owner()).await?

@@ -11,7 +11,7 @@ use crate::net::reach;
 /// Health checks cannot wait for a certificate, and reveal nothing.
 const HEALTH_PATHS: [&str; 3] = ["/health", "/healthz", "/readyz"];
 
-/// Exempts health checks, and requests that never leave this machine.
+/// Redirects to HTTPS, except for health checks and requests that never leave this machine.
 pub(crate) async fn to_https(
     State(site): State<HttpsSite>,
     caller: Caller,

@@ -18,9 +18,9 @@ use crate::http::problem::ApiError;
 use crate::net::address::AddressBlock;
 use crate::net::proxy::Caller;
 
-/// Shorter ones are not counted: the kernel takes them at once.
+/// Smaller responses are not counted, because they fit the kernel's send buffer.
 const LARGE_BYTES: u64 = 64 * 1024;
-/// For clients, and as much for workers, in KiB.
+/// Size of the clients' budget and of the workers' budget, in KiB.
 const BUDGET_KIB: u32 = 256 * 1024;
 const UNAUTHENTICATED_KIB: usize = 32 * 1024;
 
@@ -91,7 +91,7 @@ pub(crate) async fn count(
     let Some(length) = length.filter(|it| is_own && *it >= LARGE_BYTES) else {
         return Response::from_parts(head, body);
     };
-    // The largest fits where little else is under way.
+    // Charge at most half the budget, so that even the largest response fits on a quiet server.
     let kib = (length / 1024).min(u64::from(BUDGET_KIB / 2)) as u32;
     let of_address = Claim {
         key: format!("{:?}", AddressBlock::of(caller.address)),

@@ -14,13 +14,13 @@ pub(crate) type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
 
 /// The operations at one path.
 pub(crate) struct Route {
-    /// Below the base path, its parameters in braces.
+    /// The path below the base path, with parameters in braces.
     pub(crate) path: &'static str,
     pub(crate) handlers: MethodRouter<App>,
     pub(crate) operations: Vec<(Method, Operation)>,
 }
 
-/// The route at a path, which serves nothing yet.
+/// Creates a route without operations.
 pub(crate) fn at(path: &'static str) -> Route {
     Route {
         path,
@@ -66,20 +66,19 @@ impl Route {
 /// Documentation of one operation: summary, input and responses.
 #[derive(Debug, Clone)]
 pub(crate) struct Operation {
-    /// In a few words.
+    /// A summary of a few words.
     pub(crate) says: &'static str,
-    /// The least role of a key that may ask; `None` for everybody.
+    /// The minimum role required; `None` if no key is needed.
     pub(crate) role: Option<KeyRole>,
     pub(crate) query: Vec<Parameter>,
     pub(crate) body: Option<Content>,
     pub(crate) answers: Vec<(u16, Option<Content>)>,
-    /// Refusals beside those that any request can meet, and when they come.
+    /// Status and cause of the errors specific to this operation.
     pub(crate) refusals: Vec<(u16, &'static str)>,
-    /// May be sent again with the same `Idempotency-Key`.
+    /// The request may be retried with the same `Idempotency-Key`.
     pub(crate) is_repeatable: bool,
 }
 
-/// A parameter of the query.
 #[derive(Debug, Clone)]
 pub(crate) struct Parameter {
     pub(crate) name: &'static str,
@@ -87,13 +86,13 @@ pub(crate) struct Parameter {
     pub(crate) schema: Value,
 }
 
-/// A body.
+/// A request or response body.
 #[derive(Debug, Clone)]
 pub(crate) struct Content {
     pub(crate) media_type: &'static str,
-    /// `None` for bytes.
+    /// `None` for a body that is not JSON.
     pub(crate) schema: Option<SchemaOf>,
-    /// `Null` for none.
+    /// `Null` if there is no example.
     pub(crate) example: Value,
 }
 
@@ -136,13 +135,13 @@ impl Operation {
         }
     }
 
-    /// Takes a parameter of the query, whose schema is `schema`.
+    /// Documents a query parameter.
     pub(crate) fn query(mut self, name: &'static str, schema: Value, says: &'static str) -> Self {
         self.query.push(Parameter { name, says, schema });
         self
     }
 
-    /// Takes JSON such as `example`.
+    /// Documents a JSON request body.
     pub(crate) fn takes<T: JsonSchema>(mut self, example: Value) -> Self {
         self.body = Some(Content {
             media_type: JSON,
@@ -152,7 +151,7 @@ impl Operation {
         self
     }
 
-    /// Takes bytes.
+    /// Documents a binary request body.
     pub(crate) fn takes_bytes(mut self) -> Self {
         self.body = Some(Content {
             media_type: "application/octet-stream",
@@ -167,7 +166,7 @@ impl Operation {
         self
     }
 
-    /// Responds with JSON.
+    /// Documents a JSON response.
     pub(crate) fn gives<T: JsonSchema>(mut self, status: u16) -> Self {
         let content = Content {
             media_type: JSON,
@@ -178,13 +177,13 @@ impl Operation {
         self
     }
 
-    /// Responds without a body.
+    /// Documents a response without a body.
     pub(crate) fn gives_nothing(mut self, status: u16) -> Self {
         self.answers.push((status, None));
         self
     }
 
-    /// Responds with another media type than JSON.
+    /// Documents a response that is not JSON.
     pub(crate) fn gives_bytes(mut self, status: u16, media_type: &'static str) -> Self {
         let content = Content {
             media_type,

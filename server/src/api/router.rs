@@ -22,7 +22,7 @@ use crate::http::{middleware, pages, problem};
 /// Suffix of the routes whose last segment is a credential.
 const INVITE_LINK_PARAMETER: &str = "/{invite}";
 
-/// Every route, with the layers around it. Paths must be normalised before ([`middleware::normalise`]).
+/// Builds the router with its middleware. Paths must be normalised first ([`middleware::normalise`]).
 pub(crate) fn router(app: App) -> Router {
     let base = app.base_path.to_ascii_lowercase();
     let at = |path: &str| format!("{base}{path}");
@@ -48,7 +48,7 @@ pub(crate) fn router(app: App) -> Router {
         .route(&at("/ws/worker"), get(gateway::open))
         .route(&at("/frames"), post(gateway::frames::open))
         .route(&at("/frames/{name}"), post(gateway::frames::receive))
-        // Always at the root.
+        // These two ignore the base path.
         .route("/client.html", get(pages::client))
         .route("/worker.html", get(pages::worker));
     let mut calls = Router::new()

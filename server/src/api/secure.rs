@@ -25,7 +25,7 @@ pub(crate) async fn secure(
     let is_navigation = is_navigation(response.status(), response.headers());
     add(response.headers_mut(), hsts);
     if is_navigation && !is_https && !reach::is_this_computer(&known_as) {
-        // Browsers follow these only where they trust the origin, and complain of them elsewhere.
+        // Browsers honour these headers only on trustworthy origins, and log warnings elsewhere.
         response.headers_mut().remove(OPENER_POLICY);
         response.headers_mut().remove(ORIGIN_AGENT_CLUSTER);
     }

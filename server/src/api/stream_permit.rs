@@ -20,7 +20,8 @@ pub(crate) struct StreamPermit {
 }
 
 impl StreamPermit {
-    /// The response body. It aborts if the key is revoked, so that a partial body does not look complete.
+    /// Wraps a stream as a response body that aborts if the key is revoked, so that a partial body does not look
+    /// complete.
     pub(crate) fn body<E: Into<BoxError> + 'static>(
         self,
         pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static,

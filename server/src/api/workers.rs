@@ -43,7 +43,7 @@ pub(crate) async fn list(
     }))
 }
 
-/// Those that are connected to this server.
+/// Lists the workers connected to this node.
 pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
     let workers = app.dispatch.workers().await?;
     Ok(workers.into_iter().map(row).collect())
@@ -51,7 +51,7 @@ pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
 
 type WorkerPath = Result<Path<String>, PathRejection>;
 
-/// `POST /api/workers/:id/drain`: it gets no new shards, and its session ends when the running ones finish.
+/// `POST /api/workers/:id/drain`: the worker gets no new shards, and its session ends when the running ones finish.
 pub(crate) async fn drain(
     State(app): State<App>,
     _: Admin,
@@ -69,7 +69,7 @@ pub(crate) async fn drain(
     .await
 }
 
-/// `POST /api/workers/:id/disconnect`: its session is over. It may join again by an invite.
+/// `POST /api/workers/:id/disconnect`: ends the worker's session. It may rejoin with an invite.
 pub(crate) async fn disconnect(
     State(app): State<App>,
     _: Admin,
@@ -129,7 +129,7 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WorkerLocation {
     session: SessionId,
-    /// Otherwise it is within grace.
+    /// False while the session is in its reconnect grace period.
     is_connected: bool,
 }
 
@@ -146,7 +146,7 @@ pub(crate) async fn locate_worker(
     }))
 }
 
-/// The session of a worker that is connected or within grace, at any server.
+/// Finds the session of a worker that is connected or in its reconnect grace period, on any node.
 async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError> {
     let mut found: Vec<WorkerLocation> = app
         .node_client
@@ -172,7 +172,7 @@ fn ordered(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
     })
 }
 
-/// The score is the number of slots: work is shared out by them.
+/// Builds a worker's list entry. Its score is its slot count, because work is distributed by slots.
 fn row(worker: LiveWorker) -> WorkerRow {
     let score = f64::from(worker.slots);
     let row = WorkerRow::new(

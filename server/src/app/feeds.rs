@@ -17,7 +17,7 @@ type Receiver = watch::Receiver<Arc<Update>>;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Feeds {
     senders: Arc<Mutex<HashMap<Subject, Sender>>>,
-    /// For who must not begin to look while another does.
+    /// Lock per subject, for callers that must not open the same feed concurrently.
     pub(crate) opening: Arc<KeyedSemaphore<Subject>>,
 }
 
@@ -49,7 +49,7 @@ impl Feeds {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Subject, Sender>> {
-        // Nothing is done with it that could leave it half changed.
+        // No operation can leave the map inconsistent, so poisoning is harmless.
         self.senders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -89,7 +89,7 @@ impl Poller {
         }
     }
 
-    /// Whether nobody follows it. Nobody can join any more then.
+    /// Unregisters the feed if it has no subscribers, and returns whether it did.
     fn is_left(&self) -> bool {
         let mut all = self.all.lock();
         let is_left = self.sender.receiver_count() == 0;
@@ -104,7 +104,7 @@ impl Drop for Poller {
     fn drop(&mut self) {
         let mut all = self.all.lock();
         let listed = all.get(&self.subject);
-        // Somebody may have begun anew.
+        // A new feed may have replaced this one.
         if listed.is_some_and(|listed| listed.same_channel(&self.sender)) {
             all.remove(&self.subject);
         }
@@ -114,7 +114,7 @@ impl Drop for Poller {
 /// The subject of a change feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
-    /// The cluster, with so many rows in its lists.
+    /// Cluster metrics, with at most this many rows per list.
     Cluster(usize),
     /// A job's state.
     Job(JobId),
@@ -126,7 +126,7 @@ pub(crate) enum Subject {
 pub(crate) trait Source: Send + 'static {
     fn look(&mut self) -> impl Future<Output = Result<Snapshot, ApiError>> + Send;
 
-    /// Waits until it is worth another look; false where there will be nothing new. It may be dropped and called again.
+    /// Waits until the next poll is due. Returns false if there will be no more changes. Must be cancel-safe.
     fn wait(&mut self) -> impl Future<Output = bool> + Send;
 }
 
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
     use crate::http::problem::ApiError;
 
-    /// A source that counts looks, of which there are `most`.
+    /// A source that counts its polls and ends after a given number.
     struct Counted {
         looks: Arc<AtomicU64>,
         most: u64,

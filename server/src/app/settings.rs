@@ -10,7 +10,7 @@ use crate::settings::{
     text,
 };
 
-/// The budget of a run's envelope is nine tenths of a result, and 4,096 bytes at least.
+/// Lower bound of the result limit: a run's envelope gets nine tenths of the limit, and needs 4,096 bytes.
 const MIN_RESULT_BYTES: usize = (4096 * 10usize).div_ceil(9);
 
 settings! {
@@ -82,7 +82,6 @@ impl JobSettings {
         }
     }
 
-    /// The limits for a request.
     pub(crate) const fn limits(&self) -> JobLimits {
         JobLimits {
             max_code_bytes: self.max_code_bytes,
@@ -92,7 +91,7 @@ impl JobSettings {
         }
     }
 
-    /// The recommended number of shards.
+    /// Returns the limits behind the recommended number of shards.
     pub(crate) const fn fan_out(&self) -> FanOut {
         FanOut {
             min_units: self.min_units,

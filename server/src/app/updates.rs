@@ -8,29 +8,29 @@ use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     body: Payload,
-    /// It does not change any more.
+    /// No update follows this snapshot.
     pub(crate) is_final: bool,
 }
 
 #[derive(Debug)]
 enum Payload {
-    /// Whole each time.
+    /// Sent in full each time.
     Whole(String),
-    /// Whole once, and then only the members that differ.
+    /// Sent in full once, and then only the fields that changed.
     Members(Members),
 }
 
 impl Snapshot {
-    /// A snapshot that is always sent whole.
+    /// Creates a snapshot that is always sent whole.
     pub(crate) fn whole(body: &impl Serialize, is_final: bool) -> Self {
-        let text = serde_json::to_string(body).expect("a body of the API can be written");
+        let text = serde_json::to_string(body).expect("API types serialise to JSON");
         Self {
             body: Payload::Whole(text),
             is_final,
         }
     }
 
-    /// A snapshot of an object, of which later updates send only the changed fields.
+    /// Creates a snapshot of an object, of which later updates send only the changed fields.
     pub(crate) fn by_member(body: &impl Serialize, is_final: bool) -> Self {
         Self {
             body: Payload::Members(Members::of(body)),
@@ -38,7 +38,7 @@ impl Snapshot {
         }
     }
 
-    /// Its approximate serialised size.
+    /// Returns the serialised size of a snapshot that is sent whole, and otherwise 0.
     pub(crate) const fn bytes(&self) -> usize {
         match &self.body {
             Payload::Whole(text) => text.len(),
@@ -50,7 +50,7 @@ impl Snapshot {
 /// One update, serialised once for all subscribers.
 #[derive(Debug)]
 pub(crate) struct Update {
-    /// Counts those of a subject.
+    /// Sequence number within the feed.
     number: u64,
     snapshot: Bytes,
     /// The event for subscribers that have the previous update; `None` if they get the full snapshot.
@@ -63,7 +63,7 @@ impl Update {
         Self::new(0, None, seen)
     }
 
-    /// The following update; `None` if nothing changed.
+    /// Returns the following update, or `None` if nothing changed.
     pub(crate) fn next(&self, seen: Snapshot) -> Option<Self> {
         let change = match (&self.members, &seen.body) {
             (Some(before), Payload::Members(members)) => {
@@ -87,7 +87,7 @@ impl Update {
         }
     }
 
-    /// The event for a subscriber that last received `before`; `None` if it is up to date.
+    /// Returns the event for a subscriber that last received `before`, or `None` if it is up to date.
     pub(crate) fn since(&self, before: Option<&Self>) -> Option<Bytes> {
         let known = before.and_then(|before| Some((before, before.members.as_ref()?)));
         let (Some((before, known)), Some(members)) = (known, &self.members) else {
@@ -95,17 +95,17 @@ impl Update {
         };
         match &self.change {
             Some(change) if before.number + 1 == self.number => Some(change.clone()),
-            // It was too slow to be told of each.
+            // A slow subscriber skipped updates, and needs a diff of its own.
             _ => Some(event(CHANGE_EVENT, &written(&members.since(known)?))),
         }
     }
 }
 
 fn written(members: &Members) -> String {
-    serde_json::to_string(members).expect("members are JSON")
+    serde_json::to_string(members).expect("the fields are valid JSON")
 }
 
-/// Between the tokens of JSON a line break means nothing, and within them is none.
+/// Encodes an event. Line breaks would end its data, and JSON has them only between tokens, so they become spaces.
 fn event(name: &str, json: &str) -> Bytes {
     let json = json.replace(['\n', '\r'], " ");
     format!("event: {name}\ndata: {json}\n\n").into()

@@ -34,7 +34,7 @@ pub(crate) struct AdminActions {
 pub(crate) struct NewAdminActions {
     /// The sessions to end.
     pub(crate) dismissed: Vec<Dismissed>,
-    /// Those that get nothing more.
+    /// The sessions to drain.
     pub(crate) draining: Vec<SessionId>,
 }
 
@@ -44,15 +44,12 @@ struct Known {
     sessions: HashMap<SessionId, (SessionAction, UnixMillis)>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
-    /// The latest change of each since startup, because database replies can arrive out of commit order.
+    /// Serial number of each device's latest ban or unban since startup, because database replies can arrive out of
+    /// commit order.
     bans: HashMap<Digest32, u64>,
 }
 
 impl AdminActions {
-    /// Loads the stored actions.
-    ///
-    /// # Errors
-    /// [`StoreError`] where it cannot be read.
     pub(crate) async fn load(store: Arc<dyn Store>, clock: Clock) -> Result<Self, StoreError> {
         let known = store.admin_actions().await?.into();
         Ok(Self {
@@ -63,9 +60,6 @@ impl AdminActions {
     }
 
     /// Reloads the stored actions, which another node may have added to, and returns the new ones.
-    ///
-    /// # Errors
-    /// [`StoreError`] where it cannot be read.
     pub(crate) async fn reload(&self) -> Result<NewAdminActions, StoreError> {
         let stored: Known = self.store.admin_actions().await?.into();
         let mut known = self.known();
@@ -98,22 +92,19 @@ impl AdminActions {
         Ok(news)
     }
 
-    /// Whether an invite is revoked.
     pub(crate) fn is_revoked(&self, jti: &str) -> bool {
         self.known().revoked.contains_key(jti)
     }
 
-    /// Whether workers of this secret are banned.
     pub(crate) fn is_banned(&self, secret: Digest32) -> bool {
         self.known().banned_secrets.contains(&secret)
     }
 
-    /// Whether anybody is banned.
     pub(crate) fn has_bans(&self) -> bool {
         !self.known().banned_secrets.is_empty()
     }
 
-    /// The admin action on a session, if any.
+    /// Returns the admin action on a session, if any.
     pub(crate) fn about(&self, session: SessionId) -> Option<SessionAction> {
         self.known().sessions.get(&session).map(|(order, _)| *order)
     }
@@ -130,10 +121,7 @@ impl AdminActions {
     }
 
     /// Revokes an invite, and the session tokens of the workers that used it. Returns false for an unknown invite if
-    /// too many of those are already revoked.
-    ///
-    /// # Errors
-    /// [`StoreError`] if it cannot be stored; it may still take effect after the next start.
+    /// too many of those are already revoked. After an error, the revocation may still take effect at the next start.
     pub(crate) async fn revoke(&self, jti: &str) -> Result<bool, StoreError> {
         let until = self.end();
         let is_revoked = self.store.revoke_invite(jti.to_owned(), until).await?;
@@ -144,9 +132,6 @@ impl AdminActions {
     }
 
     /// Applies an admin action to a session.
-    ///
-    /// # Errors
-    /// As [`Self::revoke`].
     pub(crate) async fn order(
         &self,
         session: SessionId,
@@ -172,10 +157,7 @@ impl AdminActions {
         });
     }
 
-    /// Bans a worker, and all others of its secret; `None` for one that is not known.
-    ///
-    /// # Errors
-    /// As [`Self::revoke`].
+    /// Bans a worker and all others with the same device secret. Returns `None` for an unknown worker.
     pub(crate) async fn ban(&self, worker: WorkerId) -> Result<Option<Profile>, StoreError> {
         let banned = self.store.ban_worker(worker).await?;
         if let Some(profile) = &banned {
@@ -184,10 +166,6 @@ impl AdminActions {
         Ok(banned)
     }
 
-    /// Lifts a ban.
-    ///
-    /// # Errors
-    /// As [`Self::revoke`].
     pub(crate) async fn unban(&self, worker: WorkerId) -> Result<Option<Profile>, StoreError> {
         let allowed = self.store.unban_worker(worker).await?;
         if let Some(profile) = &allowed {
@@ -277,11 +255,10 @@ impl From<StoredAdminActions> for Known {
 /// The sessions that an operator has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Dismissed {
-    /// This one.
     Session(SessionId),
-    /// Those that came by an invite.
+    /// All sessions that joined with this invite.
     Invite(String),
-    /// Those of a browser profile, by the digest of its secret.
+    /// All sessions of a device, identified by the hash of its secret.
     Profile(Digest32),
 }
 
@@ -320,7 +297,7 @@ mod tests {
             known.revoke(&format!("invite-{number}"), end(number));
             known.note(session(number), SessionAction::End, end(number));
         }
-        // What is said again is no further order.
+        // Repeating an action does not add an entry.
         known.revoke("invite-1", end(MAX_ADMIN_ACTIONS));
         known.note(session(1), SessionAction::End, end(MAX_ADMIN_ACTIONS));
         assert_eq!(known.revoked.len(), MAX_ADMIN_ACTIONS);
@@ -334,7 +311,7 @@ mod tests {
         assert_eq!(
             known.revoked.len(),
             MAX_ADMIN_ACTIONS,
-            "orders of another kind"
+            "revocations are limited separately"
         );
         let is_known =
             [0, 1, 2, MAX_ADMIN_ACTIONS].map(|it| known.sessions.contains_key(&session(it)));

@@ -25,15 +25,12 @@ use crate::net::address::is_public;
 pub(crate) use token::{InviteClaims, InviteError, InviteKey, is_invite};
 pub(crate) use urls::{Issued, WORKER_PAGE};
 
-/// Invites that are listed.
 const MAX_LISTED: usize = 1_000;
 
 /// Parameters of a new invite.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct InviteTerms {
-    /// Seconds that it holds.
     pub ttl_sec: u64,
-    /// The label given at creation.
     pub label: Option<String>,
     /// Maximum workers that may join; `None` if unlimited.
     pub max_uses: Option<u32>,
@@ -42,37 +39,33 @@ pub(crate) struct InviteTerms {
 /// The operator's invite policy.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InviteRules {
-    /// Only the newest lets workers in.
+    /// Only the newest invite admits workers.
     pub require_latest: bool,
-    /// Characters of a short code.
+    /// Length of a short code, in characters.
     pub code_length: usize,
-    /// Words of a phrase.
     pub phrase_words: usize,
-    /// Invites whose links are kept.
+    /// Number of invites whose short links are kept.
     pub max_kept: u64,
 }
 
 /// The target of an invite link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
-    /// To this invite.
     Invite(InviteToken),
-    /// To one that has expired.
     Expired,
-    /// Nowhere that is known.
     Unknown,
 }
 
 /// Issues and validates invites.
 pub(crate) struct Invites {
     key: InviteKey,
-    /// Id of our signing key, as invites name it.
+    /// Id of the server's signing key, included in each invite.
     kid: String,
     rules: InviteRules,
     newest: Mutex<Option<(u64, InviteRecord)>>,
-    /// Held while one is made, so that of two who find none only one makes the first.
+    /// Held while issuing or reloading, so that concurrent `issue_if_none` calls create only one invite.
     making: tokio::sync::Mutex<()>,
-    /// A worker has come over the internet since the start.
+    /// A worker has joined from a public address since startup.
     has_public_workers: AtomicBool,
     admin_actions: Arc<AdminActions>,
     store: Arc<dyn Store>,
@@ -85,10 +78,7 @@ impl std::fmt::Debug for Invites {
 }
 
 impl Invites {
-    /// Loads the id of the newest invite.
-    ///
-    /// # Errors
-    /// [`StoreError`] where it cannot be read.
+    /// Creates the registry, loading the newest invite from the database.
     pub(crate) async fn load(
         store: Arc<dyn Store>,
         admin_actions: Arc<AdminActions>,
@@ -109,9 +99,6 @@ impl Invites {
     }
 
     /// Reloads the id of the newest invite, which another node may have issued.
-    ///
-    /// # Errors
-    /// [`StoreError`] where it cannot be read.
     pub(crate) async fn reload(&self) -> Result<(), StoreError> {
         let _making = self.making.lock().await;
         let newest = self.store.newest_invite().await?;
@@ -120,9 +107,6 @@ impl Invites {
     }
 
     /// Issues an invite, which becomes the newest once stored.
-    ///
-    /// # Errors
-    /// [`StoreError`] if it cannot be stored; it is then not valid.
     pub(crate) async fn issue(
         &self,
         now: UnixMillis,
@@ -133,9 +117,6 @@ impl Invites {
     }
 
     /// Like [`Self::issue`], unless a usable invite exists, which the new one might replace.
-    ///
-    /// # Errors
-    /// [`StoreError`]
     pub(crate) async fn issue_if_none(
         &self,
         now: UnixMillis,
@@ -211,17 +192,14 @@ impl Invites {
         self.has_public_workers.load(Ordering::Relaxed) && self.are_for_anybody()
     }
 
-    /// The most recent invites, newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`] where they cannot be read.
+    /// Lists the most recent invites, newest first.
     pub(crate) async fn list(&self) -> Result<Vec<ListedInvite>, StoreError> {
         self.store.invites(MAX_LISTED).await
     }
 
     /// Whether a listed invite admits new workers at `now`.
     pub(crate) fn state(&self, invite: &ListedInvite, now: UnixMillis) -> InviteState {
-        // What was withdrawn is shown as that, also when its time is over.
+        // Revoked takes precedence over expired.
         if invite.is_revoked {
             return InviteState::Revoked;
         }
@@ -244,9 +222,6 @@ impl Invites {
     }
 
     /// Resolves a link. A replaced invite is still found; its validity is checked when a worker presents it.
-    ///
-    /// # Errors
-    /// [`StoreError`] where it cannot be looked up.
     pub(crate) async fn follow(
         &self,
         link: InviteLink,
@@ -259,10 +234,7 @@ impl Invites {
         })
     }
 
-    /// The claims of a valid invite. Its use limit is checked when a worker id is claimed.
-    ///
-    /// # Errors
-    /// [`InviteError`]: the first check that fails.
+    /// Validates an invite and returns its claims. The use limit is checked later, when a worker id is claimed.
     pub(crate) fn check(&self, token: &str, now: UnixMillis) -> Result<InviteClaims, InviteError> {
         let claims = self.key.read(token)?;
         let standing = InviteValidity {
@@ -278,9 +250,6 @@ impl Invites {
     }
 
     /// Like [`Self::check`], but also accepts an invite that another node has just issued.
-    ///
-    /// # Errors
-    /// As [`Self::check`].
     pub(crate) async fn check_anywhere(
         &self,
         token: &str,

@@ -21,10 +21,9 @@ const PURPOSE: &[u8] = b"cluster session token v1";
 /// The identity in a session token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionClaims {
-    /// The worker id.
     pub worker: WorkerId,
     pub session: SessionId,
-    /// The invite that first let the worker in.
+    /// Id of the invite with which the worker first joined.
     pub invite: String,
 }
 
@@ -37,7 +36,7 @@ struct Stamped {
 /// Issues and validates session tokens.
 pub(crate) struct SessionTokens {
     mac: Hmac<Sha256>,
-    /// That of the secret before, whose tokens still hold.
+    /// The key derived from the previous secret, whose tokens stay valid.
     previous: Option<Hmac<Sha256>>,
 }
 
@@ -48,7 +47,6 @@ impl std::fmt::Debug for SessionTokens {
 }
 
 impl SessionTokens {
-    /// Derives the keys.
     pub(crate) fn new(invite_secret: &str, previous: Option<&str>) -> Self {
         Self {
             mac: derived(invite_secret),
@@ -68,7 +66,7 @@ impl SessionTokens {
         format!("{VERSION}.{payload}.{}", BASE64URL.encode(mac))
     }
 
-    /// The claims of a token that was made here and has not expired.
+    /// Verifies a token's MAC and expiry, and returns its claims.
     pub(crate) fn check(&self, token: &str, now: UnixMillis) -> Option<SessionClaims> {
         if token.len() > MAX_SESSION_TOKEN_BYTES {
             return None;
@@ -92,7 +90,7 @@ fn derived(invite_secret: &str) -> Hmac<Sha256> {
     let mut key = [0; 32];
     hkdf::Hkdf::<Sha256>::new(None, invite_secret.as_bytes())
         .expand(PURPOSE, &mut key)
-        .expect("32 bytes are less than HKDF gives");
+        .expect("32 bytes are within HKDF's output limit");
     Hmac::new_from_slice(&key).expect("HMAC takes keys of any length")
 }
 
@@ -132,7 +130,11 @@ mod tests {
         let rotated = SessionTokens::new("other", Some("secret"));
         assert_eq!(rotated.check(&token, NOW), Some(claims()));
         let fresh = rotated.issue(claims(), NOW);
-        assert_eq!(tokens.check(&fresh, NOW), None, "it signs with the new one");
+        assert_eq!(
+            tokens.check(&fresh, NOW),
+            None,
+            "signed with the new secret"
+        );
         for place in 0..token.len() {
             let mut changed = token.clone().into_bytes();
             changed[place] = if changed[place] == b'A' { b'B' } else { b'A' };

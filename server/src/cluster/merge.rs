@@ -17,7 +17,7 @@ pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>
     for other in others {
         add_totals(&mut own.workers.totals, &other.workers.totals);
         rows.extend(other.workers.workers);
-        // Spans end with the present, and begin with the start of their server.
+        // Each node's series starts at its own startup and ends now, so align them at the end.
         let (mut sum, mut spans) = (
             std::mem::take(&mut own.activity.completed),
             other.activity.completed,
@@ -60,7 +60,7 @@ const fn add_totals(sum: &mut WorkerTotals, other: &WorkerTotals) {
     sum.total_duration_ms += other.total_duration_ms;
 }
 
-/// A worker that has been at two servers: it is as the last has seen it, and has done the work of both.
+/// Merges two nodes' rows of one worker: the status comes from the node that saw it last, and the work is summed.
 fn add_worker(sum: &mut WorkerMetrics, mut other: WorkerMetrics) {
     if (!other.connected, other.last_seen_ms) < (!sum.connected, sum.last_seen_ms) {
         std::mem::swap(sum, &mut other);
@@ -102,7 +102,7 @@ pub(crate) fn add_shards(own: &mut JobShards, other: JobShards) {
 }
 
 fn add_tally(sum: &mut ShardTally, other: ShardTally) {
-    // Where each of its workers is in the list of all, from 1; 0 stays 0.
+    // Maps the other node's 1-based worker numbers to those of the merged list; 0 (no worker) stays 0.
     let mut places = vec![0];
     for worker in other.workers {
         let place = match sum
@@ -146,7 +146,7 @@ fn add_tally(sum: &mut ShardTally, other: ShardTally) {
     }
     sum.other_errors += other.other_errors;
     combine(&mut sum.run_times, &other.run_times, |one, two| one + two);
-    // Each notes how far the whole job is, whenever its own workers have done something.
+    // Every node samples the whole job's progress when its own workers report, so keep the longer history.
     if other.history.points.len() > sum.history.points.len() {
         sum.history = other.history;
     }
@@ -167,7 +167,7 @@ fn add_map(sum: &mut ShardMap, other: &ShardMap, places: &[u16]) {
     });
 }
 
-/// Lists end with the last cell that has something.
+/// Combines two lists element by element. Their lengths can differ, because trailing zeros are omitted.
 fn combine<T: Copy + Default>(sum: &mut Vec<T>, other: &[T], both: impl Fn(T, T) -> T) {
     sum.resize(sum.len().max(other.len()), T::default());
     for (sum, other) in sum.iter_mut().zip(other) {

@@ -56,7 +56,7 @@ impl ReputationKeeper {
         }
     }
 
-    /// Changes that cannot be stored are kept for the next attempt.
+    /// Stores and broadcasts reputation changes. Any that cannot be stored stay in `unstored` for the next attempt.
     async fn write(&self, unstored: &mut Reputation) {
         while !unstored.is_empty() {
             let part = unstored.split_off(MAX_ENTRIES);

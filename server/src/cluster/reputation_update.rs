@@ -8,7 +8,7 @@ use shared::ids::WorkerId;
 /// Reputation changes as sent to other nodes. Devices are identified by their 16 bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReputationUpdate {
-    /// Device, class, language; results, and their work.
+    /// Device, numeric class, language, number of results, and their work in microseconds.
     proofs: Vec<([u8; 16], u64, Language, u32, u64)>,
     /// Device; strikes, results confirmed since, and the worker id under which it was outvoted.
     strikes: Vec<([u8; 16], u32, u32, Option<WorkerId>)>,

@@ -35,23 +35,23 @@ const MAX_OPEN: usize = 256;
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum RpcRequest {
-    /// `Vec<WorkerRow>`.
+    /// Response: `Vec<WorkerRow>`.
     Workers,
-    /// `ClusterMetrics`, with so many workers and no jobs.
+    /// Response: `ClusterMetrics`, with at most this many workers and no jobs.
     Cluster(usize),
-    /// `JobShards`.
+    /// Response: `JobShards`.
     Shards(JobId),
-    /// `WorkerLocation`.
+    /// Response: `WorkerLocation`.
     Session(WorkerId),
-    /// `bool`: whether a tab works under this name.
+    /// Response: `bool`, whether a worker is connected under this id.
     IsTaken(WorkerId),
-    /// `Content`, where this session may have it.
+    /// Response: `Content`, if this session may fetch it.
     Content(SessionId, Digest32),
-    /// `bool`: whether this session may upload result files of the job.
+    /// Response: `bool`, whether this session may upload result files of the job.
     MayUpload(SessionId, JobId),
-    /// `CheckpointGrant`, if the session holds the shard there.
+    /// Response: `CheckpointGrant`, if the session holds the shard on the responding node.
     Checkpoint(CheckpointRequest),
-    /// `Vec<JobId>`: the call jobs that no client follows there.
+    /// Response: `Vec<JobId>`, the call jobs that no client follows on the responding node.
     Unfollowed,
 }
 
@@ -62,9 +62,9 @@ pub(crate) enum Message {
     Answer(u64, Box<RawValue>),
     #[serde(rename = "learnt")]
     ReputationUpdate(ReputationUpdate),
-    /// A session goes on at the sender.
+    /// A session has resumed at the sending node.
     Arrived(SessionId),
-    /// Wrong keys and dead links that the sender was given.
+    /// Failed guesses of API keys and invite links at the sending node.
     Failed(Vec<Failed>),
     /// Files or datasets were added or removed through the sender.
     Stored,
@@ -72,7 +72,7 @@ pub(crate) enum Message {
     Progress(Vec<(JobId, f64)>),
 }
 
-/// The other nodes.
+/// RPC client and broadcaster for the other nodes.
 #[derive(Debug)]
 pub(crate) struct NodeClient {
     store: Arc<dyn Store>,
@@ -96,7 +96,6 @@ impl Drop for Open<'_> {
 }
 
 impl NodeClient {
-    /// None is known yet.
     pub(crate) fn new(store: Arc<dyn Store>) -> Self {
         Self {
             store,
@@ -113,7 +112,7 @@ impl NodeClient {
         *lock(&self.known) = others;
     }
 
-    /// The other nodes as last seen.
+    /// Returns the other nodes as last seen.
     pub(crate) fn known(&self) -> Vec<Node> {
         lock(&self.known).clone()
     }
@@ -162,7 +161,7 @@ impl NodeClient {
         self.tell_all(&Message::Stored).await;
     }
 
-    /// Waits for such a broadcast from another node since the last call.
+    /// Waits until another node has added or removed files or datasets since the last call.
     pub(crate) async fn storage_changed(&self) {
         self.stored.notified().await;
     }
@@ -225,13 +224,13 @@ impl NodeClient {
         answers
     }
 
-    /// The number of nodes expected to respond.
+    /// Returns the number of nodes expected to respond.
     fn listeners(&self) -> usize {
         let listens = |node: &&Node| node.figures.answers && node.silent_ms < MAX_SILENT_MS;
         lock(&self.known).iter().filter(listens).count()
     }
 
-    /// A message that cannot be stored simply gets no response.
+    /// Sends a message to one node, or to all. Errors are only logged: the request then gets no response.
     async fn send(&self, to: Option<NodeId>, message: &Message) {
         let body = written(message).get().as_bytes().to_vec();
         if let Err(error) = self.store.send_message(to, body).await {
@@ -241,7 +240,7 @@ impl NodeClient {
 }
 
 pub(crate) fn written(value: &impl Serialize) -> Box<RawValue> {
-    to_raw_value(value).expect("letters have no unserialisable part")
+    to_raw_value(value).expect("RPC messages serialise to JSON")
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

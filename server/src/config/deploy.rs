@@ -11,10 +11,7 @@ pub struct Args {
     ignored: Vec<String>,
 }
 
-/// Explains that there is no installer.
-///
-/// # Errors
-/// Always.
+/// Fails with an explanation, because the installer needs Linux.
 #[cfg(not(target_os = "linux"))]
 pub fn run(_: &Args) -> anyhow::Result<bool> {
     anyhow::bail!(

@@ -17,7 +17,7 @@ use crate::settings::{Given, Group, Reader, Setting, SettingErrors};
 use crate::telemetry::logging::settings::LogSettings;
 use crate::tls::settings::{HTTPS_PORT, TlsSettings};
 
-/// Makes [`Config`] and the table of all settings of one list.
+/// Generates [`Config`] and the table of all settings from one list of groups.
 macro_rules! parts {
     ($($part:ident: $Settings:ty,)+) => {
         /// The complete, validated configuration.
@@ -57,9 +57,6 @@ parts! {
 
 impl Config {
     /// Validates the given values and fills in the defaults.
-    ///
-    /// # Errors
-    /// [`SettingErrors`] with every invalid setting.
     pub fn new(given: &Given) -> Result<Self, SettingErrors> {
         let mut reader = Reader::new(given);
         let mut config = Self::read(&mut reader);
@@ -70,32 +67,28 @@ impl Config {
         reader.finish(config)
     }
 
-    /// Bytes of a request body, large enough for any code and args that are allowed.
+    /// Returns the request body limit, which fits the largest allowed code and args.
     pub(crate) fn max_body_bytes(&self) -> usize {
         let of_job = self.jobs.max_code_bytes + self.jobs.max_args_bytes;
         self.limits.max_body_bytes(of_job)
     }
 
-    /// Bytes of a worker's frame, large enough for any result that is allowed.
+    /// Returns the size limit of a worker's frame, which fits the largest allowed result.
     pub(crate) fn max_frame_bytes(&self) -> usize {
         self.limits.max_frame_bytes(self.jobs.max_result_bytes)
     }
 }
 
-/// All settings.
 pub fn settings() -> impl Iterator<Item = &'static Setting> {
     GROUPS.iter().flat_map(|group| group.settings)
 }
 
-/// Only `DATA_DIR`, for commands that need no other setting.
+/// Reads only `DATA_DIR`, for commands that need no other setting.
 pub fn data_dir(given: &Given) -> PathBuf {
     Reader::new(given).read(&DATA_DIR)
 }
 
-/// The listening address (`HOST`, `PORT`).
-///
-/// # Errors
-/// If the port is invalid.
+/// Reads only the listening host and port.
 pub fn listener(given: &Given) -> Result<(String, u16), SettingErrors> {
     let mut reader = Reader::new(given);
     let (host, port) = (reader.read(&HOST), reader.read(&PORT));
@@ -103,12 +96,12 @@ pub fn listener(given: &Given) -> Result<(String, u16), SettingErrors> {
     reader.finish((host, port))
 }
 
-/// The port that replaces the default of `PORT`, if HTTPS is on.
+/// Returns the port that replaces the default of `PORT`, if HTTPS is on.
 fn https_port(tls: &TlsSettings, given: &Given) -> Option<u16> {
     (tls.is_on() && !given.has(&PORT.setting)).then_some(HTTPS_PORT)
 }
 
-/// The PostgreSQL URL (`DATABASE_URL`), if set.
+/// Reads only `DATABASE_URL`.
 pub fn database_url(given: &Given) -> Option<String> {
     let url = Reader::new(given).read(&DATABASE_URL);
     url.map(|url| url.reveal().to_owned())

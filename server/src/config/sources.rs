@@ -16,20 +16,17 @@ use crate::tls::settings::{TLS_CERT_FILE, TLS_DOMAIN};
 /// The command given on the command line.
 #[derive(Debug)]
 pub enum Command {
-    /// Serve with these values.
+    /// Run the server with these settings.
     Serve(Given),
     /// Print fresh secrets.
     GenSecrets,
     /// Print `.env.example`.
     EnvExample,
-    /// Ask the server of this machine whether it lives.
+    /// Check the health of the server on this machine.
     Health(Given),
     /// Write man pages and completions.
-    Manual {
-        /// Below this one.
-        directory: PathBuf,
-    },
-    /// Set this server up on the machine, or take it away.
+    Manual { directory: PathBuf },
+    /// Install or uninstall the server on this machine.
     Deploy(Box<deploy::Args>),
     /// Back up the database of the data directory to a file.
     Backup {
@@ -37,7 +34,7 @@ pub enum Command {
         given: Given,
         /// The destination.
         file: PathBuf,
-        /// A file that is there already is replaced.
+        /// Overwrite an existing file.
         force: bool,
     },
     /// Restore the database of the data directory from a backup.
@@ -51,9 +48,9 @@ pub enum Command {
     Drain(Given),
     /// Migrate the database of the data directory to `DATABASE_URL`.
     Migrate {
-        /// Values, of which these two alone count.
+        /// The settings, of which only `DATA_DIR` and `DATABASE_URL` are used.
         given: Given,
-        /// Write what is in `DATABASE_URL` to this file instead.
+        /// Export the database at `DATABASE_URL` to this file instead.
         back: Option<PathBuf>,
     },
 }
@@ -61,22 +58,16 @@ pub enum Command {
 /// A failure to read the command line or an env file.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    /// The arguments are not understood, or ask for help or the version.
+    /// The arguments are invalid, or ask for help or the version.
     #[error(transparent)]
     Arguments(#[from] clap::Error),
-    /// Variables of the environment hold no text.
+    /// Environment variables are not valid UTF-8.
     #[error(transparent)]
     Environment(SettingErrors),
-    /// A file of settings cannot be read.
     #[error(
         "cannot read {path}: {cause}; check that it exists, is readable and contains NAME=value lines"
     )]
-    EnvFile {
-        /// The file's path.
-        path: String,
-        /// The underlying error.
-        cause: String,
-    },
+    EnvFile { path: String, cause: String },
 }
 
 const ENV_FILE: &str = "env-file";
@@ -102,9 +93,6 @@ const OF_HEALTH: [&Setting; 4] = [
 
 /// Parses the command line and, for serving, the other sources. `environment` looks a variable up; `default_env_file`
 /// is read if it exists.
-///
-/// # Errors
-/// [`SourceError`].
 pub fn parse_args(
     args: impl IntoIterator<Item = OsString>,
     environment: impl Fn(&str) -> Option<OsString>,
@@ -124,7 +112,7 @@ pub fn parse_args(
             directory: matches
                 .get_one::<String>(manpages::FOLDER)
                 .map(PathBuf::from)
-                .expect("it is required"),
+                .expect("clap requires this argument"),
         }),
         Some((DEPLOY, matches)) => {
             let typed = deploy::Args::from_arg_matches(matches)?;
@@ -151,7 +139,7 @@ pub fn parse_args(
     }
 }
 
-/// The values of all sources; `typed` are the settings that the command takes as arguments.
+/// Collects the values from all sources. `typed` lists the settings that the command takes as arguments.
 fn given(
     matches: &ArgMatches,
     typed: &[&Setting],
@@ -206,12 +194,12 @@ fn not_text(setting: &Setting) -> SettingError {
 
 fn file(matches: &ArgMatches) -> PathBuf {
     let file = matches.get_one::<PathBuf>(FILE);
-    file.cloned().expect("it is required")
+    file.cloned().expect("clap requires this argument")
 }
 
 fn env_files(matches: &ArgMatches, default: &Path) -> Vec<String> {
     let named = matches.get_one::<String>(ENV_FILE).cloned();
-    // A link to nothing counts: whoever made it meant what it should lead to.
+    // A dangling symlink counts as present, so that it causes an error instead of being skipped.
     let is_there = default.exists() || default.is_symlink();
     let default = is_there.then(|| default.display().to_string());
     named.into_iter().chain(default).collect()
@@ -237,16 +225,16 @@ fn add_env_file(given: &mut Given, path: &str) -> Result<(), SourceError> {
     Ok(())
 }
 
-/// The secret that was appended to a line without an end. As a part of another value, it would be shown in errors or on
-/// pages.
+/// Finds a secret's `NAME=` inside another value, as happens when appending to a file without a final newline. The
+/// secret would then leak in errors or on pages.
 fn secret_within(value: &str) -> Option<&'static str> {
     let mut secrets = settings().filter(|setting| setting.is_secret());
     let found = secrets.find(|setting| value.contains(&format!("{}=", setting.name)));
     found.map(|setting| setting.name)
 }
 
-/// A name that is no setting's, if it is nearly one's. Files may hold other programs' variables, so all
-/// others are passed over.
+/// Detects an unknown name that is close to a setting's. Other unknown names are ignored, because the file may hold
+/// other programs' variables.
 fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
     let meant = env_file::probably_meant(name, settings().map(|setting| setting.name))?;
     Some(Mistyped {
@@ -256,7 +244,7 @@ fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
     })
 }
 
-/// All settings and commands.
+/// Builds the command-line parser, with all settings and subcommands.
 pub fn command() -> clap::Command {
     clap::Command::new("cluster-server")
         .version(env!("CARGO_PKG_VERSION"))
@@ -317,7 +305,7 @@ pub fn command() -> clap::Command {
         )
 }
 
-/// A command on the database, with a file beside it.
+/// Builds a subcommand that takes `DATA_DIR` and a file argument, whose help text is `file`.
 fn of_data_dir(name: &'static str, file: &'static str) -> clap::Command {
     let file = Arg::new(FILE)
         .value_name("FILE")

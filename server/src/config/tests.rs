@@ -415,7 +415,7 @@ fn values_are_understood_as_containers_shells_and_conda_pass_them() {
     );
     assert_eq!(
         typed.edge.host, "x86_64-conda-linux-gnu",
-        "who types it means it"
+        "an explicit argument is never ignored"
     );
     let environment = [("CLIENT_API_KEY", "CLIENT_API_KEY=\"hunter2hunter2hunter2\"")];
     let config = serve(&[], &environment, Path::new(NO_FILE));

@@ -4,9 +4,9 @@ use shared::ids::JobId;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Backlog {
-    /// The store is behind: results have to wait where they are.
+    /// The database has fallen behind, so no more results are accepted from workers for now.
     pub(super) is_too_large: bool,
-    /// A job of which nothing can be stored, not even its end.
+    /// A job for which the database rejects every write, even its failure.
     pub(super) stuck: Option<JobId>,
 }
 

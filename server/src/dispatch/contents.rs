@@ -10,7 +10,7 @@ use shared::job::SharedText;
 #[derive(Debug, Default)]
 pub(super) struct Contents(BTreeMap<Digest32, Content>);
 
-/// A text and the running jobs that use it, some of them twice.
+/// A string, with a reference count for each running job that uses it.
 #[derive(Debug)]
 struct Content {
     text: SharedText,

@@ -10,7 +10,7 @@ pub(super) fn of_job(spec: &JobSpec) -> u64 {
     JOB_BYTES + spec.text_bytes() as u64
 }
 
-/// The state of a reducer replaces the one before, so only the last counts.
+/// Estimates the bytes that a delta adds. Each reducer state replaces the previous one, so only the final one counts.
 pub(super) fn of_delta(delta: &Delta) -> u64 {
     let rows = delta.rows.iter().map(|(_, result)| result.row_bytes());
     let end = match &delta.end {

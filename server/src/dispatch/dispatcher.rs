@@ -76,7 +76,7 @@ impl Dispatcher {
         }
     }
 
-    /// Returns the sessions that are drained.
+    /// Runs one scheduler step and its effects. Returns the sessions that finished draining.
     async fn step_once(&mut self, event: Event) -> Vec<SessionId> {
         let mut drained = Vec::new();
         for effect in self.scheduler.step(self.clock.mono(), event) {
@@ -266,7 +266,7 @@ impl Dispatcher {
         }
     }
 
-    /// One that others were given may have been taken in before it was handed over here.
+    /// Adds a job unless it is already loaded, as it can be if the change feed reported it first.
     async fn take_in(&mut self, job: ReadyJob) {
         if self.shell.submitted(job.outline.job).is_some() {
             return;

@@ -44,17 +44,14 @@ pub(crate) struct DispatchParts {
     /// Lifetime of an assignment, in milliseconds.
     pub signed_ttl_ms: u64,
     pub clock: Clock,
-    /// Durable jobs.
     pub store: Arc<dyn Store>,
-    /// Data sets.
     pub storage: Arc<BlobStore>,
-    /// Signs assignments.
     pub signer: Signer,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
-    /// Events that are kept.
+    /// Limits of the event log.
     pub events: EventSettings,
-    /// For how long ended jobs are kept; `None` for ever.
+    /// Retention of finished jobs; `None` keeps them forever.
     pub retention: Option<Duration>,
     pub metrics: Arc<Metrics>,
     /// The stored device reputation.
@@ -148,7 +145,7 @@ impl EffectRunner {
         self.event_log.page(job, next_seq, after, limit)
     }
 
-    /// A job's shard progress and statistics.
+    /// Returns a job's shard progress and statistics.
     pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
         let running = self.jobs.get(job);
         let tally = running.and_then(|running| running.tally.as_ref());
@@ -158,12 +155,12 @@ impl EffectRunner {
         }
     }
 
-    /// How many workers have contributed to a sharded job that runs.
+    /// Returns how many workers have contributed to a running sharded job.
     pub(super) fn contributors(&self, job: JobId) -> Option<u64> {
         Some(self.jobs.get(job)?.tally.as_ref()?.worker_count())
     }
 
-    /// Results of a job were stored.
+    /// Samples a job's progress history, if a sample is due. Called when results were stored.
     pub(super) fn note_progress(&mut self, job: JobId, scheduler: &Scheduler) {
         let now = self.parts.clock.wall();
         let Some(running) = self.jobs.get_mut(job) else {
@@ -177,7 +174,7 @@ impl EffectRunner {
         }
     }
 
-    /// Only a job's last delta has its final result.
+    /// Records the final reducer state in the shard statistics, if this is the job's last delta.
     fn note_end(&mut self, delta: &Delta) {
         let running = self.jobs.get_mut(delta.job);
         let running = running.filter(|_| delta.end.is_some());
@@ -189,13 +186,13 @@ impl EffectRunner {
         }
     }
 
-    /// A job's specification, and the name of the key that submitted it.
+    /// Returns a running job's specification, and the name of the key that submitted it.
     pub(super) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
         let running = self.jobs.get(job)?;
         Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
     }
 
-    /// Code or args of a job, if it is one for which `may_see` holds.
+    /// Returns the code or args with this hash, if `may_see` accepts one of the jobs that use them.
     pub(super) fn content(
         &self,
         hash: Digest32,
@@ -271,7 +268,8 @@ impl EffectRunner {
         }
     }
 
-    /// The reason to reject an admitted worker because of an admin action since its admission.
+    /// Returns the reason to reject an admitted worker: this node is draining, or an admin action came after its
+    /// admission.
     pub(super) fn objection(&self, join: &Join) -> Option<ByeReason> {
         if self.sessions.is_leaving() {
             return Some(ByeReason::ShuttingDown);
@@ -412,7 +410,7 @@ impl EffectRunner {
             }
             Effect::Drained { session } => {
                 let reason = match self.sessions.is_leaving() {
-                    // Another server goes on with the session.
+                    // The session continues on another node.
                     true => ByeReason::ShuttingDown,
                     false => {
                         self.parts.admin_actions.drained(session);
@@ -535,7 +533,7 @@ impl EffectRunner {
         self.parts.signer.assign(outbox, assignment).await;
     }
 
-    /// Short contents that the worker was not sent over this socket yet.
+    /// Returns the code and args that are short enough to inline, and were not yet sent on this connection.
     fn inline_contents(&mut self, session: SessionId, jobs: &[LeafJob]) -> Vec<String> {
         let mut texts = Vec::new();
         for hash in jobs.iter().flat_map(|job| job.task.texts()) {
@@ -550,7 +548,7 @@ impl EffectRunner {
         texts
     }
 
-    /// Has so many more bytes of the store count for the key of a job. PostgreSQL counts by itself.
+    /// Charges database bytes to the quota of the job's key. With PostgreSQL, the database does this accounting.
     fn count_on_disk(&self, job: JobId, bytes: u64) {
         let is_counted = bytes > 0 && !self.parts.store.may_be_shared();
         if let Some(running) = self.jobs.get(job).filter(|_| is_counted) {

@@ -15,54 +15,50 @@ use crate::dispatch::settings::EventSettings;
 
 /// Memory for the events of all jobs, in bytes.
 const MAX_BYTES: usize = 256 * 1024 * 1024;
-/// Memory that an entry takes beside its results.
+/// Memory per entry, excluding its results.
 const ENTRY_BYTES: usize = 256;
-/// Memory that a contribution takes.
 const CONTRIBUTION_BYTES: usize = 96;
 
 /// One event, or those of one batch of shards.
 #[derive(Debug, Clone)]
 pub(crate) struct LoggedEvents {
-    /// Number of its first event.
+    /// Sequence number of the entry's first event.
     pub seq: u64,
     /// Commit time.
     pub at: UnixMillis,
-    /// The kinds of job event.
     pub event: JobEvent,
 }
 
-/// What happened.
 #[derive(Debug, Clone)]
 pub(crate) enum JobEvent {
-    /// The job was accepted.
     Started,
     /// Shards were completed: one event each.
     Shards(CompletedShards),
-    /// It was paused (true) or resumed, with so many shards completed.
-    Switched { is_paused: bool, completed: u64 },
-    /// It ended.
+    /// The job was paused or resumed when `completed` shards were done.
+    Switched {
+        is_paused: bool,
+        completed: u64,
+    },
     Ended(Ending),
 }
 
 /// Shards that were completed together.
 #[derive(Debug, Clone)]
 pub(crate) struct CompletedShards {
-    /// Their results.
     pub results: ShardResults,
     /// Workers and their shard counts, in the same order.
     pub by: Vec<(WorkerId, u64)>,
-    /// Shards of the job that were completed before, and those that had failed.
+    /// The job's completed and failed shard counts before this batch.
     pub before: (u64, u64),
 }
 
-/// The entries that hold the events after some number.
+/// The log entries that hold the events after some sequence number.
 #[derive(Debug, Clone)]
 pub(crate) struct EventPage {
     /// Oldest first.
     pub entries: Vec<LoggedEvents>,
-    /// Number of the oldest event that is kept.
+    /// Sequence number of the oldest retained event.
     pub first_seq: u64,
-    /// Number of the event that comes next.
     pub next_seq: u64,
 }
 
@@ -90,13 +86,13 @@ pub(super) struct EventLog {
 struct Ring {
     entries: VecDeque<(LoggedEvents, usize)>,
     bytes: usize,
-    /// Its place in the order; 0 for none.
+    /// The job's key in `EventLog::order`; 0 before its first entry.
     stamp: u64,
 }
 
 impl EventNumbers {
-    /// The numbering for a newly loaded job; `None` if it is not sharded and so has no events. A resumed job starts
-    /// above every earlier number.
+    /// Starts the numbering for a newly loaded job; `None` if it is not sharded and so has no events. A resumed job
+    /// starts above every earlier number.
     pub(super) fn of(job: &JobOutline) -> Option<Self> {
         job.reducer.as_ref()?;
         let completed = u64::try_from(job.completed.len()).unwrap_or(u64::MAX);
@@ -128,7 +124,6 @@ impl EventLog {
         }
     }
 
-    /// The job was just submitted.
     pub(super) fn started(&mut self, job: &mut EventNumbers, at: UnixMillis) {
         self.push(job, at, JobEvent::Started, 0);
     }
@@ -174,9 +169,8 @@ impl EventLog {
         self.push(job, at, JobEvent::Ended(ending), 0);
     }
 
-    /// What is kept of a job's events after `after`, at most about `limit` of them. `next_seq` is the
-    /// number of its next event while it runs; `None` for a job that has ended and of which nothing is
-    /// kept.
+    /// Returns about `limit` retained events after `after`, or `None` for a finished job without retained events.
+    /// `next_seq` is given only for a running job.
     pub(super) fn page(
         &self,
         job: JobId,
@@ -205,7 +199,7 @@ impl EventLog {
 
     fn push(&mut self, job: &mut EventNumbers, at: UnixMillis, event: JobEvent, bytes: usize) {
         let ring = self.jobs.entry(job.job).or_default();
-        // A job that had ended and goes on has events of before.
+        // A reopened job continues after the events of its earlier run.
         let seq = ring.next_seq().unwrap_or_default().max(job.next_seq);
         let entry = LoggedEvents { seq, at, event };
         job.next_seq = entry.next_seq();
@@ -222,7 +216,7 @@ impl EventLog {
         self.forget_oldest();
     }
 
-    /// Forgets what was silent for the longest time, where all together is too much.
+    /// Evicts the logs of the least recently active jobs while the total exceeds `MAX_BYTES`.
     fn forget_oldest(&mut self) {
         while self.bytes > MAX_BYTES
             && self.order.len() > 1
@@ -241,7 +235,7 @@ impl EventLog {
 }
 
 impl LoggedEvents {
-    /// Number of its events.
+    /// Returns the number of events in this entry.
     pub(crate) fn count(&self) -> u64 {
         match &self.event {
             JobEvent::Shards(shards) => shards.results.len() as u64,
@@ -253,7 +247,7 @@ impl LoggedEvents {
         self.seq + self.count()
     }
 
-    /// Failed shards of the job before the event at `place` of this entry.
+    /// Returns the job's failed shard count before the given event of this entry.
     pub(crate) fn failed_before(&self, place: u64) -> u64 {
         match &self.event {
             JobEvent::Shards(shards) => {
@@ -266,25 +260,24 @@ impl LoggedEvents {
     }
 }
 
-/// A number that no event of the job had before a restart: one event was its start, each completed
-/// shard was one, and each pause or resumption was a delta of its own.
+/// Returns a sequence number above all that the job used before a restart: its start was one event, each completed
+/// shard was one, and each pause or resume had its own delta.
 pub(crate) const fn first_seq_after_restart(completed: u64, delta_seq: u64) -> u64 {
     completed.saturating_add(delta_seq).saturating_add(2)
 }
 
-/// Those of the results that are failures.
+/// Counts the failed results.
 fn failures(results: &[(ShardIndex, ShardResult)]) -> u64 {
     let failed = results.iter().filter(|(_, result)| !result.has_returned());
     failed.count() as u64
 }
 
 impl Ring {
-    /// Number of the event that comes next.
     fn next_seq(&self) -> Option<u64> {
         self.entries.back().map(|(entry, _)| entry.next_seq())
     }
 
-    /// Drops entries that are beyond the bounds as a whole, but never the newest.
+    /// Drops old entries that lie entirely beyond the count or byte limit, but never the newest.
     fn trim(&mut self, settings: &EventSettings) {
         while self.entries.len() > 1
             && let Some(next_seq) = self.next_seq()
@@ -416,7 +409,7 @@ mod tests {
         let silent = &jobs[19];
         let page = log.page(silent.job, Some(silent.next_seq()), 0, 100);
         let page = page.unwrap();
-        assert_eq!(page.next_seq, 6, "one that runs keeps counting");
+        assert_eq!(page.next_seq, 6, "a running job keeps its sequence number");
         assert!(page.entries.is_empty());
     }
 

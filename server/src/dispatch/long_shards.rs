@@ -12,7 +12,7 @@ use store::{ListedCheckpoint, MAX_JOB_LOG_LINES, NewLines};
 
 use super::worker::Report;
 
-/// Unstored lines of all jobs together.
+/// Limit on unstored log lines, across all jobs.
 const MAX_PENDING_LINES: usize = 10 * MAX_JOB_LOG_LINES;
 /// Minimum time between two checkpoints of a shard from one worker, in milliseconds. The worker waits twice as long.
 const MIN_CHECKPOINT_GAP_MS: u64 = 1_000;
@@ -27,7 +27,8 @@ pub(super) struct PendingLogs {
 }
 
 impl PendingLogs {
-    /// Takes the new lines of a report. It must not have reached the scheduler, which would then no longer know them as new.
+    /// Queues the new log lines of a report. Must be called before the scheduler sees the report, because the scheduler
+    /// then counts them as known.
     pub(super) fn add_report(
         &mut self,
         scheduler: &Scheduler,
@@ -57,7 +58,7 @@ impl PendingLogs {
         }
     }
 
-    /// Adds `count` new lines, of which only those at the end of `lines` are known.
+    /// Queues `count` new lines, taken from the end of `lines`. Any that `lines` lacks are counted as dropped.
     fn add(&mut self, job: JobId, shard: u64, count: u64, lines: &[String]) {
         let new = &lines[lines.len().saturating_sub(count as usize)..];
         if new.is_empty() {
@@ -94,7 +95,7 @@ impl CheckpointIndex {
         self.0.is_empty()
     }
 
-    /// Notes an upload, unless it follows the session's last one too closely. Returns whether it is allowed.
+    /// Records an upload, unless it follows the session's last one too closely. Returns whether it is allowed.
     pub(super) fn allow_upload(
         &mut self,
         shard: (JobId, u64),
@@ -110,7 +111,7 @@ impl CheckpointIndex {
         !is_early
     }
 
-    /// Takes over the database's list, which lacks the uploads that are under way.
+    /// Replaces the index with the database's list, keeping recent uploads, which may not be stored yet.
     pub(super) fn refresh(&mut self, stored: &[ListedCheckpoint], now: Millis) {
         self.0
             .retain(|_, last| last.is_some_and(|(_, at)| now.since(at) < UPLOAD_MS));
@@ -127,7 +128,7 @@ impl CheckpointIndex {
 pub(super) struct ReportedProgress {
     /// The last reports of other nodes, with their times.
     remote: BTreeMap<NodeId, (f64, Millis)>,
-    /// Completed shards and all these sums, at the last refresh.
+    /// Completed shards plus the reported fractions on all nodes, as of the last refresh.
     pub(super) done: Option<f64>,
 }
 
@@ -139,7 +140,7 @@ impl ReportedProgress {
         self.remote.insert(node, (sum, now));
     }
 
-    /// Returns whether it has changed.
+    /// Recomputes `done`, and returns whether it changed.
     pub(super) fn refresh(
         &mut self,
         local: Option<f64>,
@@ -149,7 +150,7 @@ impl ReportedProgress {
         self.remote
             .retain(|_, (_, at)| now.since(*at) < Self::REMOTE_MS);
         let sums = self.remote.values().map(|(sum, _)| *sum).chain(local);
-        // It stays between two shards, so that estimates keep one basis.
+        // Once set, `done` stays set between shards, so that time estimates keep the same basis.
         let sum = sums.reduce(|a, b| a + b).or(self.done.map(|_| 0.0));
         let done = sum.map(|sum| sum + completed() as f64);
         std::mem::replace(&mut self.done, done) != done
@@ -161,7 +162,7 @@ impl ReportedProgress {
 pub(crate) struct Refreshed {
     /// The shards whose checkpoints are no longer needed.
     pub obsolete: Vec<(JobId, u64)>,
-    /// This node's sums, for the other nodes.
+    /// This node's sum of reported fractions per job, to broadcast to the other nodes.
     pub progress: Vec<(JobId, f64)>,
 }
 

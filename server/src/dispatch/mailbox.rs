@@ -65,14 +65,14 @@ pub(super) enum Message {
     Closed {
         session: SessionId,
         connection: u64,
-        /// Its device had stopped answering.
+        /// The device had stopped responding.
         is_silent: bool,
     },
     /// Other nodes' changes, and the time of the poll.
     Hear(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
-    /// A job that another server was given.
+    /// A job that was submitted to another node.
     Adopt(Box<ReadyJob>),
-    /// The end of a job that others have ended.
+    /// A job whose end another node has stored.
     End(JobId, SharedJobEnd),
     RoundTrip {
         session: SessionId,
@@ -84,32 +84,30 @@ pub(super) enum Message {
     ResultsFull(scheduler::QuotaExceeded),
 }
 
-/// A job that the scheduler has.
+/// An unfinished job in the scheduler.
 #[derive(Debug, Clone)]
 pub(crate) struct LiveJob {
-    /// The job's specification.
     pub spec: Arc<JobSpec>,
-    /// The name of the key that submitted it.
+    /// The name of the key that submitted the job.
     pub owner: Arc<str>,
-    /// Its progress.
     pub view: JobView,
-    /// A worker is connected.
+    /// At least one worker is connected, to any node.
     pub has_workers: bool,
     /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
-    /// Its completed shards plus the fractions of running ones, once any has reported progress.
+    /// Completed shards plus the fractions of running ones, once any has reported progress.
     pub done_shards: Option<f64>,
 }
 
 impl LiveJob {
-    /// The finished part of the job, from 0 to 1, once a shard has reported progress.
+    /// Returns the finished fraction of the job, from 0 to 1, once a shard has reported progress.
     pub(crate) fn progress(&self) -> Option<f64> {
         let progress = &self.view.progress;
         let done = self.done_shards?.max(progress.completed as f64);
         Some((done / progress.total as f64).min(1.0))
     }
 
-    /// The devices that are loading the job, if that is all it waits for.
+    /// Returns the number of devices that are loading the job, if that is all it waits for.
     pub(crate) fn loading(&self) -> Option<u64> {
         job_status::loading(&self.view.progress, self.has_workers).map(|it| it as u64)
     }
@@ -127,8 +125,8 @@ pub(crate) struct CheckpointRequest {
 /// Jobs that need further lookups.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
-    /// Others were given them.
+    /// Unfinished jobs of other nodes that this node has not loaded.
     pub unknown: Vec<JobId>,
-    /// They run here and have ended.
+    /// Jobs loaded here that the database no longer lists as unfinished.
     pub gone: Vec<JobId>,
 }

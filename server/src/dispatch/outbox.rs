@@ -8,7 +8,6 @@ use tokio::sync::{Notify, mpsc};
 
 use crate::limits::sockets::{MAX_WAITING_BYTES, MAX_WAITING_FRAMES};
 
-/// A queued entry.
 #[derive(Debug)]
 enum Waiting {
     Frame(Vec<u8>),
@@ -33,7 +32,7 @@ pub(crate) struct Outgoing {
 #[derive(Debug, Default)]
 struct Shared {
     bytes: AtomicUsize,
-    /// The last word waits among the frames.
+    /// A `Bye` is queued behind the frames.
     is_finished: AtomicBool,
     dismissal: OnceLock<ByeReason>,
     dismissed: Notify,
@@ -88,7 +87,7 @@ impl Outbox {
 }
 
 impl Outgoing {
-    /// The next frame to send, or the close reason, which takes priority.
+    /// Returns the next frame to send, or the close reason, which takes priority.
     pub(crate) async fn next(&mut self) -> Result<Vec<u8>, ByeReason> {
         tokio::select! {
             biased;

@@ -18,20 +18,19 @@ const HELD_ITEMS_BYTES: u64 = 2 * 1024 * 1024;
 pub(crate) struct ReadyJob {
     /// The scheduler's view of the job.
     pub(super) outline: JobOutline,
-    /// The job's specification.
     pub(super) spec: JobSpec,
-    /// The name of the key that submitted it.
+    /// The name of the key that submitted the job.
     pub(super) owner: String,
     /// Submission time.
     pub(super) created_at: UnixMillis,
     /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
-    /// Kept as long as the job is in memory.
+    /// The job's share of the quota for unfinished jobs, held while it is in memory.
     pub(super) room: Option<OwnedSemaphorePermit>,
 }
 
 impl ReadyJob {
-    /// Counts against the bound on unfinished jobs until it ends.
+    /// Attaches the permit that counts the job against the quota for unfinished jobs.
     pub(super) fn with_permit(self, room: OwnedSemaphorePermit) -> Self {
         Self {
             room: Some(room),
@@ -39,7 +38,7 @@ impl ReadyJob {
         }
     }
 
-    /// A job just submitted. Other servers may work on it, too, where it `is_shared`.
+    /// Prepares a newly submitted job. `is_shared` means that other nodes may work on it too.
     pub(crate) fn submitted(job: NewJob, is_shared: bool) -> Self {
         let total = job.spec.plan().total_shards();
         let mark = job.high_water.min(total);
@@ -64,7 +63,7 @@ impl ReadyJob {
         }
     }
 
-    /// A job that ran before this process started.
+    /// Prepares a job that ran before this process started.
     pub(super) fn resumed(job: UnfinishedJob) -> Self {
         let UnfinishedJob {
             stored,
@@ -99,17 +98,16 @@ impl ReadyJob {
         }
     }
 
-    /// What it is.
     pub(crate) const fn spec(&self) -> &JobSpec {
         &self.spec
     }
 
-    /// A job submitted to another node; no local worker has any of its shards.
+    /// Prepares a job submitted to another node; no local worker has any of its shards.
     pub(super) fn adopted(job: UnfinishedJob) -> Self {
         Self::reopened(job)
     }
 
-    /// A finished job that is reopened to retry its failed shards, none of which is assigned.
+    /// Prepares a finished job that is reopened to retry its failed shards, none of which is assigned.
     pub(crate) fn reopened(job: UnfinishedJob) -> Self {
         let mut ready = Self::resumed(job);
         ready.outline.reclaim = false;
@@ -117,7 +115,7 @@ impl ReadyJob {
     }
 }
 
-/// As many items as are worth holding; other jobs have no such bound.
+/// Returns how many of a job's items fit in `HELD_ITEMS_BYTES`. Jobs without items have no such limit.
 fn max_held(spec: &JobSpec) -> u32 {
     let totals = spec.program().and_then(Program::item_totals);
     let held = totals.map_or(u64::MAX, |(items, bytes)| {
@@ -127,7 +125,7 @@ fn max_held(spec: &JobSpec) -> u32 {
     u32::try_from(held).unwrap_or(u32::MAX)
 }
 
-/// Of a job that has not begun.
+/// Builds the scheduler's outline of a job without progress.
 fn outline(job: JobId, key: &str, spec: &JobSpec, high_water: u64) -> JobOutline {
     let kind = match spec {
         JobSpec::Add(_) => JobKind::Add,

@@ -27,11 +27,11 @@ use presence::{Presence, ReportedResults};
 pub(crate) use errors::same_reason;
 pub(super) use history::Sample;
 
-/// Workers that are listed.
+/// Maximum workers listed per job.
 pub(crate) const MAX_WORKERS: usize = 1_000;
-/// Run times are counted up to so many doublings of a millisecond: two years.
+/// Buckets of the run time histogram, which double from one millisecond to two years.
 const RUN_TIMES: usize = 36;
-/// Running shards that are listed.
+/// Maximum running shards listed per job.
 pub(crate) const MAX_RUNNING: usize = 100;
 /// Maximum running jobs, and maximum finished jobs, with statistics; each takes up to a third of a megabyte.
 const MAX_RUNNING_JOBS: usize = 500;
@@ -40,9 +40,8 @@ const MAX_ENDED: usize = 200;
 /// A snapshot of a job's shards.
 #[derive(Debug)]
 pub(crate) enum ShardsSnapshot {
-    /// It has not ended.
     Running(Box<JobShards>),
-    /// It has, or never had any; `None` where nothing is remembered.
+    /// The job is finished, or has no live statistics; `None` if none are retained.
     Ended(Option<Box<ShardTally>>),
 }
 
@@ -51,7 +50,7 @@ pub(crate) enum ShardsSnapshot {
 pub(super) struct ShardStats {
     cells: Cells,
     workers: Vec<ShardWorker>,
-    /// In the same order.
+    /// Parallel to `workers`.
     presences: Vec<Presence>,
     places: BTreeMap<WorkerId, u16>,
     errors: Errors,
@@ -63,8 +62,8 @@ pub(super) struct ShardStats {
 }
 
 impl ShardStats {
-    /// Statistics for a job that has already `completed` some shards; `None` if it is not sharded, or too many `others`
-    /// have statistics.
+    /// Creates the statistics for a job that has already `completed` some shards; `None` if it is not sharded, or too
+    /// many `others` have statistics.
     pub(super) fn of(
         plan: Plan,
         completed: &RangeSetBlaze<u64>,
@@ -125,19 +124,20 @@ impl ShardStats {
                     run_ms: own.run_us / 1_000,
                     longest_ms,
                 };
-                // Results can arrive closer together than they were computed, and a slot is there while it runs.
+                // Results can arrive closer together than they were computed, so slot time is raised to at least the
+                // run time.
                 let slot_ms = row.slot_ms.saturating_add(presence.add(now, brought));
                 row.slot_ms = slot_ms.max(row.run_ms);
             }
         }
     }
 
-    /// Workers that have contributed, as far as they are counted.
+    /// Returns the number of contributing workers, capped at `MAX_WORKERS`.
     pub(super) fn worker_count(&self) -> u64 {
         self.workers.len() as u64
     }
 
-    /// The place of a worker in the list, from 1, with what it did added there; 0 where there is none.
+    /// Adds a contribution to its worker's row, and returns the row's 1-based number, or 0 if the list is full.
     fn place_of(&mut self, own: &Contribution) -> u16 {
         let place = match self.places.get(&own.worker) {
             Some(place) => *place,
@@ -175,13 +175,13 @@ impl ShardStats {
         self.history.note(now, sample);
     }
 
-    /// The last delta of the job is on its way to the store, with this state.
+    /// Records the reducer state of the job's last delta, which is about to be committed.
     pub(super) fn note_end(&mut self, reducer: Option<&Reducer>, state: &ReducerState) {
-        // How many there are is known once it is stored.
+        // The completed count is filled in after the commit.
         self.end = Some(Sample::of(reducer, state, 0));
     }
 
-    /// The shards of a job that `scheduler` has; `None` for any other.
+    /// Returns the shard report of a job, or `None` if `scheduler` does not have the job.
     pub(super) fn running(
         &self,
         job: JobId,
@@ -206,7 +206,6 @@ impl ShardStats {
         })
     }
 
-    /// As clients see it.
     pub(super) fn view(&self) -> ShardTally {
         let (errors, other_errors) = self.errors.view();
         ShardTally {
@@ -220,7 +219,7 @@ impl ShardStats {
     }
 }
 
-/// How many shards of each cell are completed, in a job of `total`.
+/// Returns the number of completed shards in each cell, for a job of `total` shards.
 pub(crate) fn done_cells(total: u64, completed: &RangeSetBlaze<u64>) -> Vec<u32> {
     Cells::new(total, completed).view().done
 }
@@ -243,7 +242,7 @@ fn run(running: RunningShard) -> ShardRun {
 pub(super) struct EndedShardStats(VecDeque<(JobId, Box<ShardStats>)>);
 
 impl EndedShardStats {
-    /// A job has ended with so many shards completed.
+    /// Retains the statistics of a job that ended with `completed` shards.
     pub(super) fn add(
         &mut self,
         job: JobId,
@@ -329,7 +328,7 @@ mod tests {
             .iter()
             .map(|it| (it.run_ms, it.slot_ms))
             .collect();
-        assert_eq!(times, [(6, 6), (3, 3)], "they had one slot, which was busy");
+        assert_eq!(times, [(6, 6), (3, 3)], "each worker's only slot was busy");
         assert_eq!(view.run_times, [0, 0, 3], "from 2 to 4 ms");
     }
 

@@ -53,12 +53,12 @@ pub(crate) struct Assignment {
     pub(crate) leaf: Leaf,
     /// Code and args.
     pub(crate) contents: Vec<String>,
-    /// The items of those jobs of the leaf that have some, by the job's place in it.
+    /// The items of each job in the leaf that has any, with the job's index in the leaf.
     pub(crate) items: Vec<(usize, Slice)>,
 }
 
 impl Item {
-    /// For whom it is, if it is a large assignment.
+    /// Returns the recipient if this is a large assignment.
     fn of_large(&self) -> Option<SessionId> {
         let Self::Assign(Assignment {
             leaf: Leaf::Assign(leaf),
@@ -80,14 +80,14 @@ struct BatchHeuristic {
 }
 
 impl BatchHeuristic {
-    /// Adds to a batch of large assignments what comes soon.
+    /// Extends a batch of large assignments with the items that arrive within `BATCH_WAIT`.
     fn wait_for(
         &mut self,
         batch: &mut Vec<(Outbox, Item)>,
         waiting: &mut mpsc::Receiver<(Outbox, Item)>,
     ) {
         let until = Instant::now() + BATCH_WAIT;
-        // One for each worker at most, so that they have the other to do.
+        // Wait for at most one per worker, so that each has another assignment to work on meanwhile.
         let wanted = match self.recent.iter().collect::<BTreeSet<_>>().len() {
             ..=2 => 0,
             workers => workers.min(LARGE_BATCH),
@@ -153,8 +153,8 @@ impl Signer {
     }
 }
 
-/// Adds its items to an assignment. `None` if they cannot be read: the worker never receives these shards, and they are
-/// reassigned when its lease ends.
+/// Reads an assignment's items and attaches them. Returns `None` if they cannot be read: the worker never receives
+/// these shards, and they are reassigned when its lease ends.
 fn stocked(item: Item, slices: &Slices) -> Option<Item> {
     let Item::Assign(mut assignment) = item else {
         return Some(item);

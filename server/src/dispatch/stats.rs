@@ -32,13 +32,12 @@ pub(crate) use workers::merit;
 
 /// Cache lifetime of a snapshot, in milliseconds.
 const SNAPSHOT_TTL_MS: u64 = 250;
-/// Shards that are shown of each worker.
+/// Maximum active shards shown per worker.
 const SHARDS_PER_WORKER: usize = 3;
 
 /// A snapshot of the cluster.
 #[derive(Debug)]
 pub(crate) struct ClusterSnapshot {
-    /// As clients see it.
     pub cluster: ClusterMetrics,
     /// Memory of all changes that are not stored yet, in bytes.
     pub uncommitted_bytes: u64,
@@ -51,7 +50,7 @@ pub(super) struct Live<'a> {
     pub(super) jobs: &'a RunningJobs,
     pub(super) sessions: &'a Sessions,
     pub(super) admin_actions: &'a AdminActions,
-    /// Here or at another server.
+    /// At least one worker is connected, to any node.
     pub(super) has_workers: bool,
 }
 
@@ -60,7 +59,7 @@ pub(super) struct Stats {
     pub(super) workers: WorkerStats,
     pub(super) jobs: JobStats,
     pub(super) activity: RecentActivity,
-    /// For how long ended jobs are kept, in milliseconds; `None` for ever.
+    /// Retention of finished jobs, in milliseconds; `None` keeps them forever.
     retention_ms: Option<u64>,
     look: Option<(Millis, Arc<ClusterSnapshot>)>,
 }
@@ -76,7 +75,7 @@ impl Stats {
         }
     }
 
-    /// A snapshot of the cluster, at most a quarter of a second old.
+    /// Returns a snapshot of the cluster, at most a quarter of a second old.
     pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<ClusterSnapshot> {
         if let Some((seen, look)) = &self.look
             && at.mono.since(*seen) < SNAPSHOT_TTL_MS
@@ -121,7 +120,7 @@ impl Stats {
         }
     }
 
-    /// Forgets the jobs that the store has removed, or is about to.
+    /// Drops the jobs whose retention has expired, which the database deletes too.
     fn forget_removed(&mut self, now: UnixMillis) {
         if let Some(kept_ms) = self.retention_ms {
             let before = UnixMillis(now.0.saturating_sub(kept_ms));
@@ -131,7 +130,7 @@ impl Stats {
 }
 
 impl Live<'_> {
-    /// Shards of sharded jobs that workers hold.
+    /// Lists a few of the shards that each busy worker holds.
     fn active_shards(self, views: &[WorkerView]) -> BTreeMap<WorkerId, Vec<ActiveShard>> {
         let busy = views.iter().filter(|view| view.in_flight > 0);
         busy.filter_map(|view| {

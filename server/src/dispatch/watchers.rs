@@ -2,8 +2,8 @@
 
 use tokio::sync::watch;
 
-/// Wakes its holder after each change of a job, several at once where they follow closely. Closed
-/// once the job has ended, or the server stops.
+/// A receiver that wakes after a job changes; close changes are coalesced. It closes when the job ends or the server
+/// stops.
 pub(crate) type Watch = watch::Receiver<()>;
 
 /// The watchers of one job; allocates nothing while there are none.

@@ -16,25 +16,22 @@ use crate::dispatch::outbox::Outbox;
 /// A connected worker, as clients see it.
 #[derive(Debug, Clone)]
 pub(crate) struct LiveWorker {
-    /// Its name.
     pub worker: WorkerId,
-    /// Shards at the same time.
     pub slots: u16,
-    /// Attempts assigned and without result.
+    /// Assigned attempts that have no result yet.
     pub in_flight: u32,
-    /// Milliseconds since it was last seen.
+    /// Milliseconds since the worker was last seen.
     pub last_seen_ms: u64,
-    /// Its status and reputation.
+    /// Status and reputation.
     pub standing: WorkerStanding,
-    /// Its device properties.
     pub device: Arc<DeviceFacts>,
-    /// Its memory and features, once it has reported them.
+    /// Memory and features, once the worker has reported them.
     pub resources: Option<Resources>,
     pub is_out_of_data: bool,
 }
 
 impl Dismissed {
-    /// The close reason for these workers.
+    /// Returns the close reason for these workers.
     pub(super) fn reason(&self) -> ByeReason {
         match self {
             Self::Session(_) => session_ended(),
@@ -44,12 +41,12 @@ impl Dismissed {
     }
 }
 
-/// The close reason for a session that an operator has ended.
+/// Returns the close reason for a session that an operator has ended.
 pub(super) fn session_ended() -> ByeReason {
     ByeReason::Unauthorized("ended_session".into())
 }
 
-/// The device of a secret, by its digest.
+/// Derives a device's id from the digest of its secret.
 pub(super) fn device_of(secret: Digest32) -> Profile {
     let (device, _) = secret.as_bytes().split_first_chunk().expect("32 bytes");
     Profile(u128::from_le_bytes(*device))
@@ -59,38 +56,32 @@ pub(super) fn device_of(secret: Digest32) -> Profile {
 #[derive(Debug)]
 pub(crate) struct Join {
     pub session: SessionId,
-    /// Its name.
     pub worker: WorkerId,
-    /// Number of the socket.
+    /// The connection's number, which distinguishes it from earlier connections of the session.
     pub connection: u64,
-    /// Its network.
     pub network: Network,
-    /// It goes on with a session that it had.
+    /// The worker resumes an existing session.
     pub resumes: bool,
-    /// Shards at the same time.
     pub slots: u16,
-    /// Attempts that it is willing to hold.
+    /// The number of attempts that the worker is willing to hold.
     pub credit: u32,
-    /// The attempts that it holds.
+    /// The attempts that the worker still holds.
     pub held: Vec<Held>,
-    /// Its device properties.
     pub device: Arc<DeviceFacts>,
-    /// To be answered with the time.
+    /// The nonce to return in the signed time.
     pub challenge: Nonce,
-    /// Opens the session again.
+    /// The token that resumes the session.
     pub token: String,
-    /// The invite that first let it in.
+    /// Id of the invite with which the worker first joined.
     pub invite: String,
-    /// Of its secret.
+    /// Digest of the device's secret.
     pub secret: Digest32,
-    /// The limits sent to it.
     pub limits: WorkerLimits,
-    /// Its send queue.
     pub outbox: Outbox,
 }
 
 impl Join {
-    /// Its device's identity: tabs of one browser share their secret.
+    /// Returns the identity of the worker's device: tabs of one browser share their secret.
     pub(super) fn voter(&self) -> VoterId {
         VoterId {
             profile: device_of(self.secret),
@@ -100,39 +91,38 @@ impl Join {
     }
 }
 
-/// What a worker reports, checked by its socket's task.
+/// A worker's message, after validation by its connection's task.
 #[derive(Debug)]
 pub(crate) enum Report {
-    /// A ticket that holds.
+    /// A ticket with a valid signature.
     Ticket {
-        /// Of the leaf.
+        /// The nonce of the signed assignment.
         nonce: Nonce,
         /// The assignments in the ticket.
         jobs: Vec<JobAssignment>,
     },
     Results(Vec<ResultBatch>),
-    /// Attempts that it is willing to hold.
+    /// The number of attempts that the worker is willing to hold.
     Credit(u32),
-    /// The attempts that it holds.
+    /// A heartbeat, with the attempts that the worker holds.
     Beat(Vec<Held>),
-    /// The attempts that it rejects.
+    /// The attempts that the worker rejects.
     Refused(Vec<Refused>),
-    /// It leaves for good.
+    /// The worker leaves and will not reconnect.
     Leave,
-    /// Shards at the same time, from here on.
+    /// The worker's new slot count.
     Slots(u16),
     /// Updated device properties.
     Device(Arc<DeviceFacts>),
-    /// Its numeric class.
+    /// The worker's numeric class.
     Arithmetic(u64),
-    /// The state of its executors and limits.
+    /// The state of the worker's executors and limits.
     Status(Box<WorkerStatus>),
     /// Progress and output of a running attempt.
     Update(ShardUpdate),
 }
 
 impl Report {
-    /// Converts it to a scheduler event.
     pub(super) fn into_event(self, session: SessionId) -> Event {
         match self {
             Self::Ticket { nonce, jobs } => Event::TicketProved {
@@ -174,7 +164,7 @@ impl Report {
 
 #[cfg(test)]
 impl Join {
-    /// A worker that comes for the first time, whose names and secrets follow from its number.
+    /// Creates a new worker whose ids and secret are derived from `number`.
     pub(super) fn of_test_worker(number: u8, outbox: Outbox) -> Self {
         Self {
             session: SessionId::from_bytes([number; 16]),

@@ -23,16 +23,15 @@ const NAME_LENGTH: usize = 6;
 /// A worker that may join.
 #[derive(Debug)]
 pub(super) struct Admitted {
-    /// Its name, which may differ from the one it asked for, its session, and the invite that first
-    /// let it in.
+    /// The worker's id, which may differ from the requested one, its session, and its original invite.
     pub(super) claims: SessionClaims,
-    /// Whether it goes on with a session that it had.
+    /// The worker resumes an existing session.
     pub(super) resumes: bool,
     /// The token that resumes the session.
     pub(super) token: String,
-    /// Of its secret.
+    /// Digest of the device's secret.
     pub(super) secret: Digest32,
-    /// Keeps the name taken.
+    /// Reserves the worker id until dropped.
     pub(super) _claim: Claim,
 }
 
@@ -43,10 +42,9 @@ struct Allowed {
     by: CredentialKind,
 }
 
-/// The kind of credential.
 enum CredentialKind {
     Invite,
-    /// A session token, which speaks for one worker id only.
+    /// A session token, which is valid for one worker id only.
     Token {
         resume: Option<SessionId>,
     },
@@ -67,7 +65,7 @@ impl Allowed {
         }
     }
 
-    /// The invite that the requested worker id counts against.
+    /// Returns the invite that the requested worker id counts against.
     fn invite_of_wish(&self) -> Option<EntryInvite> {
         match self.by {
             CredentialKind::Invite => Some(self.invite.clone()),
@@ -107,7 +105,7 @@ impl Gateway {
         })
     }
 
-    /// A session token with a later expiry; `None` for a session that is to end.
+    /// Issues a session token with a later expiry; `None` if the session is draining or ended.
     pub(super) fn renew(&self, me: &Admitted) -> Option<String> {
         let is_to_end = self.admin_actions.about(me.claims.session).is_some();
         (!is_to_end).then(|| self.issue(&me.claims))
@@ -129,8 +127,8 @@ impl Gateway {
         prolonged.map_err(|error| store_failed(&error))
     }
 
-    /// The name that was asked for, or a fresh one where that is not to be had. What is signed for
-    /// one name is not good for another, so a fresh name comes with a session of its own.
+    /// Claims the requested worker id, or a fresh one if that is unavailable. Assignments are signed for one id, so a
+    /// fresh id also gets a new session.
     async fn take_name(
         &self,
         hello: &Hello,
@@ -143,7 +141,7 @@ impl Gateway {
             secret: hello.secret.digest(),
             invite: allowed.invite_of_wish(),
         };
-        // Another tab of the same browser may have the name at another server.
+        // Another tab of the same browser may be using the id on another node.
         let is_further_tab = allowed.is_bound_to_id() && allowed.resume().is_none();
         let question = RpcRequest::IsTaken(entry.worker.clone());
         let wish = match is_further_tab && self.node_client.ask(&question).await.contains(&true) {
@@ -172,7 +170,7 @@ impl Gateway {
         }
     }
 
-    /// A name that is in use, from whoever has it. That ends there when this session begins.
+    /// Takes over a worker id that is in use. Its current session ends when the new one begins.
     fn take_over(&self, worker: WorkerId, connection: u64) -> Named {
         let session = draw_session();
         let claim = self.presence.take_over(&worker, session, connection);
@@ -204,7 +202,8 @@ impl Gateway {
                     .session_of(token, &hello.worker)
                     .filter(|claims| *resume || self.admin_actions.about(claims.session).is_none())
                     .ok_or(ByeReason::SessionUnknown)?;
-                // Whether its invite is limited is not known where that is not.
+                // The token does not say whether its invite is limited, so an invite that is no longer stored
+                // admits no new ids.
                 Ok(Allowed {
                     invite: EntryInvite {
                         jti: claims.invite,
@@ -230,8 +229,8 @@ impl Gateway {
         claims.is_some_and(|claims| self.admin_actions.about(claims.session).is_none())
     }
 
-    /// Takes a name while it is not in use. It is stored only for who may come in, and only once it
-    /// is taken.
+    /// Claims a worker id that is not in use. The id is stored only after the admission check and the claim have
+    /// succeeded.
     async fn claim(
         &self,
         entry: Entry,
@@ -261,7 +260,7 @@ impl Gateway {
         }))
     }
 
-    /// The reason why a worker id is unavailable, whether or not it is in use.
+    /// Returns the reason why the database would reject this worker id, whether or not it is in use.
     async fn refusal(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         outlook
@@ -269,7 +268,7 @@ impl Gateway {
             .map_err(|error| store_failed(&error))
     }
 
-    /// A name that nobody has; `None` where the invite is used up.
+    /// Claims a random unused worker id. Returns `None` if the invite is used up.
     async fn claim_fresh(
         &self,
         entry: &Entry,
@@ -300,11 +299,11 @@ struct Named {
 /// The outcome of requesting a worker id.
 enum NameOutcome {
     Granted(Named),
-    /// It belongs to another secret.
+    /// The id belongs to another device's secret.
     Foreign,
-    /// Another session is connected under it.
+    /// Another session is connected under the id.
     Live,
-    /// The invite lets in nobody more.
+    /// The invite has no uses left.
     UsedUp,
 }
 
@@ -322,7 +321,7 @@ fn used_up() -> ByeReason {
     ByeReason::Unauthorized(Closed::UsedUp.reason().into())
 }
 
-/// Nobody can be let in whose name cannot be stored; it may come back later.
+/// Rejects a worker whose id cannot be stored, with a reason that lets it retry later.
 fn store_failed(error: &StoreError) -> ByeReason {
     tracing::warn!("cannot admit a worker: {error}");
     ByeReason::Full

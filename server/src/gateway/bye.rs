@@ -4,7 +4,7 @@ use axum::extract::ws::{CloseFrame, Utf8Bytes, close_code};
 use shared::wire::{self, ByeReason, ToWorker};
 use store::random;
 
-/// The last frame, which tells the worker why.
+/// Encodes the final frame, which tells the worker why it is disconnected.
 pub(super) fn frame(reason: ByeReason) -> Vec<u8> {
     wire::encode(&ToWorker::Bye {
         retry_after_ms: retry_after_ms(&reason),
@@ -12,7 +12,7 @@ pub(super) fn frame(reason: ByeReason) -> Vec<u8> {
     })
 }
 
-/// The same reason as a WebSocket close frame.
+/// Converts the reason to a WebSocket close frame.
 pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     CloseFrame {
         code: close_code(reason),
@@ -20,7 +20,7 @@ pub(super) fn close_frame(reason: &ByeReason) -> CloseFrame {
     }
 }
 
-/// Delay before a worker may reconnect, with jitter if many may be closed at once.
+/// Returns the delay before a worker may reconnect, with jitter because many may be closed at once.
 fn retry_after_ms(reason: &ByeReason) -> Option<u32> {
     let around = |ms: u32| ms + random::below(u64::from(ms)) as u32;
     match reason {

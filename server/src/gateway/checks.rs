@@ -80,8 +80,8 @@ fn count(entries: usize) -> Result<(), Violation> {
         .ok_or(Violation)
 }
 
-/// No range reaches beyond what a leaf can hold, nor all of them beyond what a worker can hold, so
-/// that walking them is cheap.
+/// Limits each range to the size of one assignment, and all together to `MAX_ATTEMPTS_PER_MESSAGE`, so that iterating
+/// over them is cheap.
 fn ranges(ranges: impl Iterator<Item = AttemptRange>) -> Result<(), Violation> {
     let (mut count, mut attempts) = (0, 0);
     for range in ranges {

@@ -34,11 +34,11 @@ const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();
 /// The reason why a connection ends.
 #[derive(Debug)]
 enum End {
-    /// The worker is gone.
+    /// The worker closed or lost the connection.
     Gone,
     /// Heartbeat timeout: its device is asleep, off or unreachable.
     Silent,
-    /// We close it.
+    /// The server closes the connection.
     Bye(ByeReason),
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn serve(
         tickets: 0,
         pace,
     };
-    // What only some moments need is apart, so that a worker that waits takes no room for it.
+    // Rarely used futures are boxed, so that an idle connection's task stays small.
     let end = match Box::pin(connection.greet(socket_permit)).await {
         Ok((joined, _socket_permit)) => {
             let end = connection.attend(&joined).await;
@@ -103,7 +103,7 @@ struct Connection {
     heartbeat: Heartbeat,
     /// Send time of the unanswered ping.
     pinged: Option<Instant>,
-    /// That may still come: each costs a verification.
+    /// Tickets that the worker may still present; limited because each costs a signature verification.
     tickets: usize,
     pace: Pace,
 }
@@ -142,7 +142,7 @@ impl Connection {
         Ok((admitted, joined))
     }
 
-    /// The first message, and the bytes of its frame.
+    /// Waits for the first message, and returns it with its frame's size.
     async fn first_message(&mut self) -> Result<(ToServer, usize), End> {
         for _ in 0..MAX_FRAMES_BEFORE_HELLO {
             let message = self.socket.recv().await;
@@ -219,7 +219,7 @@ impl Connection {
         }
     }
 
-    /// Pings when it is time to. Returns when to come again.
+    /// Sends a ping if one is due. Returns the delay until the next call.
     async fn beat(&mut self) -> Result<Duration, End> {
         match self.heartbeat.due() {
             Beat::Dead => Err(End::Silent),
@@ -319,7 +319,8 @@ impl Connection {
         self.gateway.signer.time(self.outbox.clone(), leaf).await;
     }
 
-    /// Workers ask for the time often enough that no session ends because its token does.
+    /// Sends a fresh session token. Workers sync their time often enough that the token never expires while they are
+    /// connected.
     async fn renew_token(&mut self, me: &Admitted) -> Result<(), End> {
         let Some(token) = self.gateway.renew(me) else {
             return Ok(());
@@ -328,8 +329,8 @@ impl Connection {
         self.send(Message::Binary(frame.into())).await
     }
 
-    /// Takes attempts back that this server, or the process before it, gave to this session. A
-    /// ticket that proves nothing is ignored: what was done for it is refused when it comes.
+    /// Restores the attempts that this process, or the one before a restart, assigned to the session. An invalid ticket
+    /// is ignored, and its results are rejected when they arrive.
     async fn prove(
         &mut self,
         me: &Admitted,
@@ -350,7 +351,7 @@ impl Connection {
         Ok(())
     }
 
-    /// The message in a frame; `None` for a frame that only keeps the socket alive.
+    /// Decodes a frame. Returns `None` for a ping or pong.
     fn decode(
         &mut self,
         message: Option<Result<Message, axum::Error>>,
@@ -370,7 +371,7 @@ impl Connection {
             Some(Ok(Message::Ping(_) | Message::Pong(_))) => Ok(None),
             Some(Ok(Message::Text(_))) => Err(Violation.into()),
             Some(Ok(Message::Close(_))) | None => Err(End::Gone),
-            // Not a WebSocket frame, or one beyond the cap.
+            // An invalid or oversized WebSocket frame.
             Some(Err(_)) => Err(Violation.into()),
         }
     }

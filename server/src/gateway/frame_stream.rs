@@ -26,7 +26,7 @@ pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
 pub(super) struct Peer {
     pub(super) frames: mpsc::Sender<Message>,
     pub(super) is_welcome: Arc<AtomicBool>,
-    /// Had by the one request that brings some.
+    /// A single permit, held by the request that is delivering frames.
     pub(super) turn: Arc<Semaphore>,
 }
 
@@ -46,7 +46,7 @@ impl Drop for Name {
 #[derive(Debug)]
 pub(super) struct FrameStream {
     incoming: mpsc::Receiver<Message>,
-    /// `None` once it was closed.
+    /// `None` after the stream was closed.
     outgoing: Option<mpsc::Sender<Bytes>>,
     is_welcome: Arc<AtomicBool>,
 }
@@ -60,7 +60,7 @@ impl Streams {
     pub(super) fn open(&self) -> Option<(FrameStream, Body)> {
         let (frames, incoming) = mpsc::channel(WAITING);
         let (outgoing, sent) = mpsc::channel(WAITING);
-        // In small letters, as paths are read.
+        // Lower case, because request paths are normalised to lower case.
         let text = format!("{:032x}", u128::from_le_bytes(random::bytes()));
         let is_welcome = Arc::new(AtomicBool::new(false));
         let peer = Peer {
@@ -95,12 +95,12 @@ impl Streams {
 }
 
 impl FrameStream {
-    /// The next frame; `None` once the worker is gone.
+    /// Receives the next frame. Returns `None` once the worker is gone.
     pub(super) async fn recv(&mut self) -> Option<Message> {
         self.incoming.recv().await
     }
 
-    /// Fails once the worker is gone.
+    /// Sends a frame. Fails once the worker is gone.
     pub(super) async fn send(&mut self, message: Message) -> Result<(), axum::Error> {
         let frame = match message {
             Message::Binary(frame) | Message::Ping(frame) => framed(&frame),

@@ -25,7 +25,7 @@ use crate::limits::ReadBudget;
 use crate::net::address::AddressBlock;
 use crate::net::proxy::Caller;
 
-/// The header that says which protocol the worker speaks, as the handshake of a WebSocket does.
+/// The header that names the worker's protocol, like the subprotocol of a WebSocket handshake.
 const PROTOCOL: &str = "x-worker-protocol";
 /// Maximum frame size before the worker is admitted.
 const MAX_FIRST_BYTES: usize = 32 * 1024;
@@ -37,7 +37,7 @@ pub(crate) async fn open(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     check_origin(&gateway, caller, &headers)?;
-    // Browsers let no foreign page send it.
+    // Requiring a custom header keeps out cross-origin pages, which browsers do not let send it.
     if headers.get(PROTOCOL).is_none_or(|it| it != SUBPROTOCOL) {
         return Err(ApiError::NotAWorkerSocket);
     }
@@ -54,7 +54,7 @@ pub(crate) async fn open(
     ));
     let headers = [
         (header::CONTENT_TYPE.as_str(), "application/octet-stream"),
-        // No proxy may wait for more, or make something else of it.
+        // Proxies must neither buffer nor transform the stream.
         (header::CACHE_CONTROL.as_str(), "no-store, no-transform"),
         ("x-accel-buffering", "no"),
     ];
@@ -75,7 +75,7 @@ pub(crate) async fn receive(
             "Another request is already sending frames on this stream; send one request at a time.",
         )
     })?;
-    // It has as much time as its stream, which ends without a hello or without answers to its pings.
+    // The request has no timeout of its own. It ends with its stream, which has hello and ping timeouts.
     let ended = pin!(peer.frames.closed());
     let mut body = body.into_data_stream().take_until(ended);
     let mut rest = Vec::new();
@@ -104,7 +104,7 @@ pub(crate) async fn receive(
     }
 }
 
-/// The first frame, if all of it is there.
+/// Removes and returns the first frame, if it is complete.
 fn take_frame(bytes: &mut Vec<u8>, max: usize) -> Result<Option<Bytes>, ApiError> {
     let Some((length, rest)) = bytes.split_first_chunk::<LENGTH_BYTES>() else {
         return Ok(None);

@@ -7,7 +7,7 @@ use store::random;
 /// Ping state of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heartbeat {
-    /// Between two pings.
+    /// Time between pings.
     interval: Duration,
     /// Timeout for the pong.
     patience: Duration,
@@ -18,9 +18,9 @@ pub(super) struct Heartbeat {
 /// The action to take when [`Heartbeat::due`] is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Beat {
-    /// Ping, and come again after this time.
+    /// Send a ping, and call `due` again after this delay.
     Ping(Duration),
-    /// Come again after this time.
+    /// Call `due` again after this delay.
     Rest(Duration),
     /// Nothing was received since the last ping.
     Dead,
@@ -36,7 +36,7 @@ impl Heartbeat {
         }
     }
 
-    /// Delay before the first beat, with jitter so that a classroom's tabs are not all pinged at once.
+    /// Returns the delay before the first beat, with jitter so that a classroom's tabs are not all pinged at once.
     pub(super) fn first(&self) -> Duration {
         let interval = u64::try_from(self.interval.as_millis()).unwrap_or(u64::MAX);
         Duration::from_millis(1 + random::below(interval))

@@ -61,7 +61,7 @@ pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
     }
 }
 
-/// The name of what is missing, without what it is a part of.
+/// Extracts the missing name from an error message: `findLast` from `a.findLast is not a function`.
 fn missing(message: &str) -> Option<&str> {
     let end = MISSING.iter().find_map(|mark| message.find(mark))?;
     let is_part = |c: char| c.is_alphanumeric() || c == '_' || c == '$';

@@ -38,19 +38,18 @@ pub(super) struct Claim {
 }
 
 impl Presence {
-    /// A live predicate for whether a worker is connected.
+    /// Returns a predicate for whether a worker is connected at the time of each call.
     pub(crate) fn is_here(&self) -> IsHere {
         let shared = Arc::clone(&self.shared);
         Arc::new(move |worker| shared.lock().contains_key(worker))
     }
 
-    /// The connected workers.
     pub(super) fn workers(&self) -> Vec<WorkerId> {
         self.shared.lock().keys().cloned().collect()
     }
 
-    /// Takes `worker` for a socket; `None` while another session has it. A socket of the same
-    /// session is replaced.
+    /// Claims a worker id for a connection, replacing any connection of the same session. Returns `None` if another
+    /// session still holds the id after `RELOAD_WAIT`.
     pub(super) async fn claim(
         &self,
         worker: &WorkerId,
@@ -61,13 +60,13 @@ impl Presence {
             .await
     }
 
-    /// Whether a socket has `worker`, and does not end in a moment.
+    /// Returns whether a connection holds this id, and still does after `RELOAD_WAIT`.
     pub(crate) async fn is_taken(&self, worker: &WorkerId) -> bool {
         let is_free = || (!self.shared.lock().contains_key(worker)).then_some(());
         self.patiently(is_free).await.is_none()
     }
 
-    /// Tries something again whenever a name has become free.
+    /// Retries `attempt` whenever an id is released, for up to `RELOAD_WAIT`.
     async fn patiently<T>(&self, attempt: impl Fn() -> Option<T>) -> Option<T> {
         let done = async {
             loop {

@@ -14,7 +14,7 @@ use crate::limits::sockets::{MAX_NOTES, MAX_TYPE_CHARS};
 /// Checks one row in place. `max_bytes` is `CUSTOM_JOB_MAX_RESULT_BYTES`.
 pub(super) fn make_harmless(row: &mut ResultRow, max_bytes: usize) {
     let result = &mut row.result;
-    // Reducers would fold it, and no other device is asked to confirm it.
+    // A failed result keeps no value: reducers would fold it in, but verification never checks it.
     if !result.has_returned() {
         result.value = None;
     }
@@ -60,7 +60,8 @@ fn text_bytes(result: &ShardResult) -> usize {
     value + details
 }
 
-/// Frees the truncated part: an empty line takes one byte in a frame but 24 in memory.
+/// Truncates logs, notes and errors, and frees the excess capacity: an empty line takes one byte in a frame but 24 in
+/// memory.
 fn cut(details: &mut ResultDetails) {
     let superfluous = details.logs.len().saturating_sub(MAX_LOG_LINES);
     details.logs.drain(..superfluous);

@@ -26,7 +26,7 @@ fn slots(asked: u64) -> Option<u16> {
     Some(u16::try_from(asked).map_or(MAX_SLOTS, |slots| slots.min(MAX_SLOTS)))
 }
 
-/// Origins in lower case.
+/// Parses a list of origins, converting them to lower case.
 fn origins(text: &str) -> Option<Vec<String>> {
     text.split([',', ' '])
         .filter(|part| !part.is_empty())

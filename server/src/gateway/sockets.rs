@@ -57,9 +57,9 @@ pub(crate) struct GatewaySettings {
     pub limits: WorkerLimits,
     /// Foreign origins that may connect, in lower case.
     pub allowed_origins: Vec<String>,
-    /// Sockets of one address that have not said a valid hello.
+    /// Maximum connections per address that have not sent a valid hello.
     pub max_greeting_per_address: usize,
-    /// Messages of one socket.
+    /// Message rate limit per connection.
     pub message_rate: RateLimit,
     /// Time between pings.
     pub ping_interval: Duration,
@@ -71,22 +71,18 @@ pub(crate) struct GatewaySettings {
 #[derive(Debug)]
 pub(crate) struct GatewayParts {
     pub clock: Clock,
-    /// Worker identities.
     pub store: Arc<dyn Store>,
-    /// Validates invites.
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
-    /// Issues and validates session tokens.
     pub tokens: Arc<SessionTokens>,
-    /// Handle to the dispatcher.
     pub dispatch: Dispatch,
     /// Signs time leaves.
     pub signer: Signer,
     pub metrics: Arc<Metrics>,
-    /// Our own keys, to check tickets.
+    /// The server's public keys, for verifying tickets.
     pub keys: KeyRing,
-    /// Tells workers that trust the key of before which one signs.
+    /// The previous signing key's endorsement of the current one, for workers that know only the previous key.
     pub announcement: Option<String>,
     /// RPC client for the other nodes.
     pub node_client: Arc<NodeClient>,
@@ -95,7 +91,6 @@ pub(crate) struct GatewayParts {
 }
 
 impl Gateway {
-    /// A gateway without sockets.
     pub(crate) fn new(settings: GatewaySettings, parts: GatewayParts) -> Self {
         let socket_limits = SocketLimits::new(settings.max_greeting_per_address);
         Self {

@@ -4,21 +4,19 @@ use axum::extract::ws::{Message, WebSocket};
 
 use crate::gateway::frame_stream::FrameStream;
 
-/// A connection.
 #[expect(
     clippy::large_enum_variant,
-    reason = "nearly all are of the large one, which a box would only make larger"
+    reason = "nearly all connections use the large variant, so boxing it would cost memory"
 )]
 #[derive(Debug)]
 pub(super) enum Transport {
-    /// As usual.
     Socket(WebSocket),
     /// The HTTP fallback, for networks that block WebSockets.
     Frames(FrameStream),
 }
 
 impl Transport {
-    /// The next message; `None` once the worker is gone.
+    /// Receives the next message. Returns `None` once the worker is gone.
     pub(super) async fn recv(&mut self) -> Option<Result<Message, axum::Error>> {
         match self {
             Self::Socket(socket) => socket.recv().await,

@@ -20,13 +20,13 @@ pub(super) fn make_well_formed(json: &mut String) {
                 json.replace_range(at..at + REPLACEMENT.len(), REPLACEMENT);
                 at += REPLACEMENT.len();
             }
-            // The character behind the backslash may be another one.
+            // Skip the escaped character too, as it may be another backslash.
             (None, _) => at += 2,
         }
     }
 }
 
-/// The half of a character that is escaped at `at`.
+/// Returns the surrogate code unit that is escaped at byte offset `at`, if any.
 fn surrogate(json: &str, at: usize) -> Option<u16> {
     let digits = json.get(at..at + REPLACEMENT.len())?.strip_prefix("\\u")?;
     let unit = u16::from_str_radix(digits, 16).ok()?;

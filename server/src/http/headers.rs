@@ -26,7 +26,7 @@ const ALWAYS: [(HeaderName, &str); 10] = [
     (header::X_XSS_PROTECTION, "0"),
 ];
 
-/// Policy of everything that is not a page.
+/// Content security policy of every response that is not a page.
 const DATA_CSP: HeaderValue =
     HeaderValue::from_static("default-src 'none'; base-uri 'none'; frame-ancestors 'none'");
 
@@ -36,7 +36,7 @@ const NOT_STORED: HeaderValue = HeaderValue::from_static("no-store");
 /// A proxy that compressed events would buffer them first.
 const EVENTS: HeaderValue = HeaderValue::from_static("no-store, no-transform");
 
-/// Headers for the response to a malformed request, whose scheme is unknown.
+/// Builds the headers for the response to a malformed request, whose scheme is unknown.
 pub(crate) fn of_unreadable(hsts: &Hsts, base_path: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     add(&mut headers, strict_transport(hsts, false, base_path));
@@ -57,7 +57,7 @@ pub(crate) fn add(headers: &mut HeaderMap, hsts: Option<HeaderValue>) {
     }
     headers.entry(header::CACHE_CONTROL).or_insert(NOT_STORED);
     if is_of_opaque_origin(headers) {
-        // It has an agent cluster of its own anyway; asked to make one, browsers warn.
+        // An opaque origin already has its own agent cluster, and browsers warn about the header.
         headers.remove(ORIGIN_AGENT_CLUSTER);
     }
     if let Some(value) = hsts {

@@ -58,15 +58,14 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Connection limits and policies.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
-    /// Connections in all, workers' sockets among them.
+    /// Maximum total connections, including workers' WebSockets.
     pub max_connections: usize,
-    /// Connections of one address.
     pub max_per_address: usize,
     /// Time for a TLS handshake, and for the head of a request.
     pub head_timeout: Duration,
     /// The trusted proxies, whose connections carry many clients.
     pub trust: ProxyTrust,
-    /// In front of every path.
+    /// Prefix of every path.
     pub base_path: String,
     /// `Strict-Transport-Security`.
     pub hsts: Hsts,
@@ -75,7 +74,7 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// The server's rules: as many connections as the file descriptor limit allows, less a reserve.
+    /// Creates the server's rules: as many connections as the file descriptor limit allows, less a reserve.
     pub(crate) fn new(
         trust: ProxyTrust,
         base_path: String,
@@ -134,7 +133,7 @@ pub(crate) async fn serve(
     tasks.wait().await;
 }
 
-/// The next connection, whatever the system says meanwhile.
+/// Accepts the next connection, retrying after errors.
 async fn accept(listeners: &[TcpListener]) -> (TcpStream, SocketAddr) {
     let mut is_told = false;
     loop {
@@ -153,7 +152,7 @@ async fn accept(listeners: &[TcpListener]) -> (TcpStream, SocketAddr) {
     }
 }
 
-/// The connection was gone before it was taken.
+/// Returns whether an accept error only means that one peer gave up, so that no backoff is needed.
 fn is_of_one_connection(error: &Error) -> bool {
     matches!(
         error.kind(),
@@ -189,8 +188,8 @@ impl Listener {
         }
     }
 
-    /// `None` if the address has too many connections. Proxies are exempt because they carry all their clients', and so
-    /// is loopback, which may be an unconfigured proxy.
+    /// Takes a per-address permit, or returns `None` if the address has too many connections. Proxies are exempt
+    /// because they carry all their clients', and so is loopback, which may be an unconfigured proxy.
     fn admit(&self, peer: IpAddr, per_address: &KeyedSemaphore<AddressBlock>) -> Option<Admitted> {
         let peer = peer.to_canonical();
         if peer.is_loopback() || self.rules.trust.trusts(peer) {
@@ -199,8 +198,8 @@ impl Listener {
         per_address.try_acquire(AddressBlock::of(peer)).map(Some)
     }
 
-    /// Serves one connection. The permit goes with the socket, also into its upgrade; the place is
-    /// given back at the upgrade, because workers are counted by the gateway.
+    /// Serves one connection. The global permit stays with the socket after a WebSocket upgrade. The per-address permit
+    /// is released then, because the gateway counts workers.
     async fn attend(
         self: Arc<Self>,
         socket: TcpStream,
@@ -217,7 +216,7 @@ impl Listener {
             seen = tokio::time::timeout(self.rules.head_timeout, socket.peek(&mut first)) => seen.is_ok(),
             () = self.stop.cancelled() => false,
         };
-        // One that stays silent takes no memory for buffers.
+        // Buffers are allocated only after the first byte, so silent connections stay cheap.
         if !has_spoken {
             return;
         }
@@ -285,8 +284,7 @@ impl Listener {
         }
     }
 
-    /// The request with who sent it, with the intake of its connection and with the path that routes
-    /// know.
+    /// Attaches the caller and the connection's read budget to a request, and normalises its path.
     fn noted(
         &self,
         mut request: Request,
@@ -313,7 +311,7 @@ fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<Res
     response.map(|body| ResponseBody::new(body, turn))
 }
 
-/// Answers are sent at once, and a peer that is gone is noticed.
+/// Sets `TCP_NODELAY`, and TCP keep-alive to detect dead peers.
 fn prepare(socket: &TcpStream) -> std::io::Result<()> {
     socket.set_nodelay(true)?;
     let keep_alive = TcpKeepalive::new()

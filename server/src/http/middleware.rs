@@ -13,8 +13,8 @@ use crate::http::problem::ApiError;
 use crate::net::proxy::set_path;
 use crate::telemetry::metrics::Metrics;
 
-/// Routes know lower case and no trailing slash; file names under `/assets` and names of workers and keys
-/// stay as they are.
+/// Converts the path to lower case and strips one trailing slash. Asset names, worker ids and key names keep their
+/// case.
 pub(crate) fn normalise(mut request: Request, base_path: &str) -> Request {
     let path = request.uri().path();
     let normal = normal_path(path, &base_path.to_ascii_lowercase());
@@ -84,8 +84,8 @@ pub(crate) async fn log(
     response
 }
 
-/// Of a path only what the route says, and which job it names: all else is whatever the caller put
-/// there, an invite or a key where none belongs.
+/// Returns the path to log: the route template with only job ids filled in. Other segments come from the caller, and
+/// may contain an invite or a key.
 fn shown_path(route: Option<&str>, path: &str) -> String {
     let Some(route) = route else {
         return "no route".into();
@@ -98,7 +98,7 @@ fn shown_path(route: Option<&str>, path: &str) -> String {
     shown.collect::<Vec<_>>().join("/")
 }
 
-/// A method that HTTP knows.
+/// Returns the method to log. Non-standard methods are hidden, because they are arbitrary caller input.
 fn shown_method(method: &Method) -> &'static str {
     const KNOWN: [&str; 9] = [
         "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT",

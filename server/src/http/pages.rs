@@ -41,7 +41,7 @@ const NOT_BUILT: &str =
 pub(crate) struct Pages {
     files: Files,
     runtimes: Runtimes,
-    /// In front of every path; empty or `/…`.
+    /// Prefix of every path; empty or `/…`.
     base_path: String,
     /// The server's display name.
     server_name: String,
@@ -132,7 +132,7 @@ pub(crate) async fn asset(
     answer.insert(
         header::CACHE_CONTROL,
         HeaderValue::from_static(match extension {
-            // Clients try programs with what workers run them with, which they ask for by its plain name.
+            // Bundle names have no content hash, because clients fetch them by name to test programs locally.
             bundles::EXTENSION => "no-cache, no-transform",
             _ => "public, max-age=31536000, immutable, no-transform",
         }),
@@ -142,7 +142,7 @@ pub(crate) async fn asset(
         answer.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
     }
     if extension == "js" {
-        // The worker's runtime is such a script, and takes its policy from its own answer.
+        // A Web Worker, such as the worker's runtime, takes its policy from its script's response.
         let policy = csp::of_pages(&Authority::of(&headers, caller));
         answer.insert(header::CONTENT_SECURITY_POLICY, policy);
     }
@@ -150,7 +150,7 @@ pub(crate) async fn asset(
 }
 
 impl Pages {
-    /// The pages of a server under `base_path`. Logs if there are none.
+    /// Opens the pages of a server under `base_path`, and logs a warning if there are none.
     pub(crate) fn new(settings: PageSettings, base_path: String) -> Self {
         let files = Files::new(settings.assets_dir);
         if let Some(fault) = files.fault() {
@@ -164,8 +164,8 @@ impl Pages {
         }
     }
 
-    /// Replaces `answer` with the worker page for a link that is invalid for the reason `why`. The page accepts another
-    /// invite.
+    /// Replaces a response's body with the worker page, showing that the link is invalid for the reason `why`. The page
+    /// accepts another invite.
     pub(crate) fn of_dead_link(
         &self,
         caller: Caller,
@@ -185,7 +185,7 @@ impl Pages {
         Response::from_parts(head, html.replace(REFUSAL_MARK, &refusal).into())
     }
 
-    /// A page with the base path and the server's name in their places.
+    /// Loads a page, and fills in the base path and the server's name.
     fn html(&self, name: &str) -> Option<File> {
         self.files.adapted(name, |bytes| {
             let base = format!("{}/", self.base_path);
@@ -198,7 +198,7 @@ impl Pages {
         self.with_content(caller, headers, name, "")
     }
 
-    /// A page with server-generated HTML in its placeholder.
+    /// Serves a page with server-generated HTML in its placeholder.
     pub(crate) fn with_content(
         &self,
         caller: Caller,
@@ -231,7 +231,7 @@ impl Pages {
     }
 }
 
-/// Text, whatever the name is made of.
+/// Returns the HTML-escaped "NAME at " that precedes the server's address, or nothing without a name.
 fn asker(name: &str) -> String {
     if name.is_empty() {
         return String::new();
@@ -239,7 +239,7 @@ fn asker(name: &str) -> String {
     format!("{} at ", name.replace('&', "&amp;").replace('<', "&lt;"))
 }
 
-/// The bytes with their ETag, or 304 where the client has them.
+/// Responds with a file and its ETag, or with 304 if the client has it.
 fn cacheable(headers: &HeaderMap, file: File) -> Response {
     let etag = format!("\"{}\"", &file.hash.to_string()[..24]);
     let is_known = headers

@@ -26,39 +26,35 @@ use crate::limits::Exceeded;
 /// Every error of the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ApiError {
-    /// The body is no JSON.
     MalformedJson(String),
-    /// The body is JSON of the wrong kind.
+    /// The request is invalid; the text says why.
     BadRequest(String),
-    /// A job breaks a rule.
     Job(JobRequestError),
-    /// A program breaks a rule.
     Program(ProgramRequestError),
-    /// It cannot be done as things stand; the text says what to do.
+    /// The current state does not allow the request; the text says what to do.
     Conflict(&'static str),
-    /// It was there once; the text says what to take instead.
+    /// The resource no longer exists; the text says what to use instead.
     Gone(&'static str),
     /// A job cannot be paused, resumed or cancelled; the text is a code from the contract.
     Control(&'static str),
-    /// Not a worker's handshake.
+    /// The request is not a worker's WebSocket handshake.
     NotAWorkerSocket,
-    /// No or a wrong client key.
+    /// A missing or wrong API key.
     UnauthorizedClient,
-    /// A wrong client key that is nearly one in words.
+    /// A wrong API key that looks like a mistyped mnemonic.
     MistypedKey(MnemonicError),
-    /// No invite, or one that does not hold.
+    /// A missing or invalid invite.
     UnauthorizedInvite(InviteError),
     /// A missing or wrong metrics token.
     UnauthorizedMonitor,
-    /// No or a wrong session token.
+    /// A missing or invalid session token.
     UnauthorizedWorker,
-    /// The key does not allow it; the text says what it takes.
+    /// The key lacks permission; the text says what is required.
     Forbidden(&'static str),
-    /// A page of another origin.
+    /// The request's `Origin` is not allowed.
     ForeignOrigin,
     /// No such route.
     NotFound,
-    /// No such job.
     UnknownJob,
     /// No running job has this content.
     UnknownContent,
@@ -68,57 +64,49 @@ pub(crate) enum ApiError {
     UnknownDataset,
     /// A file or dataset is still in use; the text gives details.
     Needed(String),
-    /// A request names files that are not there.
+    /// The request references files that are not stored.
     MissingFiles(Vec<Digest32>),
     /// The storage quota is reached.
     Exhausted(Exhausted),
-    /// A request with the same `Idempotency-Key` is being answered.
+    /// A request with the same `Idempotency-Key` is in progress.
     UnderWay,
-    /// Another request had the same `Idempotency-Key`.
+    /// The `Idempotency-Key` was used for a different request.
     OtherRequest,
     /// No such named key.
     UnknownKey,
-    /// No such invite.
     UnknownInvite,
-    /// A worker that is known and that is neither connected nor was just now.
+    /// A known worker that is neither connected nor in its grace period.
     WorkerAway(WorkerId),
-    /// No such worker.
     UnknownWorker,
-    /// The route has other methods.
     MethodNotAllowed,
-    /// The body is larger than allowed.
     BodyTooLarge {
-        /// Bytes allowed.
+        /// The limit in bytes.
         max: usize,
     },
-    /// Something in the body is larger than allowed; the text says what.
+    /// A part of the body exceeds its limit; the text says which.
     TooLarge(String),
-    /// The body is encoded in a way that is not understood.
+    /// An unsupported `Content-Encoding`.
     UnknownEncoding,
-    /// The body does not come in time.
     BodyTooSlow,
-    /// The caller asks too often.
     TooManyRequests {
         /// Delay before a retry.
         retry_after: Duration,
     },
     /// The caller has too many sockets that have not said hello.
     TooManySockets,
-    /// Too much waits already.
+    /// A queue or quota is full.
     Overloaded(Overloaded),
-    /// The store cannot be written or read.
+    /// The database or the disk cannot be written or read.
     Store(StoreError),
-    /// The head of a request is none.
+    /// The request line or headers are malformed.
     UnreadableHead,
-    /// The head of a request is larger than allowed.
     HeadTooLarge,
-    /// The path of a request is longer than allowed.
     PathTooLong,
     /// A bug in the server.
     Internal,
 }
 
-/// A problem as it is sent.
+/// The JSON body of an error response.
 #[derive(Debug, Serialize)]
 struct ErrorResponse {
     #[serde(flatten)]
@@ -135,7 +123,7 @@ struct ErrorResponse {
 struct IsProblem;
 
 impl ApiError {
-    /// Status and texts.
+    /// Converts the error to a problem document.
     pub(crate) fn problem(self) -> Problem {
         let (status, kind, title, text) = match self {
             Self::MalformedJson(cause) => (
@@ -408,7 +396,7 @@ impl ApiError {
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 impl ApiError {
-    /// The `Retry-After` delay, if a retry may help.
+    /// Returns the `Retry-After` delay, if a retry may help.
     fn pause(&self) -> Option<Duration> {
         if let Self::TooManyRequests { retry_after } = self {
             return Some(*retry_after);
@@ -436,7 +424,8 @@ impl IntoResponse for ApiError {
             None
         };
         let problem = self.problem();
-        let status = StatusCode::from_u16(problem.status).expect("it was made of a status");
+        let status =
+            StatusCode::from_u16(problem.status).expect("the number came from a StatusCode");
         let mut response = (
             status,
             Json(ErrorResponse {
@@ -452,14 +441,14 @@ impl IntoResponse for ApiError {
             headers.insert(header::RETRY_AFTER, whole_seconds(pause).into());
         }
         if status == StatusCode::UNAUTHORIZED {
-            // Browsers ask nobody for a login of this kind.
+            // Unlike `Basic`, this scheme makes browsers show no login dialog.
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
         response
     }
 }
 
-/// Seconds, rounded up so that clients do not retry too early.
+/// Converts to seconds, rounding up so that clients do not retry too early.
 pub(crate) fn whole_seconds(duration: Duration) -> u64 {
     duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }

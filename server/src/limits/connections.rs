@@ -26,7 +26,5 @@ pub(crate) const MIN_TAKEN_BYTES: usize = 16 * 1024;
 /// Idle time before TCP keep-alive probes start. They repeat every [`KEEP_ALIVE_INTERVAL`], and the peer is dropped
 /// after [`KEEP_ALIVE_PROBES`] unanswered ones.
 pub(crate) const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(60);
-/// Interval between keep-alive probes.
 pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum unanswered keep-alive probes.
 pub(crate) const KEEP_ALIVE_PROBES: u32 = 3;

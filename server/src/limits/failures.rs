@@ -16,7 +16,7 @@ pub(crate) enum Secret {
     Link,
 }
 
-/// How often an address has failed.
+/// The number of failed guesses of one kind of secret from one address.
 pub(crate) type Failed = (Secret, IpAddr, u64);
 
 /// Failures not yet broadcast to other nodes.

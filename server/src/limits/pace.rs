@@ -12,7 +12,7 @@ const MOST_MESSAGES: RateLimit = RateLimit {
     max: 10_000,
     window: Duration::from_secs(1),
 };
-/// Hard limit on their bytes: more than the database can store.
+/// Hard limit on bytes per connection and second: more than the database can store.
 const MOST_BYTES: RateLimit = RateLimit {
     max: 64 * 1024 * 1024,
     window: Duration::from_secs(1),
@@ -21,7 +21,7 @@ const MOST_BYTES: RateLimit = RateLimit {
 /// Rate limiter of one worker connection.
 #[derive(Debug)]
 pub(crate) struct Pace {
-    /// As the operator limits it.
+    /// The limit that the operator configured.
     messages: Meter,
     most_messages: Meter,
     most_bytes: Meter,

@@ -20,7 +20,6 @@ const DRAW_BYTES: u32 = 16 * 1024;
 pub(crate) struct SharedReadBudget(Arc<Semaphore>);
 
 impl SharedReadBudget {
-    /// `bytes` to share.
     pub(crate) fn new(bytes: usize) -> Self {
         Self(Arc::new(Semaphore::new(bytes)))
     }
@@ -32,10 +31,10 @@ pub(crate) struct ReadBudget(Arc<Mutex<Option<Meter>>>);
 
 #[derive(Debug)]
 struct Meter {
-    /// Below 0 by what the last read brought beyond it.
+    /// Remaining bytes; negative if the last read overshot.
     left: i64,
     shared: SharedReadBudget,
-    /// Given back with the meter.
+    /// The bytes drawn from the shared budget, returned on drop.
     drawn: Option<OwnedSemaphorePermit>,
 }
 
@@ -49,7 +48,7 @@ impl ReadBudget {
         });
     }
 
-    /// Lifts the limit, and returns what was drawn from the shared budget.
+    /// Lifts the limit, and gives back the bytes drawn from the shared budget.
     pub(crate) fn release(&self) {
         *self.lock() = None;
     }
@@ -62,7 +61,6 @@ impl ReadBudget {
         }
     }
 
-    /// Whether more may be read.
     fn allows_more(&self) -> bool {
         self.lock().as_mut().is_none_or(Meter::allows_more)
     }
@@ -103,8 +101,7 @@ pub(crate) struct MeteredReader<R> {
 }
 
 impl<R: AsyncRead + Unpin> AsyncRead for MeteredReader<R> {
-    /// # Errors
-    /// [`ErrorKind::QuotaExceeded`] when no more may be read, beside those of the socket.
+    /// Fails with [`ErrorKind::QuotaExceeded`] when the budget is used up.
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -129,7 +126,7 @@ mod tests {
     const OWN: u32 = 4096;
     const BUFFER: usize = 1024;
 
-    /// Bytes that can be read of an endless connection.
+    /// Returns how many bytes the budget lets through from an endless reader.
     async fn readable(intake: &ReadBudget) -> usize {
         let mut reader = intake.clone().reader(tokio::io::repeat(0));
         let (mut total, mut buffer) = (0, [0; BUFFER]);

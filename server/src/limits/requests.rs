@@ -32,9 +32,8 @@ const CALLS_FACTOR: u64 = 50;
 /// All per-address request limits.
 #[derive(Debug)]
 pub(crate) struct Limits {
-    /// Paths of the API begin with it.
     api_prefix: String,
-    /// Paths of contents and files, which have a limit of their own, begin with one of these.
+    /// Path prefixes of content and file requests, which have their own limit.
     content_prefixes: [String; 2],
     calls_path: String,
     api: FixedWindows,
@@ -55,16 +54,14 @@ pub(crate) struct Exceeded {
 /// An address's rate limit state after a request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counted {
-    /// The applicable limit.
     pub limit: RateLimit,
-    /// Its remaining allowance.
     pub standing: RateLimitState,
-    /// The request was one too many.
+    /// The request exceeded the limit.
     pub is_over: bool,
 }
 
 impl Limits {
-    /// Limits of a server below `base_path`, in lower case.
+    /// Creates the limits. `base_path` must be in lower case.
     pub(crate) fn new(base_path: &str, api: RateLimit) -> Self {
         let contents = RateLimit {
             max: api.max.saturating_mul(CONTENT_FACTOR),
@@ -113,18 +110,12 @@ impl Limits {
         }
     }
 
-    /// Begins a key attempt; call it before checking the key.
-    ///
-    /// # Errors
-    /// [`Exceeded`] after too many wrong ones.
+    /// Begins a key attempt; call it before checking the key. Fails after too many wrong keys.
     pub(crate) fn attempt_key(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
         Attempt::begin(self, Secret::Key, address)
     }
 
-    /// Begins an invite link attempt; call it before the lookup.
-    ///
-    /// # Errors
-    /// [`Exceeded`] after too many invalid links.
+    /// Begins an invite link attempt; call it before the lookup. Fails after too many invalid links.
     pub(crate) fn attempt_link(&self, address: IpAddr) -> Result<Attempt<'_>, Exceeded> {
         Attempt::begin(self, Secret::Link, address)
     }
@@ -134,7 +125,7 @@ impl Limits {
         self.pending_failures().take()
     }
 
-    /// Counts attempts that have failed at another server.
+    /// Counts attempts that have failed at another node.
     pub(crate) fn count_failed(&self, failed: &[Failed]) {
         for (secret, address, count) in failed {
             let block = AddressBlock::of(*address);
@@ -195,7 +186,7 @@ impl Drop for Attempt<'_> {
     }
 }
 
-/// The block that an address's requests count against; `None` if it is exempt.
+/// Returns the block that an address's requests count against, or `None` if it is exempt.
 fn counted(address: IpAddr) -> Option<AddressBlock> {
     (!address.is_loopback()).then(|| AddressBlock::of(address))
 }

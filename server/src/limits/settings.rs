@@ -28,9 +28,9 @@ settings! {
     WS_MESSAGE_WINDOW_MS = "10000", millis(1, DAY_MS) => message_window: Duration;
 }
 
-/// Bytes that frame and result envelope need beside the result's value.
+/// Overhead of a frame and the result envelope, on top of the result's value.
 const FRAME_SLACK_BYTES: usize = 64 * 1024;
-/// Bytes that a submission needs beside code and args.
+/// Overhead of a submission, on top of code and args.
 const BODY_SLACK_BYTES: usize = 4 * 1024;
 /// JSON writes one byte as six at most (`\u0000`).
 const JSON_ESCAPE_FACTOR: usize = 6;
@@ -52,13 +52,13 @@ impl LimitSettings {
         }
     }
 
-    /// Maximum body size, large enough for a submission with `of_job` bytes of code and args.
+    /// Returns the body limit, raised to fit a submission with `of_job` bytes of code and args.
     pub(crate) fn max_body_bytes(&self, of_job: usize) -> usize {
         let needed = JSON_ESCAPE_FACTOR * of_job + BODY_SLACK_BYTES;
         self.body_bytes.max(needed)
     }
 
-    /// Maximum frame size, large enough for a result of `of_result` bytes.
+    /// Returns the frame limit, raised to fit a result of `of_result` bytes.
     pub(crate) fn max_frame_bytes(&self, of_result: usize) -> usize {
         let needed = (of_result + FRAME_SLACK_BYTES).max(MIN_FRAME_BYTES);
         self.frame_bytes.max(needed)

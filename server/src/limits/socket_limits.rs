@@ -14,15 +14,15 @@ use tokio::time::{Instant, sleep};
 use crate::limits::read_budget::{ReadBudget, SharedReadBudget};
 use crate::net::address::{AddressBlock, Neighbourhood};
 
-/// Joined sockets of one address: a school, or all customers behind a provider's shared address.
+/// Maximum joined workers per address: enough for a school, or for customers behind carrier-grade NAT.
 const MAX_JOINED_PER_ADDRESS: usize = 1_000;
 /// Total connections that have not sent a valid hello. Each times out within seconds.
 const MAX_GREETING: usize = 4_096;
-/// The same per subnet, unless the per-address limit is higher.
+/// Maximum connections without a valid hello per subnet, unless the per-address limit is higher.
 const MAX_GREETING_NEARBY: usize = MAX_GREETING / 8;
-/// Bytes that each may send: enough for any hello without many attempt ranges.
+/// Bytes that a connection may send before it joins: enough for any hello without many attempt ranges.
 const OWN_BYTES: u32 = 8 * 1024;
-/// Additional bytes that they share, for workers that reconnect with many attempts.
+/// Additional bytes shared by all such connections, for workers that reconnect with many attempts.
 const SHARED_BYTES: usize = 16 * 1024 * 1024;
 
 /// Time that a connection waits for a permit before it is rejected. A class that opens its pages together has joined by
@@ -139,7 +139,7 @@ mod tests {
         ];
         assert!(
             enter(&socket_limits, caller("2001:db8::2")).is_none(),
-            "of one network"
+            "same /64"
         );
         assert!(enter(&socket_limits, caller("192.0.2.1")).is_some());
         let [first, second] = waiting;

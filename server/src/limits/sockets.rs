@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-/// A socket that has not said hello by then is closed.
+/// Time within which a new connection must send its hello.
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum frames up to the hello, including keep-alive frames.
 pub(crate) const MAX_FRAMES_BEFORE_HELLO: usize = 16;
@@ -15,19 +15,19 @@ pub(crate) const BYE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const READ_BYTES: usize = 2048;
 /// Maximum frames in a connection's send queue.
 pub(crate) const MAX_WAITING_FRAMES: usize = 256;
-/// Bytes of them.
+/// Maximum bytes in a connection's send queue.
 pub(crate) const MAX_WAITING_BYTES: usize = 4 * 1024 * 1024;
-/// Contents that a session is remembered to have; beyond that they are sent again.
+/// Maximum content hashes remembered per session; further code and args are sent again.
 pub(crate) const MAX_KNOWN_CONTENTS: usize = 1024;
 
 /// Maximum messages in the dispatcher's mailbox, from all workers and clients.
 pub(crate) const MAX_MAILBOX_MESSAGES: usize = 4096;
-/// Workers' frames in them, in KiB.
+/// Maximum size of the workers' frames in the mailbox, in KiB.
 pub(crate) const MAX_MAILBOX_KIB: usize = 64 * 1024;
 /// Time to wait for mailbox capacity before a connection is closed or a request is rejected.
 pub(crate) const MAX_MAILBOX_WAIT: Duration = Duration::from_secs(10);
 
-/// Notes that a result keeps.
+/// Maximum notes per result.
 pub(crate) const MAX_NOTES: usize = 16;
-/// Characters of a result's `return_type`; the longest that JavaScript has is `undefined`.
+/// Maximum length of a result's `return_type`; JavaScript's longest is `undefined`.
 pub(crate) const MAX_TYPE_CHARS: usize = 32;

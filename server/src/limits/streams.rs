@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use quota::{Claim, FairQuota, QuotaError};
 use tokio::sync::OwnedSemaphorePermit;
 
-/// Streams of events that may be open at the same time.
 const MAX_STREAMS: usize = 1024;
 /// Maximum distinct cluster metrics feeds; each is rebuilt several times a second.
 const MAX_LISTS: usize = 32;
@@ -31,9 +30,6 @@ impl Default for Streams {
 
 impl Streams {
     /// Takes a permit for one stream.
-    ///
-    /// # Errors
-    /// [`QuotaError`].
     pub(crate) fn open(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, QuotaError> {
         if self.are_closed() {
             return Err(QuotaError::All);
@@ -42,9 +38,6 @@ impl Streams {
     }
 
     /// Takes a permit for one cluster metrics feed.
-    ///
-    /// # Errors
-    /// [`QuotaError`].
     pub(crate) fn open_list(&self, claim: &Claim) -> Result<OwnedSemaphorePermit, QuotaError> {
         self.lists.take(claim, 1)
     }
@@ -54,7 +47,7 @@ impl Streams {
         self.are_closed.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the server stops.
+    /// Returns whether the server is shutting down.
     pub(crate) fn are_closed(&self) -> bool {
         self.are_closed.load(Ordering::Relaxed)
     }

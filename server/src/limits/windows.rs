@@ -20,7 +20,6 @@ const SHARED_WINDOWS: usize = 4_096;
 pub(crate) struct RateLimit {
     /// The maximum count, at least 1.
     pub max: u64,
-    /// In which time.
     pub window: Duration,
 }
 
@@ -29,11 +28,11 @@ pub(crate) struct RateLimit {
 pub(crate) struct RateLimitState {
     /// Remaining allowance in this window.
     pub remaining: u64,
-    /// Time until then.
+    /// Time until the window ends.
     pub reset: Duration,
 }
 
-/// One limit, for every address.
+/// A rate limit that is applied to each address separately.
 #[derive(Debug)]
 pub(crate) struct FixedWindows {
     limit: RateLimit,
@@ -44,7 +43,7 @@ pub(crate) struct FixedWindows {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reservation {
     pub(super) block: AddressBlock,
-    /// Of the window that it was counted in.
+    /// Start of the window in which the event was counted.
     began: Instant,
 }
 
@@ -53,7 +52,7 @@ struct Table {
     windows: HashMap<AddressBlock, Window>,
     /// Windows by subnet, for addresses that did not fit in the table.
     shared: Box<[Option<Window>]>,
-    /// Keyed by chance, once a process.
+    /// Randomly seeded, so that peers cannot predict which subnets share a window.
     hasher: RandomState,
     /// The next time to sweep expired windows.
     next_sweep: Option<Instant>,
@@ -73,12 +72,11 @@ impl FixedWindows {
         }
     }
 
-    /// The enforced limit.
     pub(crate) const fn limit(&self) -> RateLimit {
         self.limit
     }
 
-    /// The state of an address without any requests.
+    /// Returns the state of an address without any requests.
     pub(crate) const fn fresh(&self) -> RateLimitState {
         RateLimitState {
             remaining: self.limit.max,
@@ -101,10 +99,7 @@ impl FixedWindows {
         window.count = window.count.saturating_add(count);
     }
 
-    /// Counts an event that can be given back.
-    ///
-    /// # Errors
-    /// The time until the address may retry, if it has reached the limit.
+    /// Counts an event that can be given back. At the limit, the error is the time until the address may retry.
     pub(crate) fn reserve(
         &self,
         block: AddressBlock,
@@ -158,7 +153,7 @@ impl Table {
         self.windows.len() >= MAX_BLOCKS
     }
 
-    /// The live window of an address.
+    /// Returns the current window of an address, starting one if necessary.
     fn window(&mut self, block: AddressBlock, now: Instant, length: Duration) -> &mut Window {
         let fresh = Window {
             began: now,
@@ -178,7 +173,7 @@ impl Table {
         window
     }
 
-    /// Of an address and its neighbours.
+    /// Returns the overflow window of an address's subnet.
     fn shared_window(&mut self, block: AddressBlock) -> &mut Option<Window> {
         let hash = self.hasher.hash_one(block.neighbourhood());
         let index = (hash % SHARED_WINDOWS as u64) as usize;
@@ -199,8 +194,8 @@ impl Table {
         }
     }
 
-    /// Forgets windows that are over; a table full of live ones is not looked through for each
-    /// newcomer.
+    /// Removes expired windows, at most 16 times per window length, so that a full table is not scanned for every new
+    /// address.
     fn sweep(&mut self, now: Instant, length: Duration) {
         if self.next_sweep.is_none_or(|due| now >= due) {
             self.windows.retain(|_, window| window.is_live(now, length));
@@ -255,7 +250,7 @@ mod tests {
         let next = reserve(60).unwrap();
         windows.give_back(second);
         assert!(reserve(60).is_ok());
-        assert!(reserve(60).is_err(), "of a window that is over");
+        assert!(reserve(60).is_err(), "an expired reservation frees nothing");
         windows.give_back(next);
         assert!(reserve(60).is_ok());
     }
@@ -267,13 +262,13 @@ mod tests {
         assert!(windows.lock().windows.is_empty());
     }
 
-    /// Network `number`, of 64 bits, of one of 48 bits.
+    /// Returns the /64 with this number inside one fixed /48.
     fn of_one_site(number: usize) -> AddressBlock {
         let site: u128 = 0x2001_0db8_0001 << 80;
         AddressBlock::of(Ipv6Addr::from_bits(site | (number as u128) << 64).into())
     }
 
-    /// Windows whose table one network of 48 bits has filled, and beyond.
+    /// Creates a limiter whose table one /48 has filled to overflowing.
     fn filled(max: u64, now: Instant) -> FixedWindows {
         let windows = windows(max);
         windows.count(block(1), now);
@@ -291,11 +286,14 @@ mod tests {
         assert!(!windows.count(last, now).1);
         assert!(windows.count(last, now).1);
         assert_eq!(windows.lock().windows.len(), MAX_BLOCKS);
-        assert!(!windows.count(block(1), now).1, "known ones keep theirs");
+        assert!(
+            !windows.count(block(1), now).1,
+            "tracked addresses keep their own window"
+        );
 
         let later = now + WINDOW;
         assert!(!windows.count(last, later).1);
-        assert_eq!(windows.lock().windows.len(), 1, "what is over is forgotten");
+        assert_eq!(windows.lock().windows.len(), 1, "expired windows are swept");
     }
 
     #[test]
@@ -304,7 +302,7 @@ mod tests {
         let windows = filled(2, now);
         let last = of_one_site(MAX_BLOCKS - 1);
         while !windows.count(last, now).1 {}
-        // A few meet by chance in the window of who filled it: one of 4,096.
+        // Each subnet has a 1 in 4,096 chance of sharing the exhausted overflow window.
         let strangers = (0..64).map(|number| block(0xc000_0000 + (number << 8)));
         let refused = strangers.filter(|stranger| windows.count(*stranger, now).1);
         assert!(refused.count() <= 4);

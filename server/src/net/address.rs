@@ -17,12 +17,12 @@ pub(crate) struct AddressBlock(IpAddr);
 pub(crate) struct Neighbourhood(IpAddr);
 
 impl AddressBlock {
-    /// Its first address.
+    /// Returns the block's first address.
     pub(crate) const fn first(self) -> IpAddr {
         self.0
     }
 
-    /// The block of an address; an IPv4 address in IPv6 form counts as what it is.
+    /// Returns the block of an address. An IPv4-mapped IPv6 address counts as IPv4.
     pub(crate) fn of(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             IpAddr::V4(address) => address.into(),
@@ -33,7 +33,7 @@ impl AddressBlock {
         })
     }
 
-    /// The network whose workers may all belong to one person: an IPv4 address, or one customer's IPv6 range.
+    /// Returns the network whose workers may all belong to one person: an IPv4 address, or one customer's IPv6 range.
     pub(crate) fn network(self) -> Network {
         let address = match self.0 {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
@@ -42,7 +42,7 @@ impl AddressBlock {
         Network(address.to_bits())
     }
 
-    /// The subnet that contains the block.
+    /// Returns the subnet that contains the block.
     pub(crate) fn neighbourhood(self) -> Neighbourhood {
         Neighbourhood(match self.0 {
             IpAddr::V4(address) => {
@@ -54,7 +54,7 @@ impl AddressBlock {
     }
 }
 
-/// Whether a worker of this network comes over the internet.
+/// Returns whether a network is on the public internet.
 pub(crate) fn is_public(network: Network) -> bool {
     match Ipv6Addr::from_bits(network.0).to_canonical() {
         IpAddr::V4(address) => {
@@ -69,7 +69,7 @@ pub(crate) fn is_public(network: Network) -> bool {
     }
 }
 
-/// The network of 48 bits that an address is in.
+/// Returns the /48 that contains an address.
 fn around(address: Ipv6Addr) -> Ipv6Addr {
     Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << (128 - NEIGHBOURS_V6)))
 }

@@ -5,11 +5,10 @@ use axum::http::HeaderValue;
 /// The `Strict-Transport-Security` policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hsts {
-    /// On https.
+    /// Send the header over HTTPS only.
     Auto,
-    /// Never.
     Off,
-    /// Always, with this value.
+    /// Always send the header, with this value.
     Value(String),
 }
 
@@ -26,7 +25,8 @@ impl Hsts {
     }
 }
 
-/// Subdomains are included only where the whole host is ours.
+/// Returns the header's value, if any. `auto` includes subdomains only without a base path, when the whole host is
+/// ours.
 pub(crate) fn strict_transport(
     hsts: &Hsts,
     is_https: bool,

@@ -1,25 +1,26 @@
 //! The URLs of a server that speaks HTTPS itself.
 
-/// The names and the port under which clients reach it.
+/// The domains and port under which clients reach the server.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpsSite {
-    /// Empty if only the certificate file knows them.
+    /// Empty if a certificate file is used without `TLS_DOMAIN`.
     pub domains: Vec<String>,
     pub port: u16,
 }
 
 impl HttpsSite {
-    /// The origin for links; `None` without a domain.
+    /// Returns the origin for links, or `None` without a domain.
     pub(crate) fn origin(&self) -> Option<String> {
         self.domains.first().map(|domain| self.origin_at(domain))
     }
 
-    /// Whether the certificate is taken to be valid for this host.
+    /// Returns whether the certificate covers this host, which is assumed if no domain is configured.
     pub(crate) fn serves(&self, host: &str) -> bool {
         self.domains.is_empty() || self.domains.iter().any(|domain| domain == host)
     }
 
-    /// The origin for a client that asked for `host`: with that host if it is served, or else with the first domain.
+    /// Returns the origin for a client that asked for `host`: with that host if it is served, or else with the first
+    /// domain.
     pub(crate) fn origin_for(&self, host: &str) -> String {
         let other = self.origin().filter(|_| !self.serves(host));
         other.unwrap_or_else(|| self.origin_at(host))

@@ -18,11 +18,10 @@ const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 /// The trusted proxies (`TRUST_PROXY`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProxyTrust {
-    /// None.
     Nobody,
-    /// Whoever connects: there is exactly one proxy, and nothing reaches us but through it.
+    /// Trust the TCP peer: there is exactly one proxy, and all requests pass through it.
     OneHop,
-    /// Those of these networks, however many there are in a row.
+    /// Trust any chain of proxies in these networks.
     Networks(Vec<IpNet>),
 }
 
@@ -51,7 +50,7 @@ impl ProxyTrust {
         }
     }
 
-    /// The address that the last trusted proxy saw, counted from us.
+    /// Finds the client's address by following `X-Forwarded-For` from right to left while the hops are trusted.
     fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let most = match self {
             Self::Nobody => 0,
@@ -74,13 +73,13 @@ fn network(text: &str) -> Option<IpNet> {
     network.or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
 }
 
-/// The hops of all `X-Forwarded-For` lines, the last first; `None` for one that is no address.
+/// Lists the hops of all `X-Forwarded-For` lines, last first; `None` for one that is not an address.
 fn forwarded_for(headers: &HeaderMap) -> impl Iterator<Item = Option<IpAddr>> {
     let lines = headers.get_all("x-forwarded-for").into_iter().rev();
     lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b',').map(hop))
 }
 
-/// An address as proxies write it, some with a port.
+/// Parses one hop, which may have brackets or a port.
 fn hop(text: &[u8]) -> Option<IpAddr> {
     let text = std::str::from_utf8(text).ok()?.trim();
     let bare = text.trim_start_matches('[').trim_end_matches(']');
@@ -96,11 +95,11 @@ fn hop(text: &[u8]) -> Option<IpAddr> {
 /// The sender of a request, according to trusted sources only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Caller {
-    /// Its address; an IPv4 address is never in IPv6 form.
+    /// The client's address; never an IPv4-mapped IPv6 address.
     pub address: IpAddr,
     /// The TCP peer: the caller, or the last proxy.
     pub peer: IpAddr,
-    /// The request comes from a proxy whose headers are believed.
+    /// The request comes from a trusted proxy.
     pub is_proxied: bool,
     /// The connection to this server uses TLS.
     pub is_tls: bool,
@@ -116,7 +115,7 @@ pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
     OF_FORWARDED.iter().any(|name| headers.contains_key(*name))
 }
 
-/// The forwarding headers of a request, trusted or not, with each header's lines in order.
+/// Returns the forwarding headers of a request, trusted or not, with each header's lines in order.
 pub(crate) fn forwarding_headers(headers: &HeaderMap) -> BTreeMap<String, String> {
     let names = OF_FORWARDED.into_iter().chain(OF_ADDRESSED);
     names
@@ -132,7 +131,7 @@ pub(crate) fn forwarding_headers(headers: &HeaderMap) -> BTreeMap<String, String
 }
 
 impl Caller {
-    /// Of a request that came over a plain connection from `peer`.
+    /// Identifies the caller of a request from `peer`. `is_tls` starts as false.
     pub(crate) fn of(peer: IpAddr, headers: &HeaderMap, trust: &ProxyTrust) -> Self {
         let peer = peer.to_canonical();
         Self {
@@ -143,7 +142,7 @@ impl Caller {
         }
     }
 
-    /// The caller stored in a request's extensions.
+    /// Returns the caller that the listener stored in a request's extensions.
     pub(crate) fn noted(extensions: &Extensions) -> Self {
         let noted = extensions.get().copied();
         noted.expect("every request is given its caller before it is routed")
@@ -177,7 +176,7 @@ pub(crate) fn with_prefix(mut request: Request, caller: Caller, base_path: &str)
     request
 }
 
-/// The scheme by which the client reached us.
+/// Returns the scheme that the client used.
 pub(crate) fn scheme(headers: &HeaderMap, caller: Caller) -> &'static str {
     let forwarded = forwarded(headers, "x-forwarded-proto", caller);
     if caller.is_tls || forwarded.is_some_and(|proto| proto.eq_ignore_ascii_case("https")) {
@@ -192,8 +191,8 @@ pub(crate) fn scheme(headers: &HeaderMap, caller: Caller) -> &'static str {
 pub(crate) struct Authority(String);
 
 impl Authority {
-    /// Of a request. Only characters that a host and port can have are taken, so that it can stand
-    /// in a URL or a header.
+    /// Reads a request's authority. It is empty if the header has characters that a host and port cannot have, so it is
+    /// always safe in a URL or a header.
     pub(crate) fn of(headers: &HeaderMap, caller: Caller) -> Self {
         let host = headers
             .get(header::HOST)
@@ -206,13 +205,11 @@ impl Authority {
         Self(known.unwrap_or_default().to_ascii_lowercase())
     }
 
-    /// As text.
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether `authority`, in lower case, is this one under `scheme`, whose default port may be
-    /// named or not.
+    /// Compares with a lower-case `authority`, ignoring the default port of `scheme`.
     pub(crate) fn is(&self, scheme: &str, authority: &str) -> bool {
         let port = match scheme {
             "https" => ":443",
@@ -224,7 +221,7 @@ impl Authority {
     }
 }
 
-/// First value of a list that trusted proxies have written.
+/// Returns the first value of a forwarding header, if the request comes from a trusted proxy.
 fn forwarded<'h>(headers: &'h HeaderMap, name: &str, caller: Caller) -> Option<&'h str> {
     let value: &HeaderValue = headers.get(name).filter(|_| caller.is_proxied)?;
     value
@@ -236,7 +233,7 @@ fn forwarded<'h>(headers: &'h HeaderMap, name: &str, caller: Caller) -> Option<&
         .filter(|first| !first.is_empty())
 }
 
-/// Gives a request another path.
+/// Replaces a request's path, keeping its query.
 pub(crate) fn set_path(request: &mut Request, path: String) {
     let target = match request.uri().query() {
         Some(query) => format!("{path}?{query}"),
@@ -247,7 +244,7 @@ pub(crate) fn set_path(request: &mut Request, path: String) {
     }
 }
 
-/// Characters of a host name at most, and of a port behind it.
+/// Maximum length of a host name with a port.
 const MAX_AUTHORITY_CHARS: usize = 253 + ":65535".len();
 
 #[cfg(test)]
@@ -319,7 +316,7 @@ mod tests {
         assert_eq!(
             of(&["192.0.2.1, unknown"]),
             "0.0.0.0",
-            "never the one before"
+            "an invalid hop does not fall back to an earlier one"
         );
         assert_eq!(of(&[]), "127.0.0.1");
     }
@@ -335,7 +332,7 @@ mod tests {
         assert_eq!(
             of("192.0.2.5", &["203.0.113.1"]),
             "192.0.2.5",
-            "not of a stranger"
+            "the header of an untrusted peer is ignored"
         );
         assert_eq!(of("10.0.0.1", &["10.0.0.3, 10.0.0.2"]), "10.0.0.3");
         assert_eq!(of("10.0.0.1", &["203.0.113.1, ?, 10.0.0.2"]), "0.0.0.0");

@@ -10,7 +10,7 @@ use axum::http::HeaderMap;
 
 use crate::net::proxy::{Authority, Caller, is_forwarded};
 
-/// The address under which a browser on this machine reaches a listener.
+/// Returns the address at which a browser on this machine reaches a listener.
 pub(crate) fn local(listener: SocketAddr) -> SocketAddr {
     if listener.ip().is_unspecified() {
         return SocketAddr::new(Ipv4Addr::LOCALHOST.into(), listener.port());
@@ -18,8 +18,7 @@ pub(crate) fn local(listener: SocketAddr) -> SocketAddr {
     listener
 }
 
-/// The addresses under which other devices of the network probably reach a listener, the likeliest
-/// first.
+/// Returns the addresses at which other devices on the network probably reach a listener, the likeliest first.
 pub(crate) fn in_network(listener: SocketAddr) -> Vec<SocketAddr> {
     let addresses = if listener.ip().is_unspecified() {
         interfaces::reachable()
@@ -32,7 +31,7 @@ pub(crate) fn in_network(listener: SocketAddr) -> Vec<SocketAddr> {
         .collect()
 }
 
-/// Network addresses of the listener, for a local caller that uses a name which other devices cannot use. Empty if the
+/// Returns the listener's network addresses if a local caller uses a name that other devices cannot use. Empty if the
 /// caller's name works for them, or nothing better is known.
 pub(crate) fn beyond_this_computer(
     listener: SocketAddr,
@@ -65,7 +64,7 @@ pub(crate) fn is_this_computer(authority: &Authority) -> bool {
     )
 }
 
-/// The host without its port, and an address without its brackets.
+/// Returns the host without its port or IPv6 brackets.
 pub(crate) fn host_of(authority: &Authority) -> &str {
     let text = authority.as_str();
     let host = match text.rsplit_once(':') {
@@ -86,7 +85,7 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// Of a request for `host` from `peer`.
+    /// Builds the authority and caller of a request for `host` from `peer`.
     fn asked(host: &str, peer: &str, trust: &ProxyTrust) -> (Authority, Caller) {
         let headers = HeaderMap::from_iter([(HOST, host.parse().unwrap())]);
         let caller = Caller::of(peer.parse().unwrap(), &headers, trust);
@@ -139,7 +138,7 @@ mod tests {
     #[test]
     fn nothing_is_known_of_a_listener_or_a_forwarder_on_loopback() {
         assert_eq!(beyond("127.0.0.1:80", "localhost", "127.0.0.1"), []);
-        // A container's host forwards what it was asked at its own loopback address.
+        // A container's host forwards requests from its own loopback address.
         assert_eq!(beyond("10.1.2.3:80", "localhost:80", "10.1.2.1"), []);
         let (known_as, caller) = asked("localhost", "127.0.0.1", &ProxyTrust::OneHop);
         let listener = address("10.1.2.3:80");

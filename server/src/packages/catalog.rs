@@ -33,7 +33,7 @@ pub(crate) enum Source {
 }
 
 impl Wheel {
-    /// Its SHA-256, if that is known without reading it.
+    /// Returns the wheel's SHA-256, if that is known without reading the file.
     pub(crate) fn hash(&self) -> Option<Digest32> {
         match &self.source {
             Source::Directory { hash, .. } => hash.get().copied(),
@@ -55,7 +55,7 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    /// A later wheel takes precedence, both for its name and for its modules.
+    /// Builds the catalog. A later wheel takes precedence, both for its name and for its modules.
     pub(super) fn new(wheels: impl IntoIterator<Item = Arc<Wheel>>) -> Self {
         let mut catalog = Self::default();
         for wheel in wheels {
@@ -82,7 +82,7 @@ impl Catalog {
         self.wheels.iter().map(view).collect()
     }
 
-    /// The wheels that a job needs besides its uploaded ones, which take precedence.
+    /// Returns the wheels that a job needs besides its uploaded ones, which take precedence.
     pub(crate) fn resolve<'a>(
         &'a self,
         requirements: &'a [Requirement],
@@ -138,7 +138,8 @@ impl Catalog {
         ))
     }
 
-    /// An optional dependency of the operator's wheel is never downloaded, since that server may be offline.
+    /// Lists a wheel's dependencies, each with the wheel's name. An optional dependency of the operator's wheel is
+    /// never downloaded, since the server may be offline.
     fn needs_of<'a>(
         &'a self,
         wheel: &'a Metadata,

@@ -43,7 +43,7 @@ impl Directory {
         }
     }
 
-    /// The last catalog, if it is still current.
+    /// Returns the last catalog, if it is still current.
     pub(crate) fn recent(&self) -> Option<Arc<Catalog>> {
         let last = self.last()?;
         let is_current = last.at.elapsed() < RECHECK && last.stamp == stamp_of(&self.path);

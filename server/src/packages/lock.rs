@@ -53,7 +53,7 @@ impl Entry {
     }
 }
 
-/// The wheels of the lock file at `path`, or of the built-in one.
+/// Reads the wheels of the lock file at `path`, or of the built-in one.
 pub(super) fn read(path: Option<&Path>) -> Result<Vec<Arc<Wheel>>, LockError> {
     let text = path.map_or_else(|| Ok(BUILT_IN.to_owned()), fs::read_to_string);
     let wheels = text
@@ -88,7 +88,7 @@ fn wheel_of(name: &str, entry: &Entry) -> Result<Wheel, String> {
     let hash: Result<Digest32, _> = entry.sha256.parse();
     let hash = hash.map_err(|_| format!("the sha256 of {name} is not 64 hexadecimal digits"))?;
     let mut needs = Vec::from_iter(entry.depends.iter().map(|it| (normalised(it), false)));
-    // The lock file omits it, and time zones fail without it.
+    // The lock file omits this dependency, and time zones fail without it.
     if name == "pandas" {
         needs.push(("tzdata".into(), true));
     }

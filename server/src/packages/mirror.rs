@@ -42,7 +42,7 @@ impl Mirror {
         }
     }
 
-    /// The path of a verified copy of the wheel, which is downloaded if there is none.
+    /// Returns the path of a verified copy of the wheel, downloading it if there is none.
     pub(crate) async fn fetch(&self, file_name: &str, hash: Digest32) -> Result<PathBuf> {
         let lock = {
             let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
@@ -113,7 +113,7 @@ fn get(mut url: String) -> Result<Body> {
     bail!("it redirects more than {MAX_REDIRECTS} times")
 }
 
-/// The target of a redirect from `url`, unless it has another scheme, host or port.
+/// Resolves a redirect from `url`. Returns `None` if the target has another scheme, host or port.
 fn same_origin(url: &str, location: &str) -> Option<String> {
     let (scheme, rest) = url.split_once("://")?;
     let origin = format!("{scheme}://{}", rest.split_once('/')?.0);

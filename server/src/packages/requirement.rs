@@ -34,7 +34,7 @@ impl Requirement {
         }
     }
 
-    /// Refuses a version that the requirement excludes.
+    /// Fails if the requirement excludes this version.
     pub(super) fn check(&self, version: &str) -> Result<(), String> {
         let Self { name, versions } = self;
         if versions.is_empty() || version.parse().is_ok_and(|it| versions.contains(&it)) {
@@ -46,7 +46,7 @@ impl Requirement {
     }
 }
 
-/// The normalised name at the start of a requirement, and the rest.
+/// Splits a requirement into its normalised name and the rest.
 pub(super) fn split_name(requirement: &str) -> (String, &str) {
     let requirement = requirement.trim();
     let end = requirement.find(|it: char| !it.is_ascii_alphanumeric() && !"-_.".contains(it));
@@ -54,7 +54,7 @@ pub(super) fn split_name(requirement: &str) -> (String, &str) {
     (normalised(name), rest.trim_start())
 }
 
-/// As PEP 503 compares names.
+/// Normalises a package name as in PEP 503.
 pub(super) fn normalised(name: &str) -> String {
     let parts = name.split(['-', '_', '.']).filter(|part| !part.is_empty());
     parts.collect::<Vec<_>>().join("-").to_lowercase()

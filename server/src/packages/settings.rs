@@ -17,7 +17,7 @@ settings! {
     PYTHON_PACKAGES_LOCK = "", text("a path", optional) => lock: Option<PathBuf>;
 }
 
-/// The URL with a trailing slash, or `None` for `off`.
+/// Parses the base URL and adds a trailing slash. The inner `None` means `off`.
 fn base_url(text: &str) -> Option<Option<String>> {
     if text.eq_ignore_ascii_case("off") {
         return Some(None);

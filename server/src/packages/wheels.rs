@@ -11,11 +11,11 @@ use super::requirement::{normalised, split_name};
 
 /// The platform of the Python that workers run (`worker-wasm/languages/python/package.json`).
 pub(super) const PLATFORM: &str = "pyemscripten_2026_0_wasm32";
-/// Its version, after the 3.
+/// The minor version of that Python 3.
 const MINOR_VERSION: u32 = 14;
 /// Maximum size of a wheel's metadata.
 const MAX_METADATA: u64 = 1 << 20;
-/// Bytes of a name or tag in it, and how many packages or tags it may name.
+/// Maximum length of a name or tag, and maximum number of dependencies or tags, in a wheel's metadata.
 const MAX_NAME_BYTES: usize = 128;
 const MAX_NAMES: usize = 256;
 
@@ -25,9 +25,9 @@ pub(crate) struct Metadata {
     /// Normalised.
     pub(crate) name: String,
     pub(super) version: String,
-    /// Normalised names of its dependencies, and whether each may be absent.
+    /// Normalised names of the dependencies, and whether each is optional.
     pub(crate) needs: Vec<(String, bool)>,
-    /// Its top-level modules.
+    /// The wheel's top-level modules.
     pub(super) imports: Vec<String>,
     pub(super) tags: Vec<String>,
 }
@@ -46,7 +46,7 @@ pub(crate) fn usable(file: File) -> Result<Metadata, String> {
     }
 }
 
-/// The top-level module that a member of a wheel belongs to, if it is code.
+/// Returns the top-level module that a file in a wheel belongs to, if it is code.
 fn module_of(member: &str) -> Option<&str> {
     let installed = [".data/purelib/", ".data/platlib/"]
         .iter()
@@ -88,7 +88,7 @@ fn read(file: File) -> io::Result<Metadata> {
     })
 }
 
-/// Both files are headers like those of a mail; a body may follow.
+/// Parses the `METADATA` and `WHEEL` files, which consist of e-mail style headers and an optional body.
 fn understood(metadata: &str, wheel: &str) -> Metadata {
     let values = |text: &str, name: &str| -> Vec<String> {
         let head = text.lines().take_while(|line| !line.is_empty());

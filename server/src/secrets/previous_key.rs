@@ -37,7 +37,7 @@ impl PreviousKey {
             .collect()
     }
 
-    /// Of its text.
+    /// Returns the digest of the key's text.
     pub(crate) const fn digest(&self) -> Digest32 {
         Digest32::from_bytes(self.key.digest())
     }

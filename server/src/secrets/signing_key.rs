@@ -15,18 +15,16 @@ use shared::wire::SignedLeaf;
 /// An unusable signing key. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SigningKeyError {
-    /// The private key cannot be read.
     #[error(
         "JOB_SIGNING_PRIVATE_KEY_B64 is not an RSA key of 2048 to 4096 bits as PKCS#8 DER in \
          base64; `cluster-server gen-secrets` makes one"
     )]
     Private,
-    /// The public key cannot be read.
     #[error(
         "JOB_SIGNING_PUBLIC_KEY_B64 cannot be used: {0}; `cluster-server gen-secrets` makes a pair"
     )]
     Public(#[from] shared::envelope::KeyError),
-    /// A signature made with the one does not hold under the other.
+    /// The public key does not verify the private key's signatures.
     #[error(
         "JOB_SIGNING_PUBLIC_KEY_B64 does not match JOB_SIGNING_PRIVATE_KEY_B64; \
          `cluster-server gen-secrets` makes a pair that does"
@@ -43,9 +41,6 @@ pub(crate) struct SigningKey {
 
 impl SigningKey {
     /// Parses both keys, and checks them by signing and verifying a probe.
-    ///
-    /// # Errors
-    /// [`SigningKeyError`].
     pub(crate) fn from_base64(private: &str, public: &str) -> Result<Self, SigningKeyError> {
         let der = BASE64
             .decode(private.trim())
@@ -58,20 +53,16 @@ impl SigningKey {
         Ok(key)
     }
 
-    /// The public key.
     pub(crate) const fn public(&self) -> &VerifyingKey {
         &self.public
     }
 
-    /// Its id: SHA-256 of the SPKI.
+    /// Returns the key id: the SHA-256 of the SPKI.
     pub(crate) const fn kid(&self) -> Digest32 {
         self.public.kid()
     }
 
-    /// Signs all leaves with one signature; the results are in the same order.
-    ///
-    /// # Errors
-    /// Where there are no leaves, too many, or the signature fails.
+    /// Signs all leaves with one signature, and returns them in the same order. Fails if there are none or too many.
     pub(crate) fn seal(&self, leaves: &[Leaf]) -> Result<Vec<SignedLeaf>, SealFailed> {
         seal(leaves, self.kid(), |message| self.sign(message)).map_err(|_| SealFailed)
     }
@@ -107,7 +98,6 @@ impl SigningKey {
     }
 }
 
-/// Leaves could not be signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("cannot sign assignments")]
 pub(crate) struct SealFailed;

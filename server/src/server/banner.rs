@@ -8,20 +8,19 @@ use shared::secrets::Secrets;
 /// The contents of the startup banner.
 #[derive(Debug, Clone)]
 pub struct Banner<'a> {
-    /// The server as this machine reaches it, with the base path.
+    /// The base URL as this machine reaches it.
     pub local_url: String,
-    /// The server as other devices of the network reach it, if that is known.
+    /// The base URL as other devices on the network reach it, if known.
     pub network_url: Option<String>,
-    /// The secrets in force.
     pub secrets: &'a Secrets,
-    /// The file that keeps some of them.
+    /// The file that stores the generated secrets, if any.
     pub kept_in: Option<&'a Path>,
     /// An invite link for other devices, if one was made.
     pub invite_url: Option<String>,
 }
 
 impl Banner<'_> {
-    /// Lines for a terminal. They hold secrets.
+    /// Renders the banner, which contains secrets.
     pub fn to_lines(&self) -> String {
         let mut lines = vec![format!("Dashboard:   {}/client", self.local_url)];
         let elsewhere = self.network_url.iter();

@@ -13,6 +13,6 @@ pub fn forbid_core_dumps() {
         current: Some(limit.maximum.map_or(BYTES, |most| most.min(BYTES))),
         ..limit
     };
-    // Only a filter of system calls refuses that, and it is no reason not to serve.
+    // Only a seccomp filter can make this fail, which is no reason not to start.
     let _ = setrlimit(Resource::Core, lowered);
 }

@@ -12,10 +12,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 const QUESTION: &[u8] = b"GET /healthz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
 const WELL: &[u8] = b"HTTP/1.1 200";
 
-/// Checks the health of the server at this address.
-///
-/// # Errors
-/// If it does not respond, or is unhealthy.
+/// Fails unless a healthy server responds at this address.
 pub fn check(host: &str, port: u16) -> Result<()> {
     let failed = || format!("no server responds at {host}:{port} (from HOST and PORT)");
     let answer = ask(host, port).with_context(failed)?;

@@ -29,7 +29,7 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
 /// After a rescan, the next waits this many times as long as it took.
 const RESCAN_BACKOFF: u32 = 10;
 
-/// Fingerprints of the settings that all nodes must share, which do not reveal the values.
+/// Returns fingerprints of the settings that all nodes must share, which do not reveal the values.
 pub(crate) fn common_settings(secrets: &Secrets, config: &Config) -> Vec<CommonSetting> {
     let digest = |text: &str| Digest32::of(text.as_bytes());
     let setting = |name: &str, used, accepted, is_mutual| CommonSetting {
@@ -101,7 +101,7 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    // Letters are looked for first, as the first look has others expect answers.
+    // Message handling starts first, because the first heartbeat makes other nodes expect responses.
     tokio::join!(
         super::rpc_handler::handle_messages(app.clone()),
         looks,
@@ -180,10 +180,10 @@ impl Follower {
         self.app.store.beat(figures).await
     }
 
-    /// Reads again what others have changed.
+    /// Reloads the admin actions, keys and invites whose version has changed.
     async fn bring_up_to_date(&mut self, numbers: [u64; 3]) -> Result<(), StoreError> {
         let app = &self.app;
-        // What was read at the start may be older than this.
+        // The first poll reloads everything, because the state loaded at startup may be outdated.
         let known = self.numbers.map_or([None; 3], |known| known.map(Some));
         let [admin_actions, keys, invites] =
             [0, 1, 2].map(|subject| known[subject] != Some(numbers[subject]));
@@ -207,7 +207,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Takes jobs in that others were given, and learns how those ended that are gone.
+    /// Adopts jobs submitted to other nodes, and ends local jobs that finished elsewhere.
     async fn settle(&mut self, unsettled: Unsettled) -> Result<(), StoreError> {
         let app = &self.app;
         for job in unsettled.unknown {
@@ -216,7 +216,8 @@ impl Follower {
                 let _ = app.dispatch.adopt(job).await;
             }
         }
-        // This server may have ended it itself a moment ago, and hears of that by the way.
+        // Act only on the second poll: this node may have just ended the job itself, with its commit reply still to
+        // come.
         let before = std::mem::replace(&mut self.gone, unsettled.gone);
         for job in self.gone.iter().filter(|job| before.contains(job)) {
             let stored = app.store.job(*job).await?;
@@ -228,7 +229,7 @@ impl Follower {
     }
 }
 
-/// A job's ending; `None` if it has not ended after all.
+/// Returns a job's ending, or `None` if it is unfinished. A deleted job counts as cancelled.
 fn over(stored: Option<&StoredJob>) -> Option<SharedJobEnd> {
     let removed = SharedJobEnd {
         ending: Ending::Cancelled,

@@ -6,10 +6,10 @@ use scheduler::QuotaExceeded;
 
 use crate::app::App;
 
-/// Between two looks. What comes in between is far less than what stays free of the disk.
+/// Polling interval. The results that arrive meanwhile take far less than the disk space that is kept free.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Has jobs wait while there is no room for their results, and go on when there is.
+/// Tells the dispatcher whenever the storage quota is reached or freed, so that jobs wait or resume.
 pub(crate) async fn watch(app: App) {
     let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
     let mut told = QuotaExceeded::NOBODY;

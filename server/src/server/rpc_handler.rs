@@ -25,7 +25,7 @@ pub(crate) async fn handle_messages(app: App) {
         if let Ok((next, messages)) = app.store.messages(mark.clone()).await {
             mark = next;
             for envelope in messages {
-                // Later programs may write what this one cannot read.
+                // Skip unreadable messages, which a newer version may have written.
                 if let Ok(message) = serde_json::from_slice(&envelope.body) {
                     answering.spawn(read(app.clone(), envelope.from, message));
                 }
@@ -50,7 +50,7 @@ async fn read(app: App, from: NodeId, message: Message) {
         Message::Failed(failed) => app.limits.count_failed(&failed),
         Message::Progress(jobs) => app.dispatch.note_progress(from, jobs).await,
         Message::Stored => app.node_client.note_stored(),
-        // Once for a socket whose end was not noticed, and once for the session.
+        // The first call closes a dead connection that went unnoticed, and the second ends the session.
         Message::Arrived(session) => {
             for _ in 0..2 {
                 tokio::time::sleep(HANDOVER).await;

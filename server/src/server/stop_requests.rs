@@ -5,16 +5,13 @@ use std::io;
 use tokio_util::sync::CancellationToken;
 
 /// Cancels `stop` at the first signal, and exits at the second.
-///
-/// # Errors
-/// The handlers cannot be installed.
 pub fn stop_at_signal(stop: CancellationToken) -> io::Result<()> {
     let mut signals = Signals::install()?;
     tokio::spawn(async move {
         signals.next().await;
         stop.cancel();
         signals.next().await;
-        // What was answered is stored; workers keep the rest.
+        // Nothing is lost: acknowledged changes are stored, and workers keep unacknowledged results.
         tracing::warn!("exiting immediately, without waiting for requests");
         std::process::exit(0);
     });

@@ -34,12 +34,12 @@ pub(crate) async fn ping_watchdog(dispatch: Dispatch) {
     }
 }
 
-/// Three pings per watchdog interval.
+/// Returns the ping interval: three pings per watchdog timeout.
 fn pace(limit: Duration) -> Duration {
     (limit / 3).max(Duration::from_millis(1))
 }
 
-/// Nobody may listen any more; then there is nobody to complain to.
+/// Sends a notification. Errors are ignored, because they only mean that systemd is not listening.
 fn tell(what: &[NotifyState<'_>]) {
     let _ = sd_notify::notify(what);
 }

@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use super::setting::Kind;
 
-/// Bytes of a mebibyte.
 pub(crate) const MIB: u64 = 1024 * 1024;
-/// Milliseconds of a day.
 pub(crate) const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// A parser for values of type `T`, with its description.
@@ -21,12 +19,11 @@ enum Parse<T> {
 }
 
 impl<T> Accepts<T> {
-    /// Whether a text is one of the words, where there is a choice.
+    /// Returns false if the setting is a choice and the text is not one of its words.
     fn offers(&self, text: &str) -> bool {
         !matches!(self.kind, Kind::Choice(words) if !words.contains(&text))
     }
 
-    /// The value that a text stands for.
     pub(super) fn parse(&self, text: &str) -> Option<T> {
         match self.parse {
             Parse::Number(value) => value(number(self.kind, text)?),
@@ -35,12 +32,12 @@ impl<T> Accepts<T> {
     }
 }
 
-/// An integer between both, inclusive.
+/// Accepts an integer from `min` to `max`, inclusive.
 pub(crate) const fn int<T: TryFrom<u64>>(min: u64, max: u64) -> Accepts<T> {
     int_as(min, max, |number| T::try_from(number).ok())
 }
 
-/// As [`int`], for something that the integer stands for.
+/// Like [`int`], but converts the integer with `value`.
 pub(crate) const fn int_as<T>(min: u64, max: u64, value: fn(u64) -> Option<T>) -> Accepts<T> {
     Accepts {
         kind: Kind::Int(min, max),
@@ -48,12 +45,12 @@ pub(crate) const fn int_as<T>(min: u64, max: u64, value: fn(u64) -> Option<T>) -
     }
 }
 
-/// A time in milliseconds.
+/// Accepts a duration in milliseconds.
 pub(crate) const fn millis(min: u64, max: u64) -> Accepts<Duration> {
     int_as(min, max, |millis| Some(Duration::from_millis(millis)))
 }
 
-/// Bytes between both, inclusive, with or without a unit.
+/// Accepts a byte count from `min` to `max`, inclusive, with an optional unit.
 pub(crate) const fn size<T: TryFrom<u64>>(min: u64, max: u64) -> Accepts<T> {
     Accepts {
         kind: Kind::Size(min, max),
@@ -61,7 +58,7 @@ pub(crate) const fn size<T: TryFrom<u64>>(min: u64, max: u64) -> Accepts<T> {
     }
 }
 
-/// Yes or no, in many words.
+/// Accepts a boolean in its common spellings.
 pub(crate) const fn flag() -> Accepts<bool> {
     Accepts {
         kind: Kind::Flag,
@@ -73,7 +70,7 @@ pub(crate) const fn flag() -> Accepts<bool> {
     }
 }
 
-/// One of some words.
+/// Accepts one of `words`.
 pub(crate) const fn choice<T>(
     words: &'static [&'static str],
     value: fn(&str) -> Option<T>,
@@ -84,7 +81,7 @@ pub(crate) const fn choice<T>(
     }
 }
 
-/// A string that `value` parses; `what` follows "must be".
+/// Accepts a string that `value` parses. `what` completes "must be" in error messages.
 pub(crate) const fn text<T>(what: &'static str, value: fn(&str) -> Option<T>) -> Accepts<T> {
     Accepts {
         kind: Kind::Text(what),
@@ -92,7 +89,7 @@ pub(crate) const fn text<T>(what: &'static str, value: fn(&str) -> Option<T>) ->
     }
 }
 
-/// As [`text`], for one that is never shown.
+/// Like [`text`], but the value is redacted in all output.
 pub(crate) const fn secret<T>(what: &'static str, value: fn(&str) -> Option<T>) -> Accepts<T> {
     Accepts {
         kind: Kind::Secret(what),
@@ -100,17 +97,17 @@ pub(crate) const fn secret<T>(what: &'static str, value: fn(&str) -> Option<T>) 
     }
 }
 
-/// Any text, as it stands.
+/// Accepts any string unchanged.
 pub(crate) fn verbatim<T: for<'t> From<&'t str>>(text: &str) -> Option<T> {
     Some(text.into())
 }
 
-/// Any text, as it stands; none if it is empty.
+/// Accepts any string unchanged; an empty one becomes `None`.
 pub(crate) fn optional<T: for<'t> From<&'t str>>(text: &str) -> Option<Option<T>> {
     Some((!text.is_empty()).then(|| text.into()))
 }
 
-/// The number that a text stands for, if it is in the range.
+/// Parses an integer or a size, and checks its range.
 fn number(kind: Kind, text: &str) -> Option<u64> {
     let (number, min, max) = match kind {
         Kind::Int(min, max) => (parse_digits(text)?, min, max),
@@ -120,7 +117,7 @@ fn number(kind: Kind, text: &str) -> Option<u64> {
     (min..=max).contains(&number).then_some(number)
 }
 
-/// Bytes of a text such as `131072` or `128kb`; units count in 1024.
+/// Parses a size such as `131072` or `128kb`. Units are powers of 1024.
 fn parse_size(text: &str) -> Option<u64> {
     let text = text.to_ascii_lowercase();
     let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
@@ -134,7 +131,7 @@ fn parse_size(text: &str) -> Option<u64> {
     parse_digits(digits)?.checked_mul(unit)
 }
 
-/// An integer of digits alone: without a sign.
+/// Parses an integer that has only digits, and no sign.
 fn parse_digits(text: &str) -> Option<u64> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_plain)

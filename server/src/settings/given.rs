@@ -17,11 +17,11 @@ pub struct Given {
 /// A name in an env file that closely resembles a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mistyped {
-    /// The file.
+    /// The env file.
     pub path: String,
-    /// The name as it stands there.
+    /// The name as written in the file.
     pub name: String,
-    /// The setting that it nearly is.
+    /// The setting that was probably meant.
     pub meant: &'static str,
 }
 
@@ -46,17 +46,16 @@ impl Given {
         }
     }
 
-    /// Notes names that somebody probably meant to be settings.
     pub(crate) fn extend_mistyped(&mut self, mistyped: impl IntoIterator<Item = Mistyped>) {
         self.mistyped.extend(mistyped);
     }
 
-    /// Names in env files that nothing reads, though somebody probably meant them to be settings.
+    /// Returns the unknown names in env files that are probably misspelt settings.
     pub fn mistyped(&self) -> &[Mistyped] {
         &self.mistyped
     }
 
-    /// Whether a source that was added has set it.
+    /// Returns whether any source has set this setting.
     pub(crate) fn has(&self, setting: &Setting) -> bool {
         self.get(setting).is_some()
     }

@@ -8,13 +8,12 @@ use super::setting::Setting;
 
 /// A setting whose text becomes a `T`.
 pub(crate) struct Declared<T> {
-    /// As people know it.
     pub(crate) setting: Setting,
     accepts: Accepts<T>,
 }
 
 impl<T> Declared<T> {
-    /// A setting; `default` is accepted.
+    /// Declares a setting. `default` must be a value that `accepts` can parse.
     pub(crate) const fn new(
         name: &'static str,
         default: &'static str,
@@ -36,7 +35,6 @@ impl<T> Declared<T> {
 /// A setting whose value is not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingError {
-    /// Name of the setting.
     pub name: &'static str,
     /// The given value or a description of it; secrets are redacted.
     pub value: String,
@@ -54,7 +52,7 @@ impl fmt::Display for SettingError {
     }
 }
 
-/// Every setting that is wrong, one a line.
+/// All invalid settings, displayed one per line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingErrors(pub Vec<SettingError>);
 
@@ -82,10 +80,7 @@ impl<'g> Reader<'g> {
         }
     }
 
-    /// Returns `read` if all values were valid.
-    ///
-    /// # Errors
-    /// All invalid settings.
+    /// Returns `read` if all values were valid, and otherwise all errors.
     pub(crate) fn finish<T>(self, read: T) -> Result<T, SettingErrors> {
         if self.errors.is_empty() {
             Ok(read)
@@ -94,7 +89,7 @@ impl<'g> Reader<'g> {
         }
     }
 
-    /// The parsed value. An invalid one is replaced by the default until [`Self::finish`].
+    /// Parses a setting. An invalid value is replaced by the default, and reported by [`Self::finish`].
     pub(crate) fn read<T>(&mut self, declared: &Declared<T>) -> T {
         let Declared { setting, accepts } = declared;
         if let Some(text) = self.given.get(setting) {
@@ -107,7 +102,7 @@ impl<'g> Reader<'g> {
         default.expect("every default is accepted; a test reads them all")
     }
 
-    /// Whether it was given, whatever it is.
+    /// Returns whether a value was given, valid or not.
     pub(crate) fn is_given(&self, setting: &Setting) -> bool {
         self.given.has(setting)
     }

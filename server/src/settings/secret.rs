@@ -2,15 +2,14 @@
 
 use std::fmt;
 
-/// Shortest secret that is accepted, in bytes of its text.
+/// Minimum length of a secret.
 pub(crate) const MIN_SECRET_BYTES: usize = 16;
 
-/// A secret as it was given.
+/// A configured secret, redacted in `Debug` output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Its text.
     pub(crate) fn reveal(&self) -> &str {
         &self.0
     }
@@ -22,7 +21,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A secret that is long enough, or none.
+/// Parses an optional secret. The outer `None` rejects one that is too short, and the inner `None` means unset.
 pub(crate) fn any_secret(text: &str) -> Option<Option<Secret>> {
     match text {
         "" => Some(None),

@@ -1,11 +1,11 @@
 //! Setting metadata: name, default, accepted values and help.
 
-/// A setting. As an argument it is spelled `--lower-case`, in the environment as it stands.
+/// A setting, named `UPPER_CASE` in the environment and `--lower-case` as an argument.
 #[derive(Debug, Clone, Copy)]
 pub struct Setting {
     /// Name of the environment variable.
     pub name: &'static str,
-    /// Value that holds when none is given, as it would be written; empty for none.
+    /// The default, as a user would write it; empty for none.
     pub default: &'static str,
     /// The accepted values.
     pub kind: Kind,
@@ -18,34 +18,34 @@ pub struct Setting {
 pub(crate) struct Group {
     /// The group's heading.
     pub title: &'static str,
-    /// In the order in which they are shown.
+    /// The settings in display order.
     pub settings: &'static [Setting],
 }
 
 /// The kind of values that a setting accepts.
 #[derive(Debug, Clone, Copy)]
 pub enum Kind {
-    /// An integer between both, inclusive.
+    /// An integer in this inclusive range.
     Int(u64, u64),
-    /// Bytes between both, inclusive: digits, or digits with `b`, `kb`, `mb`, `gb`.
+    /// A byte count in this inclusive range: digits, optionally followed by `b`, `kb`, `mb` or `gb`.
     Size(u64, u64),
     /// `1`, `true`, `yes`, `on`, `0`, `false`, `no`, `off`.
     Flag,
-    /// One of these.
+    /// One of these words.
     Choice(&'static [&'static str]),
-    /// Any text, described.
+    /// A string, with a description of the accepted values.
     Text(&'static str),
-    /// A text that is never shown, described.
+    /// Like `Text`, but redacted in all output.
     Secret(&'static str),
 }
 
 impl Setting {
-    /// The argument's name, without the two dashes.
+    /// Returns the argument's name, without the two dashes.
     pub fn argument(&self) -> String {
         self.name.to_ascii_lowercase().replace('_', "-")
     }
 
-    /// What is accepted, in words that follow "must be".
+    /// Describes the accepted values, in words that follow "must be".
     pub fn expected(&self) -> String {
         match self.kind {
             Kind::Int(min, max) => format!("an integer from {min} to {max}"),
@@ -58,7 +58,7 @@ impl Setting {
         }
     }
 
-    /// Whether its value must not be shown.
+    /// Returns whether the value must be redacted.
     pub const fn is_secret(&self) -> bool {
         matches!(self.kind, Kind::Secret(_))
     }

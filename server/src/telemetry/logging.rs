@@ -13,7 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use settings::LogSettings;
 
-/// The crates whose events are written so that they hold no secret.
+/// The crates whose log events are known to contain no secrets.
 const OURS: [&str; 5] = ["server", "cluster_server", "scheduler", "shared", "store"];
 
 /// Starts logging for the whole process. To be called once, before anything is logged.
@@ -43,7 +43,7 @@ fn filter(text: &str) -> Targets {
     }
 }
 
-/// The most that is logged of each crate.
+/// Returns the most verbose level allowed for each crate.
 fn ceiling() -> Targets {
     let ours = OURS.map(|name| (name, LevelFilter::TRACE));
     Targets::new()

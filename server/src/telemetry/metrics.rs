@@ -19,10 +19,10 @@ use shared::api::ClusterMetrics;
 use shared::wire::{ByeReason, RefusalReason};
 use store::nodes::Node;
 
-/// Media type of what [`Metrics::read`] gives.
+/// Media type of the output of [`Metrics::read`].
 pub(crate) const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Route of a request that no route takes.
+/// Route label of a request that matches no route.
 const NO_ROUTE: &str = "none";
 
 type Level = Gauge<u64, AtomicU64>;
@@ -39,7 +39,6 @@ pub(crate) struct Metrics {
     commits: Histogram,
 }
 
-/// Which way a frame goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     /// From a worker.
@@ -99,7 +98,7 @@ impl Default for Metrics {
         let refusals = Family::default();
         let help = "Assignments rejected by workers, counted in attempts";
         registry.register("refusals", help, refusals.clone());
-        // From half a millisecond to eight seconds: an SSD at rest, and a disk that cannot follow.
+        // Buckets from half a millisecond to eight seconds: from an idle SSD to an overloaded disk.
         let commits = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let help = "Latency from a change to its database commit";
         registry.register_with_unit("commit", help, Unit::Seconds, commits.clone());
@@ -131,13 +130,13 @@ impl Metrics {
         self.requests.get_or_create(&labels).inc();
     }
 
-    /// A worker's socket was closed by us.
+    /// Counts a worker connection that the server closed.
     pub(crate) fn bye(&self, reason: &ByeReason) {
         let reason = name_of(reason);
         self.byes.get_or_create(&ReasonLabels { reason }).inc();
     }
 
-    /// A worker refused attempts.
+    /// Counts attempts that a worker rejected.
     pub(crate) fn refusal(&self, reason: RefusalReason, attempts: u32) {
         let labels = ReasonLabels {
             reason: name_of(&reason),
@@ -146,7 +145,7 @@ impl Metrics {
         counter.inc_by(attempts.max(1).into());
     }
 
-    /// A change was stored.
+    /// Records the latency of a commit.
     pub(crate) fn commit(&self, took: Duration) {
         self.commits.observe(took.as_secs_f64());
     }
@@ -157,12 +156,12 @@ impl Metrics {
         let written = encode_registry(&mut text, &self.registry)
             .and_then(|()| encode_registry(&mut text, &levels(measured)))
             .and_then(|()| encode_eof(&mut text));
-        written.expect("a string takes whatever is written to it");
+        written.expect("writing to a String cannot fail");
         text
     }
 }
 
-/// The word for a variant, in lower case with underscores, without what it holds.
+/// Returns an enum variant's name in snake case, without its payload.
 fn name_of(variant: &impl Debug) -> String {
     let text = format!("{variant:?}");
     let word = text.split(|c: char| !c.is_ascii_alphanumeric()).next();
@@ -288,7 +287,7 @@ fn gauge(value: u64) -> impl Metric {
     gauge
 }
 
-/// Resident memory of this process, where the system tells (`VmRSS` in `/proc/self/status`).
+/// Returns this process's resident memory, on systems that have `VmRSS` in `/proc/self/status`.
 pub(crate) fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status

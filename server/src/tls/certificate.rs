@@ -43,7 +43,7 @@ impl Certificate {
         })
     }
 
-    /// The first of `domains` that it is not valid for.
+    /// Returns the first of `domains` that the certificate does not cover.
     pub(super) fn missing<'d>(&self, domains: &'d [String]) -> Option<&'d str> {
         let covers = |domain: &str| {
             let own = ParsedCertificate::try_from(self.key.end_entity_cert().ok()?).ok()?;
@@ -61,7 +61,7 @@ impl Certificate {
         SystemTime::now() > UNIX_EPOCH + self.expires().to_unix_duration()
     }
 
-    /// Whether two thirds of its lifetime have passed.
+    /// Returns whether renewal is due: two thirds of the lifetime have passed.
     pub(super) fn is_due(&self) -> bool {
         let start = self.validity.not_before.to_unix_duration();
         let lifetime = self.expires().to_unix_duration().saturating_sub(start);

@@ -11,7 +11,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 /// Several times a bundle of all public CAs.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// The text of a file.
 pub(super) fn read(path: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
@@ -19,7 +18,7 @@ pub(super) fn read(path: &Path) -> Result<String> {
     Ok(shared::env_file::text(&bytes).replace('\u{feff}', ""))
 }
 
-/// All certificates of a text, at least one.
+/// Parses all certificates in a PEM text, and fails if there are none.
 pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     let found = found.ok().context("its PEM is damaged or incomplete")?;
@@ -30,7 +29,7 @@ pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>> {
     Ok(found)
 }
 
-/// The first private key of a text. The parser's errors are dropped, because they may quote it.
+/// Parses the first private key in a PEM text. The parser's errors are dropped, because they may quote the key.
 pub(super) fn private_key(text: &str) -> Result<PrivateKeyDer<'static>> {
     ensure!(
         !text.contains("BEGIN ENCRYPTED") && !text.contains("4,ENCRYPTED"),

@@ -20,7 +20,7 @@ pub(super) struct Resolver(Mutex<Certificates>);
 #[derive(Debug, Default)]
 struct Certificates {
     own: Option<Arc<CertifiedKey>>,
-    /// By domain.
+    /// Challenge certificates, by domain.
     challenges: HashMap<String, Arc<CertifiedKey>>,
 }
 

@@ -47,7 +47,7 @@ impl TlsSettings {
         !self.domains.is_empty() || self.cert_file.is_some()
     }
 
-    /// The port for redirects, if there is one beside `https_port`.
+    /// Returns the port that redirects HTTP to HTTPS, if there is one besides `https_port`.
     pub(crate) fn redirect_port(&self, https_port: u16) -> Option<u16> {
         let port = match self.redirect_port {
             RedirectPort::Auto => (https_port == HTTPS_PORT).then_some(HTTP_PORT),

@@ -13,7 +13,7 @@ const PACE: Duration = Duration::from_millis(250);
 /// Slows the polling of large snapshots to about this many bytes per millisecond for a client.
 const BYTES_PER_MS: u64 = 100;
 
-/// Polls until the server stops.
+/// A source that polls on a timer until the server stops.
 #[derive(Debug)]
 pub(crate) struct Repeated<L> {
     look: L,

@@ -37,7 +37,7 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
     }
 }
 
-/// The note for the owner of a script, whose results cannot be verified.
+/// Returns the note for the owner of a script, whose results cannot be verified.
 pub(super) fn of_script(app: &App) -> Option<&'static str> {
     let is_required = app.jobs.checking == Checking::Require && app.invites.are_for_anybody();
     is_required.then_some(SCRIPT)

@@ -48,11 +48,11 @@ fn once(text: String) -> impl Stream<Item = Result<Bytes, StoreError>> {
 pub(super) fn filled(result: &RawValue, list: &str) -> Box<RawValue> {
     let filled = PLACE.replace("[]", list);
     let text = result.get().replacen(PLACE, &filled, 1);
-    RawValue::from_string(text).expect("a list is where another was")
+    RawValue::from_string(text).expect("replacing one JSON list with another keeps the JSON valid")
 }
 
 impl Rows {
-    /// All rows as a JSON list; `None` where it would be longer than `max` bytes.
+    /// Returns all rows as a JSON list, or `None` if that would exceed `max` bytes.
     pub(super) async fn list(self, max: usize) -> Result<Option<String>, StoreError> {
         let mut text = b"[".to_vec();
         let mut pages = pin!(self.into_json());
@@ -66,8 +66,8 @@ impl Rows {
         Ok(Some(String::from_utf8(text).expect("JSON is UTF-8")))
     }
 
-    /// The rows in shard order, separated by commas. If the database becomes unreadable, the stream fails and aborts
-    /// the connection, so that a partial result does not look complete.
+    /// Streams the rows in shard order, separated by commas. If the database becomes unreadable, the stream fails and
+    /// aborts the connection, so that a partial result does not look complete.
     fn into_json(self) -> impl Stream<Item = Result<Bytes, StoreError>> {
         stream::try_unfold((self, Some(ShardIndex(0))), async |(rows, from)| {
             let Some(from) = from else {
@@ -90,7 +90,7 @@ impl Rows {
                 text.push(b',');
             }
             let envelope = RunEnvelope::new(result, &self.run.args, self.run.timeout_ms);
-            serde_json::to_writer(&mut text, &envelope).expect("memory can be written");
+            serde_json::to_writer(&mut text, &envelope).expect("writing to a Vec cannot fail");
         }
         text
     }

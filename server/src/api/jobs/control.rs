@@ -125,7 +125,7 @@ pub(super) async fn settled(app: &App, job: JobId, seq: u64) -> Result<Option<Jo
     lookup::progress(app, job).await.map(Some)
 }
 
-/// Whether `seq` is stored while the job goes on; false once it has ended.
+/// Waits until delta `seq` is stored. Returns false if the job ends first.
 async fn reached(app: &App, job: JobId, seq: u64) -> Result<bool, ApiError> {
     let mut watch = app.dispatch.watch(job).await?;
     loop {
@@ -135,7 +135,7 @@ async fn reached(app: &App, job: JobId, seq: u64) -> Result<bool, ApiError> {
         if live.view.stored_seq >= seq {
             return Ok(true);
         }
-        // Without a watch although the job goes on, the server stops.
+        // A running job has no watch only when the server is shutting down.
         let open = watch.as_mut().ok_or(StoreError::Closed)?;
         if open.changed().await.is_err() {
             watch = None;

@@ -7,7 +7,8 @@ use crate::http::problem::ApiError;
 
 const MB: u64 = 1_000_000;
 
-/// A note for the submitter, if the downloads exceed what the devices have left. Cached files are not known here.
+/// Returns a note for the submitter if the downloads exceed the devices' remaining data allowance. Cached files are not
+/// known here.
 pub(super) async fn note(
     app: &App,
     program: &Program,

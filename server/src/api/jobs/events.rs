@@ -39,7 +39,7 @@ const LIMITS: (usize, usize) = (64, 256);
 const MAX_EVENT_BYTES: usize = 2 * 1024 * 1024;
 /// Maximum size of a page; it always contains at least one event.
 const MAX_PAGE_BYTES: usize = 4 * 1024 * 1024;
-/// Characters of a result that is too large.
+/// Length of the preview that replaces an oversized result.
 const PREVIEW_CHARS: usize = 2000;
 
 /// The raw query. Invalid numbers mean the default, and the last of repeated parameters wins.
@@ -91,7 +91,7 @@ pub(crate) async fn events(
     let job = lookup::job_id(job)?;
     let query = EventsQuery(query);
     let (after, limit) = (query.after(), query.limit());
-    // In this order: what ended between two of them is known to the later ones.
+    // The order matters: if the job ends between two of these reads, the later ones see that.
     let live = app.dispatch.job(job).await?;
     let remembered = app.dispatch.events(job, after, limit).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
@@ -124,7 +124,7 @@ pub(crate) async fn events(
     }))
 }
 
-/// The collected results to include in the final event.
+/// Returns the collected results to include in the final event.
 async fn collected_by(
     app: &App,
     stored: &StoredJob,
@@ -147,7 +147,7 @@ fn not_sharded() -> ApiError {
     ApiError::BadRequest("Live events are only available for sharded jobs.".into())
 }
 
-/// The start and end events of a job whose event log is no longer in memory.
+/// Reconstructs the start and end events of a job whose event log is no longer in memory.
 fn forgotten(stored: &StoredJob) -> EventPage {
     let started = LoggedEvents {
         seq: 1,
@@ -177,7 +177,7 @@ struct EventRenderer<'a> {
 }
 
 impl EventRenderer<'_> {
-    /// The events after `after`, and whether there are more.
+    /// Renders the events after `after`, and returns whether there are more.
     fn tell(&self, page: &EventPage, after: u64, limit: usize) -> (Vec<Map<String, Value>>, bool) {
         let from = page.first_seq.max(after.saturating_add(1));
         let mut events = Vec::new();
@@ -199,7 +199,7 @@ impl EventRenderer<'_> {
         (events, has_more)
     }
 
-    /// An event and its size in bytes, about. `failed` counts failed shards from event to event.
+    /// Renders an event, and returns its approximate size in bytes. `failed` is the running count of failed shards.
     fn event(
         &self,
         entry: &LoggedEvents,
@@ -279,7 +279,7 @@ impl EventRenderer<'_> {
         (body, Some(self.value_of(result)))
     }
 
-    /// The return value, or the whole envelope if there is none.
+    /// Returns the shard's return value, or the whole envelope if there is none.
     fn value_of(&self, result: &ShardResult) -> Box<RawValue> {
         let value = result.value.clone().map(RawValue::from_string);
         match value {
@@ -340,7 +340,7 @@ fn iso(at: UnixMillis) -> Value {
     serde_json::to_value(IsoTime(at)).unwrap_or_default()
 }
 
-/// Puts a result in whole, or its beginning where it is too large.
+/// Adds a result to an event, truncated to a preview if it is too large.
 fn insert_result(event: &mut Map<String, Value>, result: &RawValue) {
     let text = result.get();
     let value = if text.len() > MAX_EVENT_BYTES {

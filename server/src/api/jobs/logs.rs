@@ -75,7 +75,7 @@ struct Reader {
     app: App,
     job: JobId,
     after: u64,
-    /// `None` once there is nothing to wait for.
+    /// `None` if the client does not follow the job, or the job has ended.
     watch: Option<Watch>,
     is_first: bool,
 }
@@ -100,7 +100,7 @@ impl Reader {
         Ok(Some((text.into(), self)))
     }
 
-    /// Returns whether to read once more.
+    /// Waits for the next poll. Returns false if the stream should end instead.
     async fn wait(&mut self) -> bool {
         let Some(watch) = &mut self.watch else {
             return false;

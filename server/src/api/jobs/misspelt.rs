@@ -22,13 +22,13 @@ const OF_JOB: &[&str] = &[
     "redundancy",
     "tolerance",
 ];
-/// Fields of its `shardConfig`.
+/// Fields of `shardConfig`.
 const OF_SHARDS: &[&str] = &["totalUnits", "unitsPerShard"];
 
 /// Maximum unknown fields examined; a client that sends more does so on purpose.
 const MOST: usize = 20;
 
-/// A sentence for each; `None` if there are none.
+/// Returns a note with one sentence per misspelt field, or `None` if there are none.
 pub(in crate::api) fn note(body: &Value) -> Option<String> {
     let shards = body.get("shardConfig").and_then(Value::as_object);
     let fields = [(body.as_object(), OF_JOB), (shards, OF_SHARDS)];
@@ -50,7 +50,7 @@ fn slips(given: &Map<String, Value>, known: &'static [&'static str]) -> Vec<Stri
             let meant = probably_meant(&plain(name), names.iter().map(String::as_str))?;
             let place = names.iter().position(|name| name == meant)?;
             let meant = known[place];
-            // Who has set both knows which one counts.
+            // A client that also sets the correct field needs no hint.
             (!given.contains_key(meant))
                 .then(|| format!("The field '{name}' was ignored; '{meant}' is probably meant."))
         })

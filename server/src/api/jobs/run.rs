@@ -21,7 +21,7 @@ use crate::api::packages;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Bytes of a program that is a stored file: the server holds it while the job runs, and so does each tab.
+/// Size limit of a program given as a stored file. The server and every worker keep it in memory while the job runs.
 const MAX_PROGRAM_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Well below the length of the database's write queue.
@@ -36,7 +36,7 @@ pub(crate) async fn submit_program(
     submit(&app, origin, &body, request).await
 }
 
-/// Stores and starts the program that `request` was read from `body` for.
+/// Stores and starts a program. `request` must have been parsed from `body`.
 pub(super) async fn submit(
     app: &App,
     origin: Origin,
@@ -73,7 +73,7 @@ pub(super) async fn submit(
     accept(app, origin, JobSpec::Program(Box::new(program)), created).await
 }
 
-/// Looks up what a request names.
+/// Looks up the files, packages and dataset that a request references.
 async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result<Found, ApiError> {
     let mut found = Found {
         files: file_sizes(app, client, request.hashes()).await?,
@@ -97,7 +97,7 @@ async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result
     Ok(found)
 }
 
-/// Marks the client's files as used, all in one commit.
+/// Returns the sizes of the client's files, and marks them as used. Concurrent lookups share one commit.
 async fn file_sizes(
     app: &App,
     client: &ApiClient,

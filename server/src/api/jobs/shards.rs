@@ -42,7 +42,7 @@ pub(crate) async fn shards(
     follow(&app, &client, Subject::Shards(job), async { Ok(source) }).await
 }
 
-/// As all servers together have seen them.
+/// Returns the job's shard statistics, merged across all nodes.
 async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let mut shards = here(app, job).await?;
     if !app.store.may_be_shared() {
@@ -62,7 +62,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     Ok(shards)
 }
 
-/// The shards as this node has seen them.
+/// Returns this node's shard statistics for the job.
 pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let tally = match app.dispatch.shards(job).await? {
         ShardsSnapshot::Running(shards) => return Ok(*shards),

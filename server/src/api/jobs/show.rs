@@ -14,7 +14,7 @@ use crate::api::extract::ApiClient;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// `GET /api/jobs/<id>`; with `?result=none` the result is left out, other parameters say nothing.
+/// `GET /api/jobs/<id>`. `?result=none` omits the result; other parameters are ignored.
 pub(crate) async fn show(
     State(app): State<App>,
     client: ApiClient,

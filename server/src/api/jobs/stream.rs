@@ -29,7 +29,7 @@ pub(crate) async fn stream(
 ) -> Result<Response, ApiError> {
     let job = lookup::job_id(job)?;
     let open = async {
-        // Watched before it is looked at, so that no change falls between.
+        // Subscribe before the first read, so that no change is missed.
         let watch = app.dispatch.watch(job).await?;
         Ok(Changes {
             app: app.clone(),
@@ -47,9 +47,9 @@ pub(crate) async fn stream(
 struct Changes {
     app: App,
     job: JobId,
-    /// `None` for a job that had ended before.
+    /// `None` if the job had already ended.
     watch: Option<Watch>,
-    /// It has since it was looked at.
+    /// The job has changed since the last poll.
     has_changed: bool,
     /// The job has ended, or the server stops.
     has_ended: bool,
@@ -74,7 +74,7 @@ impl Source for Changes {
             self.has_ended = watch.changed().await.is_err();
             self.has_changed = true;
         }
-        // What follows closely is told together, but nobody waits for the end.
+        // Coalesce changes that follow closely, but send the job's end without delay.
         while !self.has_ended && Instant::now() < self.paced {
             match timeout_at(self.paced, watch.changed()).await {
                 Ok(changed) => self.has_ended = changed.is_err(),

@@ -32,7 +32,7 @@ pub(super) fn render(document: &Value) -> String {
     html.expect("the template fits the document")
 }
 
-/// An example command, with the key in the variable that our own clients read.
+/// Builds an example command, with the key in the variable that our own clients read.
 fn curl(path: &str, method: &str, operation: &Value) -> String {
     // `/api/jobs/{job}` becomes `/api/jobs/JOB`.
     let pieces = path.split(['{', '}']).enumerate();

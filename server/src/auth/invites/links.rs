@@ -9,20 +9,20 @@ use crate::limits::input::MAX_TYPED_BYTES;
 
 /// Without i, l, o, 0 and 1, which are mistaken for each other.
 const CODE_ALPHABET: &[u8; 31] = b"abcdefghjkmnpqrstuvwxyz23456789";
-/// Codes and phrases that are tried for one invite. Even if half of all codes are taken, all of
-/// these are once in 65,536 invites.
+/// Random codes or phrases tried per invite. Even if half of all codes are taken, all candidates collide only once in
+/// 65,536 invites.
 const CANDIDATES: usize = 16;
 /// Input with fewer words is a code, as no phrase is shorter (`settings`).
 const MIN_PHRASE_WORDS: usize = 3;
 
-/// Codes to choose from.
+/// Generates random candidate codes.
 pub(super) fn codes(length: usize) -> Vec<String> {
     let letter = || char::from(CODE_ALPHABET[random::index(CODE_ALPHABET.len())]);
     let code = || (0..length).map(|_| letter()).collect();
     (0..CANDIDATES).map(|_| code()).collect()
 }
 
-/// Phrases to choose from: independent words joined by `-`.
+/// Generates random candidate phrases: independent words joined by `-`.
 pub(super) fn phrases(words: usize) -> Vec<String> {
     let list = mnemonic::word_list();
     let word = || list[random::index(list.len())];
@@ -48,7 +48,7 @@ pub(crate) fn typed(text: &str) -> Option<InviteLink> {
     })
 }
 
-/// Soft hyphens and other invisible characters.
+/// Returns whether a character is invisible, like a soft hyphen.
 const fn is_unseen(c: char) -> bool {
     matches!(
         c,

@@ -16,18 +16,18 @@ pub(super) const TYPE: &str = "worker_invite";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct InviteClaims {
     typ: String,
-    /// Its id.
+    /// The invite's id.
     pub jti: String,
     /// Issue time, in Unix seconds.
     #[serde(default)]
     pub iat: u64,
-    /// Until when it holds, in Unix seconds; `None` for anything that is no such number.
+    /// Expiry in Unix seconds; `None` if missing or not an unsigned integer.
     #[serde(default, deserialize_with = "lenient")]
     pub exp: Option<u64>,
     /// The label given at creation, up to 64 characters.
     #[serde(default)]
     pub label: Option<String>,
-    /// The key that assignments will be signed with, so that a worker notices another one.
+    /// Id of the key that will sign assignments, so that a worker detects a different one.
     #[serde(default)]
     pub kid: Option<String>,
     /// Maximum workers that may join; `None` if unlimited.
@@ -42,18 +42,16 @@ fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u
 /// The reason why an invite is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InviteError {
-    /// Not a token.
     Format,
-    /// Not signed with our secret.
     Signature,
-    /// Signed, but no invite.
+    /// Correctly signed, but the claims are not those of an invite.
     Payload,
-    /// It is an invite, and lets no newcomer in.
+    /// A genuine invite that no longer admits new workers.
     Closed(Closed),
 }
 
 impl InviteError {
-    /// The reason code that clients see.
+    /// Returns the reason code that clients see.
     pub(crate) const fn reason(self) -> &'static str {
         match self {
             Self::Format => "invalid_token_format",
@@ -87,7 +85,7 @@ impl InviteKey {
         }
     }
 
-    /// The token of an invite. `kid` is the id of our signing key.
+    /// Creates the signed token of an invite. `kid` is the id of the server's signing key.
     pub(super) fn token(&self, record: &InviteRecord, kid: &str) -> InviteToken {
         let claims = InviteClaims {
             typ: TYPE.into(),
@@ -108,10 +106,7 @@ impl InviteKey {
         format!("v1.{payload}.{}", BASE64URL.encode(signature))
     }
 
-    /// The claims of a token signed with this key or the previous one.
-    ///
-    /// # Errors
-    /// [`InviteError`]: the first check that fails.
+    /// Verifies a token with the current or the previous key, and returns its claims.
     pub(crate) fn read(&self, token: &str) -> Result<InviteClaims, InviteError> {
         let (payload, signature) = parts(token).ok_or(InviteError::Format)?;
         let signature = BASE64URL
@@ -134,7 +129,7 @@ fn mac_of(mac: &Hmac<Sha256>, payload: &str) -> Hmac<Sha256> {
     mac.clone().chain_update(payload)
 }
 
-/// Payload and signature of something that looks like a token.
+/// Splits a token into payload and signature, without verifying it.
 pub(super) fn parts(token: &str) -> Option<(&str, &str)> {
     if !INVITE_TOKEN_CHARS.contains(&token.len()) {
         return None;

@@ -4,33 +4,31 @@ use shared::qr;
 use shared::time::UnixMillis;
 use store::InviteToken;
 
-/// The worker page below the app's root, up to the token.
+/// Path and query of the worker page below the base URL; the token is appended.
 pub(crate) const WORKER_PAGE: &str = "/worker?invite=";
 
 /// A newly issued invite.
 #[derive(Debug, Clone)]
 pub(crate) struct Issued {
     pub token: InviteToken,
-    /// Its short code, if one was free.
+    /// The short code; `None` if all candidates were taken.
     pub code: Option<String>,
-    /// Its phrase, words joined by `-`, if one was free.
+    /// The phrase, words joined by `-`; `None` if all candidates were taken.
     pub phrase: Option<String>,
-    /// Until when it holds.
     pub expires_at: UnixMillis,
 }
 
 /// The URLs of one invite.
 #[derive(Clone)]
 pub(crate) struct InviteUrls {
-    /// The worker page with the token, of which no character needs to be encoded.
+    /// The worker page with the token, which needs no percent-encoding.
     pub full: String,
-    /// With the short code.
     pub short: Option<String>,
     pub phrase: Option<String>,
 }
 
 impl Issued {
-    /// Its URLs; `base` is the base URL as the recipient sees it.
+    /// Builds the invite's URLs. `base` is the base URL as the recipient sees it.
     pub(crate) fn urls(&self, base: &str) -> InviteUrls {
         let url = |path: &str, text: &str| format!("{base}{path}{text}");
         InviteUrls {
@@ -42,13 +40,13 @@ impl Issued {
 }
 
 impl InviteUrls {
-    /// The shortest URL, which gives the QR code with the largest modules.
+    /// Returns the shortest URL, which gives the QR code with the largest modules.
     pub(crate) fn shortest(&self) -> &str {
         let shortest = self.short.as_ref().or(self.phrase.as_ref());
         shortest.unwrap_or(&self.full)
     }
 
-    /// A QR code of the URL that is easiest to check by eye; `None` if it does not fit.
+    /// Returns a QR code of the URL that is easiest to check by eye, or `None` if it does not fit.
     pub(crate) fn qr_data_url(&self) -> Option<String> {
         let pictured = self.phrase.as_ref().or(self.short.as_ref());
         qr::data_url(pictured.unwrap_or(&self.full)).ok()

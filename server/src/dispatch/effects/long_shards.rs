@@ -85,7 +85,7 @@ impl EffectRunner {
         self.jobs.get(job)?.progress.done
     }
 
-    /// Charges each job for the most that its checkpoints have taken together.
+    /// Charges each job's quota for the peak total size of its checkpoints.
     fn count_checkpoints(&mut self, stored: &[ListedCheckpoint]) {
         let mut totals: BTreeMap<JobId, u64> = BTreeMap::new();
         for checkpoint in stored {

@@ -3,16 +3,16 @@
 use range_set_blaze::RangeSetBlaze;
 use shared::api::ShardMap;
 
-/// Up to so many shards each has a cell of its own.
+/// In jobs of up to this many shards, each shard has its own cell.
 const MAX_SINGLE: u64 = 10_000;
-/// More shards share so many cells at most.
+/// Maximum cells for larger jobs.
 const MAX_CELLS: u64 = 4_096;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Cell {
     done: u32,
     failed: u32,
-    /// Of those whose run time is known, together, in milliseconds.
+    /// Total run time of the `timed` shards, in milliseconds.
     run_ms: f32,
     timed: u32,
 }
@@ -20,7 +20,7 @@ struct Cell {
 #[derive(Debug)]
 pub(super) struct Cells {
     shards_per_cell: u64,
-    /// Up to the last one that has something: shards are begun in their order.
+    /// The cells up to the last non-empty one. Shards start in order, so the list grows gradually.
     cells: Vec<Cell>,
     /// The worker that completed each cell's shard; empty if shards share cells.
     workers: Vec<u16>,
@@ -43,7 +43,7 @@ impl Cells {
         cells
     }
 
-    /// All from `first` to `last` are completed.
+    /// Marks the shards from `first` to `last`, inclusive, as completed.
     fn fill(&mut self, first: u64, last: u64) {
         let mut from = first;
         while from <= last {

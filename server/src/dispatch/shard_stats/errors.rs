@@ -4,14 +4,14 @@ use shared::api::ShardError;
 use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
-/// Reasons that are told apart.
+/// Maximum distinct errors per job.
 const MAX_REASONS: usize = 50;
-/// Characters of a message that are kept.
+/// Messages are truncated to this length.
 const MAX_CHARS: usize = 300;
 
 #[derive(Debug, Default)]
 pub(super) struct Errors {
-    /// Each with what its messages have in common.
+    /// The errors, keyed by their message with numbers masked.
     reasons: Vec<(String, ShardError)>,
     others: u64,
 }
@@ -44,7 +44,7 @@ impl Errors {
         }
     }
 
-    /// The grouped errors, and the number of failures that did not fit.
+    /// Returns the grouped errors, and the number of failures that did not fit.
     pub(super) fn view(&self) -> (Vec<ShardError>, u64) {
         let errors = self.reasons.iter().map(|(_, error)| error.clone());
         (errors.collect(), self.others)
@@ -56,7 +56,7 @@ pub(crate) fn same_reason(one: &str, other: &str) -> bool {
     without_digits(one) == without_digits(other)
 }
 
-/// `no such city: 17` and `no such city: 4` are one reason.
+/// Masks numbers with `#`, so that `no such city: 17` and `no such city: 4` count as one error.
 fn without_digits(message: &str) -> String {
     let mut common = String::with_capacity(message.len());
     for character in message.chars() {

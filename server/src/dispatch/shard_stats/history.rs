@@ -7,7 +7,7 @@ use shared::time::UnixMillis;
 const MAX_POINTS: usize = 200;
 /// Time between the first points, in milliseconds.
 const FIRST_EVERY_MS: u64 = 250;
-/// Values that are followed.
+/// Maximum fields of the partial result that are sampled.
 const MAX_VALUES: usize = 8;
 
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl History {
     }
 
     pub(super) fn note(&mut self, now: UnixMillis, sample: Sample) {
-        // Fields may come later: a sum has none before its first shard.
+        // Fields can appear later: a sum has none before its first shard.
         for (name, _) in &sample.values {
             if !self.names.contains(name) && self.names.len() < MAX_VALUES {
                 self.names.push(name.clone());

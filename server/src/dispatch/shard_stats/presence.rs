@@ -9,16 +9,16 @@ const AWAY_MS: u64 = 30_000;
 /// The slot time of one device.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Presence {
-    /// Up to when it was counted.
+    /// The end of the slot time counted so far.
     until: Option<Millis>,
 }
 
 /// A batch of results from one device.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReportedResults {
-    /// Its slots.
+    /// The device's slot count.
     pub(super) slots: u64,
-    /// Their run time together, and that of the longest, in milliseconds.
+    /// Total run time of the batch, in milliseconds.
     pub(super) run_ms: u64,
     pub(super) longest_ms: u64,
 }
@@ -56,10 +56,10 @@ mod tests {
                 },
             )
         };
-        assert_eq!(add(10_000, 1_000, 1_000), 2_000, "one slot had nothing");
+        assert_eq!(add(10_000, 1_000, 1_000), 2_000, "one slot was idle");
         assert_eq!(add(12_000, 3_000, 1_500), 4_000);
         assert_eq!(add(12_000, 10, 10), 0, "in the same moment");
-        assert_eq!(add(100_000, 400, 200), 400, "it was away");
+        assert_eq!(add(100_000, 400, 200), 400, "a long gap is not counted");
         assert_eq!(add(150_000, 90_000, 45_000), 100_000, "a long shard");
     }
 }

@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use shared::api::Activity;
 use shared::time::Millis;
 
-/// A span in milliseconds, and how many are kept: five minutes.
+/// Length of one interval in milliseconds, and the number kept: five minutes in total.
 const SPAN_MS: u64 = 2_500;
 const SPANS: u64 = 120;
 
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct RecentActivity {
-    /// Spans in which something was completed, by their number since the clock's beginning.
+    /// Interval number and completed shards, for the intervals that had any.
     spans: VecDeque<(u64, u64)>,
 }
 

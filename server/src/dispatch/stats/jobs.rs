@@ -16,12 +16,11 @@ use store::{EndedJob, EndedJobs};
 use crate::dispatch::job_status;
 use crate::dispatch::running::Brief;
 
-/// Jobs that are listed.
 pub(crate) const MAX_LISTED: usize = 160;
 
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct JobStats {
-    /// The newest in front.
+    /// Recently finished jobs, newest first.
     ended: VecDeque<Ended>,
     done: u64,
     failed: u64,
@@ -33,7 +32,7 @@ pub(in crate::dispatch) struct JobStats {
 #[derive(Debug)]
 struct Ended {
     line: JobMetrics,
-    /// By the running time.
+    /// Start of the retention period, on the running-time clock.
     kept_from: UnixMillis,
 }
 
@@ -57,7 +56,7 @@ impl JobStats {
         }
     }
 
-    /// A job ended, of which `last_worker` brought the last result.
+    /// Records a finished job. `last_worker` returned its last result.
     pub(in crate::dispatch) fn ended(&mut self, job: EndedJob, last_worker: Option<WorkerId>) {
         *self.count_of(job.ending) += 1;
         if let Plan::Sharded(_) = job.plan {
@@ -70,12 +69,12 @@ impl JobStats {
         self.ended.truncate(MAX_LISTED);
     }
 
-    /// Whether a job is one of those that ended last.
+    /// Returns whether a job is in the list of recently finished ones.
     pub(in crate::dispatch) fn lists(&self, job: JobId) -> bool {
         self.ended.iter().any(|ended| ended.line.job_id == job)
     }
 
-    /// A job that had ended is not one of those any more.
+    /// Removes a finished job from the counts and the list.
     pub(in crate::dispatch) fn forget(
         &mut self,
         job: JobId,
@@ -91,7 +90,7 @@ impl JobStats {
         self.ended.retain(|ended| ended.line.job_id != job);
     }
 
-    /// Jobs that ended before `before`, by the running time, are listed no more.
+    /// Removes the jobs that ended before `before`, on the running-time clock, from the list.
     pub(in crate::dispatch) fn remove_ended_before(&mut self, before: UnixMillis) {
         self.ended.retain(|ended| ended.kept_from >= before);
     }
@@ -104,7 +103,7 @@ impl JobStats {
         }
     }
 
-    /// Metrics of running and finished jobs. `holder` returns the worker of a single run.
+    /// Gathers the metrics of running and finished jobs. `holder` returns the worker of a single run.
     pub(in crate::dispatch) fn report<'a>(
         &self,
         running: impl Iterator<Item = (JobId, Brief, JobProgress)>,
@@ -220,7 +219,7 @@ fn shards(plan: Plan, completed_shards: u64, failed_shards: u64) -> Option<Shard
     }
 }
 
-/// Something for a job that runs as a whole.
+/// Returns `Some` for a single run, and `None` for a sharded job.
 const fn whole(plan: Plan) -> Option<()> {
     match plan {
         Plan::Single => Some(()),

@@ -4,7 +4,7 @@ use shared::time::Millis;
 
 /// Time constant of the moving average, in milliseconds.
 const RATE_MEMORY_MS: f64 = 60_000.0;
-/// No average is taken over less, in milliseconds.
+/// Minimum averaging window, in milliseconds, so that an early burst gives a finite rate.
 const MIN_RATE_MS: f64 = 1_000.0;
 
 /// A rate over about the last minute: an exponential average of what was added, corrected for the

@@ -4,7 +4,7 @@ use scheduler::Contribution;
 use shared::api::{TaskBrief, WorkCounts, WorkerMetrics, WorkerTotals};
 use shared::plan::Plan;
 
-/// Work with its run time as exact as it is known.
+/// Work counters, with the run time in microseconds so that rounding errors do not add up.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Work {
     counts: WorkCounts,
@@ -21,7 +21,7 @@ impl Work {
             TaskBrief::RunJs { .. } => counts.completed_run_js_jobs += completed,
         }
         match plan {
-            // Whatever a single run says is its result.
+            // A single run never counts as failed: even an error is its result.
             Plan::Single => {}
             Plan::Sharded(_) => {
                 counts.completed_shards += completed;
@@ -44,7 +44,7 @@ impl Work {
         self.run_us as f64 / 1000.0 / runs as f64
     }
 
-    /// Of all these workers together.
+    /// Combines these counters with the connection and slot totals of `workers`.
     pub(super) fn totals(&self, workers: &[WorkerMetrics]) -> WorkerTotals {
         let counts = self.shown();
         let connected = || workers.iter().filter(|row| row.connected);

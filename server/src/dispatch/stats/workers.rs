@@ -21,7 +21,7 @@ use super::rate::Rate;
 use super::work::Work;
 use crate::dispatch::moment::Moment;
 
-/// Workers that are remembered, unless more are connected.
+/// Maximum workers tracked, unless more are connected.
 const MAX_WORKERS: usize = 4096;
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub(in crate::dispatch) struct WorkerStats {
 #[derive(Debug)]
 struct Worker {
     sockets: u32,
-    /// Of one without a socket.
+    /// Meaningful only while the worker is offline.
     last_seen: Millis,
     slots: u16,
     device: Arc<DeviceFacts>,
@@ -64,7 +64,7 @@ impl WorkerStats {
         }
     }
 
-    /// A worker opens a socket.
+    /// Records a new connection of a worker.
     pub(in crate::dispatch) fn connected(
         &mut self,
         worker: &WorkerId,
@@ -109,19 +109,18 @@ impl WorkerStats {
         }
     }
 
-    /// It lends another number of slots from here on.
     pub(in crate::dispatch) fn note_slots(&mut self, worker: &WorkerId, slots: u16) {
         if let Some(row) = self.workers.get_mut(worker) {
             row.slots = slots;
         }
     }
 
-    /// A worker's current or last slot count.
+    /// Returns a worker's current or last slot count.
     pub(in crate::dispatch) fn slots(&self, worker: &WorkerId) -> u16 {
         self.workers.get(worker).map_or(1, |row| row.slots)
     }
 
-    /// One of its sockets is gone.
+    /// Records that one of a worker's connections closed.
     pub(in crate::dispatch) fn disconnected(&mut self, worker: &WorkerId, at: Moment) {
         let Some(row) = self.workers.get_mut(worker) else {
             return;
@@ -142,7 +141,7 @@ impl WorkerStats {
         }
     }
 
-    /// Work of a worker was stored.
+    /// Counts a worker's stored results.
     pub(in crate::dispatch) fn contributed(
         &mut self,
         task: TaskBrief,
@@ -161,7 +160,7 @@ impl WorkerStats {
         }
     }
 
-    /// All workers, the largest contributors first. `last_seen` returns a session's last-seen time, and `standing` its
+    /// Lists all workers, the largest contributors first. The two closures look up a session's last-seen time and
     /// status.
     pub(in crate::dispatch) fn report(
         &self,
@@ -249,7 +248,7 @@ impl Worker {
     }
 }
 
-/// Processors that a device can lend: no more than it has GiB of memory, where that is known.
+/// Returns a device's CPU cores, capped at one per GiB of memory if that is known.
 fn resource_score(device: &DeviceFacts, slots: u16) -> f64 {
     let processors = device
         .hardware_concurrency

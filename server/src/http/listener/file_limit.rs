@@ -26,12 +26,12 @@ pub fn raise_file_limit() {
     }
 }
 
-/// Connections that may be open at the same time, at least 1.
+/// Returns the maximum number of concurrent connections, at least 1.
 pub(super) fn connections() -> usize {
     #[cfg(unix)]
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     #[cfg(windows)]
     let files = u64::MAX;
     let connections = files.saturating_sub(RESERVE).clamp(1, MAX_CONNECTIONS);
-    usize::try_from(connections).expect("it is at most 100,000")
+    usize::try_from(connections).expect("MAX_CONNECTIONS fits in usize")
 }

@@ -63,7 +63,7 @@ impl PendingRequests {
 pub(super) struct PendingRequest(PendingRequests);
 
 impl PendingRequest {
-    /// A guard that is never released, because the connection was upgraded.
+    /// Keeps the request pending forever, because the connection was upgraded.
     pub(super) fn handed_over(self) -> Self {
         self.0.0.open.fetch_add(1, Ordering::Relaxed);
         self
@@ -119,7 +119,7 @@ pub(super) struct ErrorRewriter<S> {
     rephrase: Arc<Rephrase>,
     /// The unsent part of the replacement for hyper's response.
     unsent: Option<Bytes>,
-    /// Time to read on for, once all is sent.
+    /// Deadline and bytes discarded so far, while draining input after the error response.
     dropping: Option<(Pin<Box<Sleep>>, usize)>,
 }
 
@@ -134,7 +134,7 @@ impl<S: AsyncWrite + Unpin> ErrorRewriter<S> {
         }
     }
 
-    /// Takes what hyper says by itself; nothing of it is sent.
+    /// Discards a response that hyper generated itself, and queues the replacement.
     fn replace(&mut self, head: &[u8]) {
         if self.unsent.is_none() {
             self.unsent = Some((self.rephrase)(head).into());
@@ -154,7 +154,7 @@ impl<S: AsyncWrite + Unpin> ErrorRewriter<S> {
 }
 
 impl<S: AsyncRead + Unpin> ErrorRewriter<S> {
-    /// Reads and drops until the sender ends or has sent enough.
+    /// Discards input until the peer closes, or the time or byte limit is reached.
     fn poll_drop_rest(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let (limit, dropped) = self
             .dropping

@@ -29,7 +29,7 @@ settings! {
     STOP_WITH_STDIN = "false", flag() => stops_with_input: bool;
 }
 
-/// An IPv6 address may stand in brackets, as in a URL.
+/// Parses `HOST`. An IPv6 address may be in brackets, as in a URL.
 fn host(text: &str) -> Option<String> {
     Some(text.trim_matches(['[', ']']).into())
 }

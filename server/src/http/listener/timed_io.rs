@@ -23,9 +23,9 @@ pub(super) struct TimedIo<S> {
 /// A write that is blocked on the peer.
 #[derive(Debug)]
 struct Stall {
-    /// Until when.
+    /// The deadline.
     limit: Pin<Box<Sleep>>,
-    /// Bytes that the peer has read since then.
+    /// Bytes that the peer has read since the stall began.
     taken_bytes: usize,
 }
 
@@ -96,7 +96,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimedIo<S> {
         self.socket.is_write_vectored()
     }
 
-    /// Asked for when all was written: nothing is waited for any more.
+    /// Ends any stall: callers flush only after all their data was written.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<()>> {
         self.stall = None;
         Pin::new(&mut self.socket).poll_flush(context)

@@ -11,7 +11,7 @@ use crate::net::hsts::Hsts;
 /// Offset and length of the status in a status line.
 const STATUS: std::ops::Range<usize> = 9..12;
 
-/// The replacement for hyper's response, keeping its status line and date.
+/// Builds the replacement for hyper's response, keeping its status and date.
 pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
     let status = hypers
         .get(STATUS)
@@ -38,12 +38,12 @@ pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
 }
 
 fn status_line(status: u16) -> String {
-    let status = StatusCode::from_u16(status).expect("it was made of a status");
+    let status = StatusCode::from_u16(status).expect("the number came from a StatusCode");
     let reason = status.canonical_reason().unwrap_or_default();
     format!("HTTP/1.1 {} {reason}\r\n", status.as_str())
 }
 
-/// The line with the date, if there is one.
+/// Returns the `date` header line, or nothing.
 fn date_line(head: &[u8]) -> Vec<u8> {
     let mut lines = head.split_inclusive(|byte| *byte == b'\n');
     let date = lines.find(|line| line.len() > 5 && line[..5].eq_ignore_ascii_case(b"date:"));

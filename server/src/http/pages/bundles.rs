@@ -12,7 +12,7 @@ pub(super) const EXTENSION: &str = "pack";
 const PYTHON: &str = "python.pack";
 const WASM: &str = "wasm.pack";
 
-/// The runtime bundles next to the pages.
+/// Finds the runtime bundles next to the pages.
 pub(super) fn runtimes(files: &Files) -> Runtimes {
     let find = |name| {
         let File { bytes, hash } = files.get(name)?;
@@ -28,12 +28,11 @@ pub(super) fn runtimes(files: &Files) -> Runtimes {
 }
 
 impl Pages {
-    /// The runtimes of other languages.
     pub(crate) const fn runtimes(&self) -> Runtimes {
         self.runtimes
     }
 
-    /// The runtime bundle with this hash.
+    /// Returns the runtime bundle with this hash.
     pub(crate) fn runtime(&self, hash: Digest32) -> Option<Bytes> {
         let Runtimes { python, wasm } = self.runtimes;
         let mut known = [(python, PYTHON), (wasm, WASM)].into_iter();

@@ -13,14 +13,14 @@ pub(super) fn of_pages(authority: &Authority) -> HeaderValue {
     with_trusted_types("worker", authority)
 }
 
-/// The same for a page that starts no worker.
+/// Policy of a page that starts no Web Worker, and so gets no Trusted Types policy.
 pub(super) fn of_plain_pages(authority: &Authority) -> HeaderValue {
     with_trusted_types("'none'", authority)
 }
 
-/// No text becomes markup or a script but by one of the `policies`. `authority` is named as
-/// socket origin too: some browsers do not count sockets as `'self'`. `base-uri` lets a page say
-/// its own base path and nothing else.
+/// Builds a policy under which strings become markup or scripts only through the named Trusted Types `policies`.
+/// `authority` is listed explicitly because some browsers do not count WebSockets as `'self'`. `base-uri` lets a page
+/// set only its own base path.
 fn with_trusted_types(policies: &str, authority: &Authority) -> HeaderValue {
     let sockets = match authority.as_str() {
         "" => String::new(),
@@ -32,11 +32,11 @@ fn with_trusted_types(policies: &str, authority: &Authority) -> HeaderValue {
          manifest-src 'self'; base-uri 'self'; form-action 'none'; \
          require-trusted-types-for 'script'; trusted-types {policies}; frame-ancestors 'none'"
     );
-    HeaderValue::from_str(&policy).expect("a host has no character that a header lacks")
+    HeaderValue::from_str(&policy).expect("an authority has only valid header characters")
 }
 
-/// Policy of the sandbox page: an opaque origin without network, in which only the page's own
-/// inline script and the workers that it makes of texts may run.
+/// Policy of the sandbox page: an opaque origin without network access, which may run only its own inline script and
+/// workers created from `data:` URLs.
 pub(super) fn of_sandbox(html: &str) -> HeaderValue {
     let hashes: String = inline_scripts(html)
         .map(|script| format!("'sha256-{}' ", BASE64.encode(Sha256::digest(script))))
@@ -46,10 +46,10 @@ pub(super) fn of_sandbox(html: &str) -> HeaderValue {
          worker-src data:; connect-src 'none'; base-uri 'none'; form-action 'none'; \
          frame-ancestors 'self'"
     );
-    HeaderValue::from_str(&policy).expect("base64 has no character that a header lacks")
+    HeaderValue::from_str(&policy).expect("base64 has only valid header characters")
 }
 
-/// Texts of the script elements, which are all inline there.
+/// Extracts the contents of the script elements; the sandbox page has only inline ones.
 fn inline_scripts(html: &str) -> impl Iterator<Item = &str> {
     html.split("<script").skip(1).filter_map(|rest| {
         let (_, text) = rest.split_once('>')?;

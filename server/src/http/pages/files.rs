@@ -15,7 +15,7 @@ use shared::ids::Digest32;
 #[derive(RustEmbed)]
 #[folder = "$CLUSTER_PAGES"]
 #[allow_missing = true]
-// Their compressed form is there as well.
+// These are embedded only in compressed form.
 #[exclude = "*.css"]
 #[exclude = "*.js"]
 #[exclude = "*.wasm"]
@@ -33,7 +33,7 @@ const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
     folder: Option<PathBuf>,
-    /// By name, with when the file was written, where it may change.
+    /// Cache by name. Files read from a directory are validated by their modification time.
     ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
 }
 
@@ -57,7 +57,7 @@ impl Files {
         Self { folder, ready }
     }
 
-    /// The reason why there are no pages, if so.
+    /// Returns an explanation if the pages are missing.
     pub(super) fn fault(&self) -> Option<String> {
         const PROOF: &str = "client.html";
         let (is_there, fault) = match &self.folder {
@@ -82,7 +82,7 @@ impl Files {
         self.adapted(name, |bytes| bytes)
     }
 
-    /// As [`Self::get`], of one that is always changed in the same way.
+    /// Like [`Self::get`], but transforms the file. The result is cached, so `adapt` must be the same for each name.
     pub(super) fn adapted(&self, name: &str, adapt: impl FnOnce(Bytes) -> Bytes) -> Option<File> {
         if !is_plain(name) {
             return None;
@@ -123,7 +123,8 @@ impl Files {
     }
 }
 
-/// Some file systems know a file by any spelling, and each would be kept.
+/// Returns whether a file name matches its directory entry exactly. A case-insensitive file system would otherwise let
+/// callers fill the cache with variants of one name.
 fn is_spelt_so(path: &Path) -> bool {
     let listed = path.parent().and_then(|folder| folder.read_dir().ok());
     let mut entries = listed.into_iter().flatten().flatten();

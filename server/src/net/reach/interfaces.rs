@@ -49,13 +49,13 @@ const CONTAINER_MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
 struct Interface {
     name: String,
     address: Ipv4Addr,
-    /// There is one other end, as in most tunnels.
+    /// A point-to-point link, as most tunnels are.
     has_peer: bool,
 }
 
 impl Interface {
-    /// Whether other devices of the network can reach it. `is_guest` says whether this system is a container or
-    /// lives in another one, of which it sees only an inner network.
+    /// Returns whether other devices on the network can reach this interface. `is_guest` means that this system is a
+    /// container or WSL, whose inner network is hidden from them.
     fn is_reachable(&self, is_guest: bool) -> bool {
         let name = self.name.to_ascii_lowercase();
         let is_virtual = self.has_peer || VIRTUAL.iter().any(|start| name.starts_with(start));
@@ -64,7 +64,7 @@ impl Interface {
     }
 }
 
-/// Networks that Docker, Podman and WSL put their guests in.
+/// Returns whether an address is in a range that Docker, Podman or WSL use for their guests.
 fn is_inner(address: Ipv4Addr) -> bool {
     match address.octets() {
         [172, second, ..] => (16..32).contains(&second),
@@ -73,8 +73,7 @@ fn is_inner(address: Ipv4Addr) -> bool {
     }
 }
 
-/// The addresses under which other devices of the network can probably reach this computer, the likeliest
-/// first.
+/// Returns the addresses at which other devices on the network can probably reach this computer, the likeliest first.
 pub(super) fn reachable() -> Vec<IpAddr> {
     let outward = outward_address();
     match interfaces() {
@@ -109,7 +108,7 @@ fn ranked(interfaces: &[Interface], outward: Option<Ipv4Addr>, is_guest: bool) -
     addresses.into_iter().map(IpAddr::V4).collect()
 }
 
-/// `None` where the system does not tell.
+/// Lists the active, non-loopback IPv4 interfaces; `None` if the system call fails.
 fn interfaces() -> Option<Vec<Interface>> {
     let found = if_addrs::get_if_addrs().ok()?.into_iter().filter_map(|it| {
         let IpAddr::V4(address) = it.ip() else {
@@ -131,7 +130,7 @@ fn is_guest() -> bool {
     is_wsl || CONTAINER_MARKS.iter().any(|mark| Path::new(mark).exists())
 }
 
-/// The local address of the default route. Nothing is sent: "connecting" a UDP socket only chooses a route.
+/// Returns the local address of the default route. Nothing is sent: "connecting" a UDP socket only chooses a route.
 fn outward_address() -> Option<Ipv4Addr> {
     const DOCUMENTATION: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;

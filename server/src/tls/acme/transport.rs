@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone)]
 pub(super) struct Transport {
     agent: Agent,
-    /// From the last error response that had the header.
+    /// The `Retry-After` of the last error response that had one.
     retry_after: Arc<Mutex<Duration>>,
 }
 
@@ -44,7 +44,7 @@ impl Transport {
         })
     }
 
-    /// The pause that the CA has asked for since the last call, or zero.
+    /// Returns the delay that the CA has asked for since the last call, or zero.
     pub(super) fn take_retry_after(&self) -> Duration {
         let mut asked = self
             .retry_after

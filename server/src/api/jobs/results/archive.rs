@@ -19,9 +19,9 @@ use zip::{CompressionMethod, ZipWriter};
 use super::source::{self, Entry, Source};
 use crate::http::problem::ApiError;
 
-/// Items of one archive, at most. Its index stays in memory until the end.
+/// Maximum items in one archive, whose ZIP index stays in memory until the end.
 const MAX_ITEMS: u64 = 200_000;
-/// Memory for that index, and what an entry takes beside its name.
+/// Memory limit of the ZIP index, and the size of an entry without its name.
 const MAX_INDEX_BYTES: usize = 128 << 20;
 const INDEX_ENTRY_BYTES: usize = 400;
 /// Input for one chunk of the response. A multiple of 3, so that base64 needs no padding between chunks.
@@ -101,7 +101,7 @@ impl Archive {
         }
     }
 
-    /// The next chunk of the response; `None` after the last.
+    /// Returns the next chunk of the response, or `None` after the last.
     pub(super) async fn chunk(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         while self.zip.is_some() {
             if self.steps.is_empty()
@@ -156,7 +156,7 @@ impl Archive {
         Ok(this)
     }
 
-    /// Writes about one chunk; without steps, the end of the archive.
+    /// Writes about one chunk. Finishes the archive if no steps are queued.
     fn advance(&mut self) -> io::Result<()> {
         if self.steps.is_empty() {
             self.zip.take().map(ZipWriter::finish).transpose()?;

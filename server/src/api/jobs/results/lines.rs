@@ -8,8 +8,8 @@ use shared::ids::ShardIndex;
 use shared::outputs;
 use shared::wire::ShardResult;
 
-/// Writes a result without a line break, a generator's as `value`. What job code returned is passed on as the text it
-/// came as, in which line breaks can only stand between tokens.
+/// Writes a result as JSON without a line break; a generator's result goes in `value`. The returned JSON is copied
+/// unparsed. Its line breaks can only occur between tokens, so they become spaces.
 pub(in crate::api::jobs) fn write(
     index: ShardIndex,
     seq: Option<u64>,
@@ -48,11 +48,11 @@ fn write_as(
                 None => write!(text, r#"{{"index":{index},"{field}":{json}"#),
                 Some(seq) => write!(text, r#"{{"index":{index},"seq":{seq},"{field}":{json}"#),
             };
-            written.expect("memory can be written");
+            written.expect("writing to a Vec cannot fail");
             let notes = result.details.as_ref().map(|details| &details.notes);
             if let Some(notes) = notes.filter(|notes| !notes.is_empty()) {
                 text.extend_from_slice(br#","notes":"#);
-                serde_json::to_writer(&mut *text, notes).expect("texts can be written");
+                serde_json::to_writer(&mut *text, notes).expect("strings serialise to JSON");
             }
             text.push(b'}');
             return;
@@ -67,7 +67,7 @@ fn write_as(
     write_line(&line, text);
 }
 
-/// Writes the line that says how a job ended.
+/// Writes the final line, with the job's outcome.
 pub(super) fn write_end(end: ResultsEnd, text: &mut Vec<u8>) {
     let line = ResultLine {
         end: Some(end),

@@ -146,7 +146,7 @@ impl Source {
         self.page.clear();
     }
 
-    /// The next entry, with a value that is stored as a JSON file read from it.
+    /// Returns the next entry. A value that is stored as a JSON file is read from that file.
     pub(super) async fn next(&mut self) -> Result<Option<Entry>, StoreError> {
         if self.page.is_empty() && self.next < self.range.end {
             let store = &self.export.app.store;
@@ -166,7 +166,7 @@ impl Source {
     }
 }
 
-/// Pairs the first results with their items, as many as are read at once.
+/// Pairs results with their items, dropping the results beyond one page of items.
 fn beside_items(
     mut results: Vec<(ShardIndex, ShardResult)>,
     items: Option<Arc<Items>>,

@@ -23,17 +23,17 @@ use store::StoreError;
 use super::source::{Entry, Source};
 use crate::http::problem::ApiError;
 
-/// Columns of a table at most; spreadsheets show no more.
+/// Spreadsheets show no more columns than this.
 const MAX_COLUMNS: usize = 16_384;
-/// Bytes of the name of one, which a cell has room for, and of all names.
+/// Size limits of one column name, which must fit a spreadsheet cell, and of all names together.
 const MAX_NAME_BYTES: usize = 32_767;
 const MAX_NAMES_BYTES: usize = 4 << 20;
-/// Cells of a page, empty ones included.
+/// Maximum cells per page, including empty ones.
 const PAGE_CELLS: usize = 4 << 20;
-/// A page ends at so many rows, or once its text has so many bytes.
+/// A page ends at this many rows, or this many bytes of text.
 const PAGE_ROWS: usize = 4096;
 const PAGE_BYTES: usize = 4 << 20;
-/// The column of items and of results that are no objects, and of what went wrong.
+/// Column names for items that are not objects, for results that are not objects, and for errors.
 const ITEM: &str = "item";
 const RESULT: &str = "result";
 const ERROR: &str = "error";
@@ -44,7 +44,6 @@ pub(super) struct Table {
     rows: Rows,
 }
 
-/// What stands in a row below a column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Cell<'t> {
     Empty,
@@ -55,7 +54,7 @@ pub(super) enum Cell<'t> {
 /// The rows of the table, a page at a time.
 struct Rows {
     source: Source,
-    /// The generator's result whose rows are being read, after its item.
+    /// The generator result being read: its item, its JSON and the position in it.
     generated: Option<(Option<Arc<str>>, String, RowCursor)>,
 }
 
@@ -68,7 +67,7 @@ struct Row {
 }
 
 impl Rows {
-    /// The next page, of so many rows at most; `None` after the last.
+    /// Returns the next page, limited to the given number of rows, or `None` after the last.
     async fn next(&mut self, most: usize) -> Result<Option<Page>, StoreError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         while rows.len() < most.min(PAGE_ROWS)
@@ -81,7 +80,7 @@ impl Rows {
             }
             rows.push(row);
         }
-        // The rows of one large result come without any other await.
+        // Reading the rows of one large result never awaits, and would block other tasks.
         tokio::task::yield_now().await;
         Ok((!rows.is_empty()).then_some(Page(rows)))
     }
@@ -111,7 +110,7 @@ impl Rows {
 }
 
 impl Table {
-    /// Finds out which columns there are.
+    /// Reads all results once to determine the columns.
     pub(super) async fn open(source: Source) -> Result<Self, ApiError> {
         let mut rows = Rows {
             source,
@@ -160,17 +159,16 @@ impl Table {
         })
     }
 
-    /// The next page; `None` after the last.
+    /// Returns the next page, or `None` after the last.
     pub(super) async fn next(&mut self) -> Result<Option<Page>, StoreError> {
         self.rows.next(PAGE_CELLS / self.columns.len().max(1)).await
     }
 
-    /// Starts again at the first row.
     fn rewind(&mut self) {
         self.rows.source.rewind();
     }
 
-    /// The cells of a page, row by row.
+    /// Returns the cells of a page, row by row.
     pub(super) fn cells<'p>(&self, page: &'p Page) -> impl Iterator<Item = Vec<Cell<'p>>> {
         page.0.iter().filter_map(|Row { item, outcome }| {
             let outcome = outcome.as_ref()?;
@@ -211,12 +209,12 @@ async fn blocking<T: Send + 'static>(
     done.unwrap_or(Err(ApiError::Internal))
 }
 
-/// Names in the order in which they came.
+/// Column names in order of first appearance.
 #[derive(Debug, Default)]
 struct Columns {
     names: Vec<String>,
     positions: HashMap<String, usize>,
-    /// Of all names, and of the longest.
+    /// Total length of all names.
     bytes: usize,
     longest: usize,
 }
@@ -243,7 +241,7 @@ impl Columns {
     }
 }
 
-/// The members of an object as they are written, in their order.
+/// The fields of a JSON object, unparsed and in their original order.
 struct Fields<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
 
 impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
@@ -268,7 +266,7 @@ impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
     }
 }
 
-/// A name that is copied only where it has escapes.
+/// A field name that is borrowed unless it contains escapes.
 #[derive(Deserialize)]
 struct Name<'t>(#[serde(borrow)] Cow<'t, str>);
 

@@ -7,18 +7,17 @@ use store::StoreError;
 
 use super::{Cell, Table};
 
-/// So that old versions of Excel read UTF-8.
+/// Old versions of Excel need this to recognise UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// How texts are written.
 #[derive(Debug, Clone, Copy)]
 pub(in super::super) struct CsvOptions {
     pub(in super::super) bom: bool,
-    /// Texts that a spreadsheet would calculate stay as they are.
+    /// Do not escape formula-like cells.
     pub(in super::super) raw_formulas: bool,
 }
 
-/// One client that reads a table.
+/// The state of one CSV download.
 pub(in super::super) struct Reader {
     table: Table,
     csv_options: CsvOptions,
@@ -34,7 +33,7 @@ impl Reader {
         }
     }
 
-    /// The next piece of the table; `None` after its end.
+    /// Returns the next chunk of CSV, or `None` after the last.
     pub(in super::super) async fn piece(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         let mut text = Vec::new();
         let is_first = !std::mem::replace(&mut self.is_begun, true);
@@ -77,7 +76,6 @@ fn write<T: AsRef<str>>(
 }
 
 impl CsvOptions {
-    /// A cell as text.
     fn cell<'c>(self, cell: &'c Cell<'_>) -> Cow<'c, str> {
         let json = match cell {
             Cell::Empty => return Cow::Borrowed(""),
@@ -94,7 +92,7 @@ impl CsvOptions {
         }
     }
 
-    /// The text with a `'` in front where a spreadsheet would take it for a formula.
+    /// Prefixes the text with `'` if a spreadsheet would evaluate it as a formula.
     fn guarded(self, text: &str) -> Cow<'_, str> {
         let is_formula = match text.as_bytes().first() {
             Some(b'=' | b'@' | b'\t' | b'\r') => true,
@@ -109,7 +107,7 @@ impl CsvOptions {
     }
 }
 
-/// `+49 (30) 1234-56`.
+/// Returns whether the text looks like `+49 (30) 1234-56`.
 fn is_telephone_number(text: &str) -> bool {
     let Some(rest) = text.strip_prefix('+') else {
         return false;

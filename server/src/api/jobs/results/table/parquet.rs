@@ -178,7 +178,7 @@ impl Writer {
         })
     }
 
-    /// The next row group, with the footer after the last one; then `None`.
+    /// Returns the next row group, with the footer after the last one, and then `None`.
     pub(in super::super) async fn chunk(mut self) -> Result<Option<(Bytes, Self)>, ApiError> {
         while !self.is_finished {
             let page = self.table.next().await?;
@@ -191,7 +191,7 @@ impl Writer {
         Ok(None)
     }
 
-    /// `None` ends the file.
+    /// Buffers a page of rows. `None` finishes the file.
     fn add(&mut self, page: Option<&Page>) -> Result<(), ApiError> {
         for cells in page.iter().flat_map(|page| self.table.cells(page)) {
             for (column, cell) in self.columns.iter_mut().zip(&cells) {

@@ -10,15 +10,15 @@ use tempfile::TempDir;
 use super::{Cell, Page, Table, blocking};
 use crate::http::problem::ApiError;
 
-/// What a sheet has room for, the header included.
+/// Row limit of an XLSX sheet, including the header.
 const MAX_ROWS: u64 = 1_048_576;
-/// Digits that spreadsheet programs keep of a number.
+/// Significant digits that spreadsheet programs keep.
 const MAX_DIGITS: usize = 15;
-/// Of a cell in the ZIP file beside its text: its place, and a number.
+/// Estimated size of a cell in the ZIP file, excluding its text.
 const PACKED_CELL_BYTES: u64 = 16;
 
-/// Writes the table, in `directory` and with temporary files there. The file is at its beginning, and gone from the
-/// folder.
+/// Writes the table as a workbook, using `directory` for temporary files. The returned file is rewound and already
+/// unlinked.
 pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<File, ApiError> {
     let mut sheet = blocking(move || Sheet::begin(table, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
@@ -33,9 +33,9 @@ struct Sheet {
     table: Table,
     directory: TempDir,
     workbook: Workbook,
-    /// Rows that are written.
+    /// Rows written so far, including the header.
     rows: u64,
-    /// What they will take once more in the end, at most about.
+    /// Rough upper bound of the additional disk space that the final ZIP file needs.
     packed_bytes: u64,
 }
 
@@ -67,7 +67,7 @@ impl Sheet {
                     MAX_ROWS - 1
                 )));
             }
-            let row = u32::try_from(self.rows).expect("a sheet has fewer rows");
+            let row = u32::try_from(self.rows).expect("MAX_ROWS fits in u32");
             for (column, cell) in (0..).zip(&cells) {
                 let written = match value(cell) {
                     Value::None => continue,
@@ -121,7 +121,7 @@ enum Value {
     Text(String),
 }
 
-/// The value of a cell. Long integers are usually ids, which a spreadsheet would show rounded, so they become text.
+/// Converts a cell. Long integers are usually ids, which a spreadsheet would show rounded, so they become text.
 fn value(cell: &Cell<'_>) -> Value {
     let json = match cell {
         Cell::Empty | Cell::Json("null") => return Value::None,
