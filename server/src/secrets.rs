@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_made_once_and_for_the_owner_alone() {
+    fn secrets_are_generated_once_with_private_permissions() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = dir.path().join("deep/data");
         let made = ServerSecrets::complete(&given(&[]), &data_dir).unwrap();
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_wins_over_what_is_kept() {
+    fn configured_secrets_override_stored_ones() {
         let dir = tempfile::tempdir().unwrap();
         let kept = complete(dir.path());
         let own = given(&[(&CLIENT_API_KEY.setting, "a key of my own choice")]);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_a_secret_is_refused() {
+    fn incomplete_secrets_file_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let file = DataDir(dir.path()).secrets();
         for (text, missing) in [
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_cannot_be_read_is_refused_and_left_alone() {
+    fn unreadable_secrets_file_is_an_error_and_not_replaced() {
         let dir = tempfile::tempdir().unwrap();
         let file = DataDir(dir.path()).secrets();
         std::fs::create_dir(&file).unwrap();
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_in_the_file_that_is_none_is_refused_with_the_files_name() {
+    fn invalid_stored_key_error_names_the_file() {
         let dir = tempfile::tempdir().unwrap();
         let file = DataDir(dir.path()).secrets();
         let good = complete(dir.path());
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_servers_at_once_one_makes_the_secrets() {
+    fn concurrent_servers_generate_secrets_only_once() {
         let dir = tempfile::tempdir().unwrap();
         let start = || {
             let data_dir = dir.path().to_owned();

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invite_is_for_as_many_as_wished_or_for_any_number() {
+    fn max_uses_is_optional() {
         for (uses, expected) in [
             (json!(null), None),
             (json!(1), Some(1)),
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn wishes_that_cannot_be_met_are_refused() {
+    fn invalid_invite_parameters_are_rejected() {
         for (body, text) in [
             (json!([]), "Body must be a JSON object."),
             (json!({"ttlSec": 0}), "ttlSec must be a positive integer."),

@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reference_leads_somewhere_and_every_operation_has_a_name_of_its_own() {
+    fn refs_resolve_and_operation_ids_are_unique() {
         let document = describe("/grid", &routes());
         let text = document.to_string();
         for reference in text.split("\"$ref\":\"#").skip(1) {

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn however_many_follow_one_looks_until_all_have_left() {
+    async fn subscribers_share_one_poller_until_the_last_leaves() {
         let (feeds, looks) = (Feeds::default(), Arc::default());
         let first = begin(&feeds, &looks, u64::MAX).await;
         let others: Vec<_> = (0..50).map(|_| feeds.join(subject()).unwrap()).collect();
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_last_news_are_told_and_then_nobody_looks() {
+    async fn final_update_is_sent_and_ends_the_feed() {
         let (feeds, looks) = (Feeds::default(), Arc::default());
         let mut update = begin(&feeds, &looks, 2).await;
         update.changed().await.unwrap();

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn who_missed_news_is_told_what_has_changed_since() {
+    fn lagging_subscriber_gets_all_changed_fields() {
         let first = Update::first(seen(json!({"a": 1, "b": 1})));
         let second = first.next(seen(json!({"a": 2, "b": 1}))).unwrap();
         let third = second.next(seen(json!({"a": 2, "b": 3}))).unwrap();
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_as_before_is_no_news() {
+    fn unchanged_snapshot_sends_no_event() {
         let first = Update::first(seen(json!({"a": 1})));
         assert!(first.next(seen(json!({"a": 1}))).is_none());
         let second = first.next(seen(json!({"a": 2}))).unwrap();
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_whole_is_whole_each_time_and_in_one_line() {
+    fn whole_snapshots_are_resent_on_one_line() {
         let first = Update::first(Snapshot::whole(&json!([1]), false));
         let second = first.next(Snapshot::whole(&json!([1]), false)).unwrap();
         let told = "event: snapshot\ndata: [1]\n\n";

@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_ban_and_its_end_the_one_holds_that_was_stored_last() {
+    fn last_committed_ban_or_unban_wins() {
         let worker: WorkerId = "worker-a".parse().unwrap();
         let profile = |serial| Profile {
             serial,
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_orders_the_one_goes_that_ends_first_and_none_before() {
+    fn excess_admin_actions_evict_the_earliest_expiry() {
         let mut known = Known::default();
         let end = |number: usize| UnixMillis(number as u64);
         for number in 0..MAX_ADMIN_ACTIONS {

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_holds_for_a_day_and_no_longer() {
+    fn session_token_expires_after_a_day() {
         let tokens = SessionTokens::new("secret", None);
         let token = tokens.issue(claims(), NOW);
         let day = SESSION_TOKEN_TTL_SEC * 1000;
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_of_another_secret_or_changed_ones_do_not_hold() {
+    fn foreign_or_tampered_tokens_are_rejected() {
         let tokens = SessionTokens::new("secret", None);
         let token = tokens.issue(claims(), NOW);
         assert_eq!(SessionTokens::new("other", None).check(&token, NOW), None);

@@ -56,7 +56,7 @@ fn every_default_is_accepted() {
 }
 
 #[test]
-fn a_server_has_a_name_of_one_line_or_none() {
+fn server_name_is_one_line_of_at_most_60_characters() {
     assert_eq!(config(&[("SERVER_NAME", " ")]).pages.server_name, "");
     let longest = "\u{e9}".repeat(60);
     let named = config(&[("SERVER_NAME", &longest)]);
@@ -68,7 +68,7 @@ fn a_server_has_a_name_of_one_line_or_none() {
 }
 
 #[test]
-fn numbers_are_taken_at_both_ends_of_their_range_and_refused_beyond() {
+fn integer_settings_accept_exactly_their_range() {
     for setting in settings() {
         let Kind::Int(min, max) = setting.kind else {
             continue;
@@ -103,7 +103,7 @@ fn numbers_are_taken_at_both_ends_of_their_range_and_refused_beyond() {
 }
 
 #[test]
-fn all_faults_are_reported_together() {
+fn all_setting_errors_are_reported_together() {
     let errors = errors(&[
         ("PORT", "70000"),
         ("WORKER_INVITE_REQUIRE_LATEST", "maybe"),
@@ -141,7 +141,7 @@ fn secrets_are_mandatory_in_production_and_never_shown() {
 }
 
 #[test]
-fn https_moves_the_default_port_and_only_its_own_variables_turn_it_on() {
+fn only_tls_settings_enable_https_and_port_443() {
     let no_file = Path::new(NO_FILE);
     let ports = |config: Config| (config.edge.port, config.tls.redirect_port(config.edge.port));
     let of_others = [("DOMAIN", "a.test"), ("ACME_EMAIL", "internal")];
@@ -157,7 +157,7 @@ fn https_moves_the_default_port_and_only_its_own_variables_turn_it_on() {
 }
 
 #[test]
-fn wrong_https_settings_are_named() {
+fn invalid_https_settings_are_reported() {
     let wrong_domains = [
         "https://a.test",
         "a.test:443",
@@ -190,7 +190,7 @@ fn wrong_https_settings_are_named() {
 }
 
 #[test]
-fn half_a_key_pair_is_refused() {
+fn half_a_key_pair_is_rejected() {
     let errors = errors(&[("JOB_SIGNING_PUBLIC_KEY_B64", "MIIB")]);
     assert_eq!(
         errors,
@@ -218,7 +218,7 @@ fn base_paths_are_normalised() {
 }
 
 #[test]
-fn base_paths_are_none_of_the_paths_that_are_always_at_the_root() {
+fn base_path_cannot_shadow_root_routes() {
     for taken in [
         "/health",
         "Healthz/",
@@ -237,7 +237,7 @@ fn base_paths_are_none_of_the_paths_that_are_always_at_the_root() {
 }
 
 #[test]
-fn production_is_meant_in_any_letter_case() {
+fn node_env_production_is_case_insensitive() {
     for text in ["production", "Production", "PRODUCTION"] {
         let errors = errors(&[("NODE_ENV", text)]);
         assert_eq!(errors.len(), 4, "{text}: {errors:?}");
@@ -246,7 +246,7 @@ fn production_is_meant_in_any_letter_case() {
 }
 
 #[test]
-fn what_a_header_cannot_carry_is_no_key() {
+fn bearer_keys_must_be_printable_ascii() {
     for name in ["CLIENT_API_KEY", "METRICS_TOKEN"] {
         for text in [
             "sch\u{fc}ssel-sch\u{fc}ssel",
@@ -266,7 +266,7 @@ fn what_a_header_cannot_carry_is_no_key() {
 }
 
 #[test]
-fn a_variable_that_is_no_text_is_named_and_not_passed_over() {
+fn non_utf8_environment_variable_is_an_error() {
     let outcome = |args: &[&str], wrong: &[&str]| {
         let args = ["cluster-server"].iter().chain(args).map(OsString::from);
         let lookup = |name: &str| {
@@ -291,7 +291,7 @@ fn a_variable_that_is_no_text_is_named_and_not_passed_over() {
 }
 
 #[test]
-fn caps_agree_with_the_limits_of_jobs() {
+fn body_and_frame_limits_follow_job_limits() {
     let small = config(&[]);
     assert_eq!(small.max_body_bytes(), 6 * 65_536 + 4096);
     assert_eq!(small.max_frame_bytes(), 1_048_576 + 65_536);
@@ -306,7 +306,7 @@ fn caps_agree_with_the_limits_of_jobs() {
 }
 
 #[test]
-fn results_are_never_too_small_for_the_smallest_envelope() {
+fn result_limit_is_raised_to_fit_smallest_envelope() {
     let effective = |bytes| {
         let config = config(&[("CUSTOM_JOB_MAX_RESULT_BYTES", bytes)]);
         config.jobs.max_result_bytes
@@ -318,7 +318,7 @@ fn results_are_never_too_small_for_the_smallest_envelope() {
 }
 
 #[test]
-fn slots_are_those_that_the_protocol_allows() {
+fn max_slots_is_clamped_to_protocol_limit() {
     let slots = |number| {
         config(&[("WORKER_MAX_CONCURRENT_JOBS", number)])
             .workers
@@ -329,7 +329,7 @@ fn slots_are_those_that_the_protocol_allows() {
 }
 
 #[test]
-fn proxies_are_none_one_or_those_of_a_list() {
+fn trust_proxy_accepts_zero_one_or_networks() {
     let trust = |text| config(&[("TRUST_PROXY", text)]).edge.trust_proxy;
     assert_eq!(trust("0"), ProxyTrust::Nobody);
     assert_eq!(trust("1"), ProxyTrust::OneHop);
@@ -364,7 +364,7 @@ fn default_timeout_is_clamped_unless_zero() {
 }
 
 #[test]
-fn arguments_come_before_the_environment_and_that_before_files() {
+fn precedence_is_arguments_then_environment_then_files() {
     let dir = tempfile::tempdir().unwrap();
     let default_file = dir.path().join(".env");
     let named_file = dir.path().join("named.env");
@@ -386,7 +386,7 @@ fn arguments_come_before_the_environment_and_that_before_files() {
 }
 
 #[test]
-fn of_equal_names_in_a_file_the_last_one_counts() {
+fn last_non_empty_duplicate_in_env_file_wins() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(".env");
     std::fs::write(&file, "PORT=1\r\nPORT=2\r\nHOST=a\r\nHOST=\r\n").unwrap();
@@ -395,7 +395,7 @@ fn of_equal_names_in_a_file_the_last_one_counts() {
 }
 
 #[test]
-fn values_are_understood_as_containers_shells_and_conda_pass_them() {
+fn quoted_values_and_conda_host_are_tolerated() {
     let host = |text| serve(&[], &[("HOST", text)], Path::new(NO_FILE)).edge.host;
     assert_eq!(host("[::]"), "::");
     assert_eq!(host("\"127.0.0.1\""), "127.0.0.1");
@@ -424,7 +424,7 @@ fn values_are_understood_as_containers_shells_and_conda_pass_them() {
 }
 
 #[test]
-fn an_env_file_that_cannot_be_read_is_named_without_its_content() {
+fn env_file_error_shows_path_but_not_content() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("bad.env");
     std::fs::write(&file, "CLIENT_API_KEY='hunter2\n").unwrap();
@@ -442,7 +442,7 @@ fn an_env_file_that_cannot_be_read_is_named_without_its_content() {
 }
 
 #[test]
-fn names_of_an_env_file_that_are_nearly_a_setting_are_told() {
+fn misspelt_names_in_env_file_are_reported() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(".env");
     let path = file.to_str().unwrap();
@@ -469,7 +469,7 @@ fn names_of_an_env_file_that_are_nearly_a_setting_are_told() {
 }
 
 #[test]
-fn a_log_level_is_a_level_or_a_filter_and_no_other_word() {
+fn log_level_must_be_a_level_or_filter() {
     for good in ["info", "OFF", "info,server=debug", "warn, hyper=off"] {
         assert_eq!(config(&[("LOG_LEVEL", good)]).log.filter, good);
     }
@@ -484,7 +484,7 @@ fn a_log_level_is_a_level_or_a_filter_and_no_other_word() {
 }
 
 #[test]
-fn a_default_env_file_that_cannot_be_read_is_not_passed_over() {
+fn unreadable_default_env_file_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(".env");
     let refusal = || {
@@ -522,7 +522,7 @@ fn help_names_every_setting_with_default_and_range() {
 
 /// With `WRITE_SETTINGS` set, the files are written instead.
 #[test]
-fn committed_files_are_what_the_table_says() {
+fn committed_files_match_the_settings_table() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for (name, text) in [
         (".env.example", env_example()),
@@ -540,7 +540,7 @@ fn committed_files_are_what_the_table_says() {
 }
 
 #[test]
-fn instruments_have_a_path_of_their_own() {
+fn metrics_path_cannot_shadow_other_routes() {
     let path_of = |text: &str| config(&[("METRICS_PATH", text)]).monitor.path;
     assert_eq!(path_of("/Ops/Numbers/"), "/ops/numbers");
     assert_eq!(path_of("numbers"), "/numbers");

@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_goes_on_after_its_end_continues_its_numbers() {
+    fn reopened_job_continues_its_sequence_numbers() {
         let mut log = EventLog::new(SETTINGS);
         let mut first = start(&mut log, 1);
         shards(&mut log, &mut first, 30, 1);
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_restart_no_number_is_given_twice() {
+    fn sequence_numbers_are_not_reused_after_restart() {
         let mut log = EventLog::new(SETTINGS);
         let mut resumed = EventNumbers {
             next_seq: first_seq_after_restart(7, 3),

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_does_not_take_frames_is_closed_as_too_slow() {
+    async fn full_queue_closes_connection_as_too_slow() {
         let (outbox, mut outgoing) = outbox();
         for _ in 0..=MAX_WAITING_FRAMES {
             outbox.send_encoded(vec![0]);
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_last_word_comes_after_the_frames_and_nothing_counts_after_it() {
+    async fn finish_flushes_frames_and_ignores_later_dismissal() {
         let (outbox, mut outgoing) = outbox();
         outbox.send_encoded(vec![1]);
         outbox.finish(ByeReason::Full);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_dismissal_counts_and_comes_before_frames() {
+    async fn first_dismissal_wins_and_overtakes_queued_frames() {
         let (outbox, mut outgoing) = outbox();
         outbox.send_encoded(vec![1]);
         outbox.dismiss(ByeReason::Replaced);

@@ -15,7 +15,7 @@ mod tests {
 
     /// The expected value is from `python3 -c 'import uuid; print(uuid.uuid5(uuid.UUID(job), "3"))'`.
     #[test]
-    fn a_name_can_be_computed_by_anybody() {
+    fn shard_name_is_a_standard_uuid_v5() {
         let job = "0b1e0000-0000-4000-8000-000000000000".parse().unwrap();
         let name = shard_name(job, ShardIndex(3));
         assert_eq!(name.to_string(), "d656529a-3b75-5a27-b08d-94d74d894eff");

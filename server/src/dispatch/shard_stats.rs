@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn results_belong_to_those_who_brought_them() {
+    fn results_are_attributed_to_their_workers() {
         let mut tally = tally(10);
         let results = [0, 1, 5].map(|shard| (ShardIndex(shard), returned(3)));
         add(&mut tally, &[by("a", 2), by("b", 1)], results);
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_jobs_nothing_is_remembered_and_of_ended_ones_the_last() {
+    fn number_of_jobs_with_statistics_is_bounded() {
         let plan = Plan::Sharded(Sharding::new(9, 1).unwrap());
         let of = |others| ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), others);
         assert!(of(MAX_RUNNING_JOBS - 1).is_some() && of(MAX_RUNNING_JOBS).is_none());
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thousand_million_shards_take_no_more_room_than_a_few_thousand() {
+    fn shard_map_stays_small_for_a_billion_shards() {
         let mut tally = tally(1_000_000_000);
         let last = [(ShardIndex(999_999_999), returned(0))];
         add(&mut tally, &[by("a", 1)], last);

@@ -228,7 +228,7 @@ mod tests {
     use crate::dispatch::outbox::outbox;
 
     #[tokio::test]
-    async fn who_sends_more_than_can_wait_waits_itself() {
+    async fn full_signer_queue_blocks_the_sender() {
         let (queue, mut waiting) = mpsc::channel(QUEUE);
         let signer = Signer { queue };
         let (outbox, _outgoing) = outbox();

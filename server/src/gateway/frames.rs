@@ -126,7 +126,7 @@ mod tests {
     use crate::gateway::frame_stream::{MAX_OPEN, Streams, framed};
 
     #[test]
-    fn frames_are_taken_once_they_are_whole_and_none_that_is_too_long() {
+    fn frames_are_reassembled_and_oversized_ones_rejected() {
         let sent = [framed(b"ab"), framed(b""), framed(b"c")].concat();
         let mut bytes = Vec::new();
         let mut taken = Vec::new();
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_is_known_as_long_as_its_answer_is_read_and_so_many_are() {
+    async fn streams_are_limited_and_close_with_their_response() {
         let streams = Streams::default();
         let opened: Vec<_> = (0..MAX_OPEN).map(|_| streams.open().unwrap()).collect();
         assert!(streams.open().is_none());

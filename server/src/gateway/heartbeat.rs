@@ -72,7 +72,7 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(12);
 
     #[test]
-    fn a_worker_that_answers_is_pinged_once_an_interval() {
+    fn responsive_worker_is_pinged_once_per_interval() {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         for _ in 0..3 {
             assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_heard_before_a_ping_is_no_answer_to_it() {
+    fn traffic_before_a_ping_is_not_a_pong() {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         heartbeat.hear();
         assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_some_devices_lack_is_said_to_be_their_doing() {
+    fn missing_browser_feature_gets_a_hint() {
         for (message, is_secure, hint) in [
             ("crypto.randomUUID is not a function", false, "plain http"),
             (
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_of_the_script_is_left_as_it_is() {
+    fn ordinary_script_error_gets_no_hint() {
         for message in [
             "crypto.randomUUID is not a function",
             "args.compute is not a function",

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn good_results_stay_as_they_are() {
+    fn valid_results_are_unchanged() {
         let deep = "[".repeat(MAX_RESULT_DEPTH) + &"]".repeat(MAX_RESULT_DEPTH);
         let brackets = format!("\"{}\\\"[\"", "[{".repeat(200));
         for value in [
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_results_become_errors_of_the_job() {
+    fn invalid_results_become_executor_failures() {
         let deep = "[".repeat(MAX_RESULT_DEPTH + 1) + &"]".repeat(MAX_RESULT_DEPTH + 1);
         let large = format!("\"{}\"", "x".repeat(1024));
         for (value, expected) in [
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn nesting_beyond_any_stack_is_refused_without_recursion() {
+    fn extreme_nesting_is_rejected_without_stack_overflow() {
         let mut row = returned(&"[".repeat(1_000_000));
         make_harmless(&mut row, 2_000_000);
         assert_eq!(row.result.status, ResultStatus::ExecutorFailed);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_off_takes_no_memory() {
+    fn truncation_frees_excess_capacity() {
         let mut row = returned("1");
         row.result.details = Some(Box::new(ResultDetails {
             logs: vec![String::new(); 1_000_000],

@@ -38,7 +38,7 @@ mod tests {
     use super::make_well_formed;
 
     #[test]
-    fn halves_of_characters_are_replaced_and_nothing_else() {
+    fn only_lone_surrogates_are_replaced() {
         for (json, well_formed) in [
             (r#""Hi \ud83d""#, r#""Hi \ufffd""#),
             (

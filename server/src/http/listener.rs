@@ -326,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_so_many_connections_unless_it_is_a_proxys_or_loopback() {
+    fn per_address_limit_exempts_proxies_and_loopback() {
         let trust = ProxyTrust::parse("10.0.0.0/8").expect("a network");
         let edge = Listener::new(
             Router::new(),

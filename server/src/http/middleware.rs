@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_and_one_trailing_slash_do_not_matter_but_in_names() {
+    fn paths_are_normalised_but_names_keep_their_case() {
         for (path, base, normal) in [
             ("/", "", "/"),
             ("/API/Jobs/", "", "/api/jobs"),
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_path_the_route_is_logged_and_the_job() {
+    fn logged_path_has_only_route_and_job_id() {
         let job = "0b1e6c2a-3f60-4d0c-9a53-8f6f2f1f0a11";
         let events = format!("/grid/api/jobs/{job}/events");
         for (route, path, shown) in [

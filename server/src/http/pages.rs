@@ -293,7 +293,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brotli_is_sent_to_who_takes_it() {
+    fn accept_encoding_selects_brotli() {
         for (list, accepted) in [
             ("br", true),
             ("gzip, deflate, br;q=0.9", true),

@@ -82,7 +82,7 @@ mod tests {
     };
 
     #[test]
-    fn a_socket_may_send_so_many_messages_in_each_window() {
+    fn message_limit_resets_each_window() {
         let window = Duration::from_secs(10);
         let mut pace = Pace::new(RateLimit { max: 2, window });
         let start = Instant::now();
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_an_end_to_messages_and_bytes_where_the_operator_sets_none() {
+    fn hard_limits_apply_without_a_configured_limit() {
         let start = Instant::now();
         for (bytes, messages) in [(0, MOST_MESSAGES.max), (1 << 20, 64)] {
             let mut pace = Pace::new(UNLIMITED);

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_uses_up_what_is_shared_leaves_others_what_is_their_own() {
+    async fn own_allowance_survives_exhausted_shared_budget() {
         let shared = SharedReadBudget::new(2 * DRAW_BYTES as usize);
         let [greedy, modest] = [(); 2].map(|()| ReadBudget::default());
         greedy.meter(OWN, &shared);
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_drawn_is_shared_again_when_its_connection_is_released_or_gone() {
+    async fn shared_budget_is_returned_on_release_or_drop() {
         let shared = SharedReadBudget::new(DRAW_BYTES as usize);
         let intakes = [(); 3].map(|()| ReadBudget::default());
         for intake in &intakes {
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn anything_may_be_read_of_a_connection_that_is_not_metered() {
+    async fn released_connection_has_no_read_limit() {
         let intake = ReadBudget::default();
         intake.meter(1, &SharedReadBudget::new(0));
         intake.release();

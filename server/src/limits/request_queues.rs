@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn requests_of_a_key_wait_for_its_own_and_not_for_slow_ones() {
+    async fn requests_queue_per_key_and_slow_ones_release_permits() {
         let (turns, began) = (RequestQueues::default(), Instant::now());
         let take = |key: &str| {
             turns.take(Claim {

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn few_sockets_of_an_address_wait_and_many_may_have_joined() {
+    fn per_address_limits_differ_before_and_after_hello() {
         let socket_limits = SocketLimits::new(2);
         let one = caller("2001:db8::1");
         let waiting = [
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_finds_no_seat_gets_the_next_one() {
+    async fn connection_waits_briefly_for_a_free_permit() {
         let socket_limits = SocketLimits::new(1);
         let one = caller("192.0.2.1");
         let first = enter(&socket_limits, one).unwrap();
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_may_join_without_end_but_waits_like_all() {
+    fn loopback_is_limited_only_before_hello() {
         let socket_limits = SocketLimits::new(1);
         let local = enter(&socket_limits, caller("127.0.0.1")).unwrap();
         assert!(!socket_limits.has_capacity(caller("127.0.0.1")));
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn all_who_wait_are_bounded() {
+    fn total_connections_before_hello_are_limited() {
         let socket_limits = SocketLimits::new(usize::MAX);
         let held: Vec<_> = (0..MAX_GREETING)
             .map(|_| enter(&socket_limits, caller("192.0.2.1")).unwrap())
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_leave_most_places_to_others() {
+    fn one_subnet_cannot_take_all_permits() {
         let socket_limits = SocketLimits::new(1);
         let near = |number: usize| caller(&format!("2001:db8:1:{number:x}::1"));
         let held: Vec<_> = (0..MAX_GREETING_NEARBY)

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_streams_are_open_at_the_same_time_and_no_more() {
+    fn concurrent_streams_are_limited() {
         let streams = Streams::default();
         let mut open: Vec<_> = (0..MAX_STREAMS)
             .map(|_| streams.open(&Claim::default()).unwrap())

@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_may_do_so_much_and_no_more_until_its_window_ends() {
+    fn address_is_limited_until_its_window_ends() {
         let (windows, start) = (windows(2), Instant::now());
         let at = |sec| start + Duration::from_secs(sec);
         let standing = |remaining, sec| RateLimitState {
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reserved_is_taken_until_it_is_given_back() {
+    fn reservation_counts_until_given_back() {
         let (windows, start) = (windows(2), Instant::now());
         let reserve = |sec| windows.reserve(block(1), start + Duration::from_secs(sec));
         let (first, second) = (reserve(0).unwrap(), reserve(1).unwrap());
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_remembered_of_who_gave_all_back() {
+    fn window_is_removed_when_its_count_returns_to_zero() {
         let (windows, now) = (windows(1), Instant::now());
         windows.give_back(windows.reserve(block(1), now).unwrap());
         assert!(windows.lock().windows.is_empty());
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn who_fills_the_table_uses_up_what_its_own_neighbours_may_do() {
+    fn full_table_limits_new_addresses_by_subnet() {
         let now = Instant::now();
         let windows = filled(2, now);
         let last = of_one_site(MAX_BLOCKS - 1);
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_to_a_full_table_is_untouched_by_who_filled_it() {
+    fn full_table_rarely_limits_other_subnets() {
         let now = Instant::now();
         let windows = filled(2, now);
         let last = of_one_site(MAX_BLOCKS - 1);
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reserved_of_a_shared_window_is_given_back_to_it() {
+    fn reservation_returns_to_its_subnet_window() {
         let now = Instant::now();
         let windows = filled(2, now);
         let last = of_one_site(MAX_BLOCKS - 1);

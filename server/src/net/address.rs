@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_near_does_not_come_over_the_internet() {
+    fn private_and_local_addresses_are_not_public() {
         let is_public = |text: &str| is_public(AddressBlock::of(text.parse().unwrap()).network());
         for near in [
             "127.0.0.1",
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_is_an_ipv4_address_or_all_of_a_customer_of_ipv6() {
+    fn network_is_an_ipv4_address_or_ipv6_slash_48() {
         let network = |text: &str| AddressBlock::of(text.parse().unwrap()).network();
         assert_eq!(network("192.0.2.1"), network("::ffff:192.0.2.1"));
         assert_ne!(network("192.0.2.1"), network("192.0.2.2"));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_are_an_ipv4_network_of_24_bits_or_an_ipv6_network_of_48() {
+    fn subnet_is_ipv4_slash_24_or_ipv6_slash_48() {
         let around = |text: &str| AddressBlock::of(text.parse().unwrap()).neighbourhood();
         assert_eq!(around("192.0.2.1"), around("192.0.2.255"));
         assert_ne!(around("192.0.2.1"), around("192.0.3.1"));

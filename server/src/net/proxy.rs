@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_nobody_one_hop_or_networks() {
+    fn proxy_trust_parses_zero_one_or_networks() {
         assert_eq!(ProxyTrust::parse("0"), Some(ProxyTrust::Nobody));
         assert_eq!(ProxyTrust::parse("1"), Some(ProxyTrust::OneHop));
         let networks = ProxyTrust::parse("10.0.0.0/8, fd00::/8 192.0.2.7").unwrap();
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn of_one_hop_only_what_it_added_itself_is_believed() {
+    fn one_hop_trusts_only_the_last_forwarded_address() {
         let of = |lines: &[&str]| client("1", "127.0.0.1", lines);
         assert_eq!(of(&["192.0.2.1"]), "192.0.2.1");
         assert_eq!(of(&["127.0.0.1, 192.0.2.1"]), "192.0.2.1");
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn of_networks_the_first_address_outside_is_the_client() {
+    fn client_is_the_nearest_hop_outside_trusted_networks() {
         let trust = "10.0.0.0/8,127.0.0.1";
         let of = |peer: &str, lines: &[&str]| client(trust, peer, lines);
         assert_eq!(
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn scheme_and_host_are_believed_of_trusted_proxies_only() {
+    fn forwarded_scheme_and_host_need_a_trusted_proxy() {
         let headers = headers(&[
             ("host", "inner:8080"),
             ("x-forwarded-host", "Outer.example, other"),
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_base_path_that_a_trusted_proxy_has_taken_off_is_put_back() {
+    fn base_path_stripped_by_trusted_proxy_is_restored() {
         let path = |trust: &str, prefix: &str, path: &str| {
             let request = Request::builder()
                 .uri(path)
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_could_break_out_of_a_url_is_not_taken() {
+    fn host_with_unsafe_characters_is_ignored() {
         let headers = headers(&[("host", "evil\"; x='")]);
         let caller = Caller::of(address("192.0.2.1"), &headers, &ProxyTrust::Nobody);
         assert_eq!(Authority::of(&headers, caller).as_str(), "");
@@ -386,14 +386,14 @@ mod tests {
     }
 
     #[test]
-    fn a_host_longer_than_any_name_is_none() {
+    fn overlong_host_is_ignored() {
         let headers = headers(&[("host", &"a".repeat(60_000))]);
         let caller = Caller::of(address("192.0.2.1"), &headers, &ProxyTrust::Nobody);
         assert_eq!(Authority::of(&headers, caller).as_str(), "");
     }
 
     #[test]
-    fn the_default_port_may_be_named_or_not() {
+    fn authority_comparison_ignores_default_port() {
         let is = |host: &str, scheme: &str, origin: &str| {
             let headers = headers(&[("host", host)]);
             let caller = Caller::of(address("192.0.2.1"), &headers, &ProxyTrust::Nobody);

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_mean_the_computer_itself_are_known() {
+    fn loopback_host_names_are_recognised() {
         for (host, is_here) in [
             ("localhost", true),
             ("LocalHost:8080", true),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_from_this_computer_learns_where_others_reach_it() {
+    fn local_caller_gets_network_addresses() {
         let network = in_network(address("0.0.0.0:80"));
         for host in ["127.0.0.1:80", "localhost"] {
             assert_eq!(beyond("0.0.0.0:80", host, "127.0.0.1"), network);
@@ -130,13 +130,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_others_can_use_is_left_alone() {
+    fn reachable_host_name_needs_no_network_addresses() {
         assert_eq!(beyond("10.1.2.3:80", "10.1.2.3:80", "127.0.0.1"), []);
         assert_eq!(beyond("10.1.2.3:80", "grid.example", "127.0.0.1"), []);
     }
 
     #[test]
-    fn nothing_is_known_of_a_listener_or_a_forwarder_on_loopback() {
+    fn loopback_listener_or_forwarded_caller_gets_no_addresses() {
         assert_eq!(beyond("127.0.0.1:80", "localhost", "127.0.0.1"), []);
         // A container's host forwards requests from its own loopback address.
         assert_eq!(beyond("10.1.2.3:80", "localhost:80", "10.1.2.1"), []);
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_was_chosen_is_kept_and_any_other_is_made_one_that_can_be_reached() {
+    fn only_wildcard_listener_addresses_are_replaced() {
         let chosen: SocketAddr = "10.1.2.3:80".parse().unwrap();
         assert_eq!((local(chosen), in_network(chosen)), (chosen, vec![chosen]));
         for any in ["0.0.0.0:80", "[::]:80"] {

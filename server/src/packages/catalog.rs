@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_package_comes_with_what_it_needs_and_what_is_missing_is_named() {
+    fn dependencies_are_resolved_and_missing_ones_named() {
         assert_eq!(resolve(&["pandas"], vec![]).unwrap(), "numpy pandas");
         assert_eq!(resolve(&["numpy_module"], vec![]).unwrap(), "numpy");
         let refusal = resolve(&["broken"], vec![]).unwrap_err();
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn pins_and_extras_are_honoured_or_refused() {
+    fn version_pins_are_checked_and_extras_rejected() {
         let asked = ["NumPy >=1.9, <2", "colorama; os_name == 'nt'"];
         assert_eq!(resolve(&asked, vec![]).unwrap(), "numpy");
         for (asked, words) in [

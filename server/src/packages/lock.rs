@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_for_another_abi_is_refused_and_urls_in_it_are_ignored() {
+    fn lock_rejects_other_abi_and_ignores_urls() {
         let other = parse(r#"{"info":{"abi_version":"2025_0"},"packages":{}}"#);
         assert_eq!(other.unwrap_err(), "it is for the ABI 2025_0");
         let url = r#"{"packages":{"a":{"version":"1","sha256":"","file_name":"https://example.test/a.whl"}}}"#;

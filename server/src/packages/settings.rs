@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_url_is_that_of_the_version_that_devices_run() {
+    fn default_url_matches_the_pyodide_version() {
         let package = include_str!("../../../worker-wasm/languages/python/package.json");
         let package: serde_json::Value = serde_json::from_str(package).unwrap();
         let version = package["dependencies"]["pyodide"].as_str().unwrap();

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn wheels_for_any_platform_and_for_that_of_workers_fit() {
+    fn pure_python_and_pyodide_wheels_are_compatible() {
         for tag in [
             "py3-none-any",
             "py310-none-any",
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wheel_with_endless_names_or_needs_is_refused() {
+    fn oversized_wheel_metadata_is_rejected() {
         use std::io::Write;
         let read = |name_bytes, needs| {
             let needs = "Requires-Dist: b\n".repeat(needs);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn the_metadata_of_a_vendored_package_is_not_the_wheels() {
+    fn vendored_package_metadata_is_ignored() {
         use std::io::Write;
         let mut zip = zip::ZipWriter::new(tempfile::tempfile().unwrap());
         for (path, text) in [
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_wheel_needs_is_read_without_extras() {
+    fn wheel_dependencies_exclude_extras() {
         let metadata = "Metadata-Version: 2.1\nName: Zope.Interface_x\nVersion: 1.2\n\
                         Requires-Dist: Some_Thing>=2,<3\nRequires-Dist: other [a] ; python_version > '3.8'\n\
                         Requires-Dist: old ; python_version < '3.8'\n\

@@ -113,14 +113,14 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_pair_signs_what_its_public_half_verifies() {
+    fn generated_key_pair_loads_and_verifies() {
         let (private, public) = generate_pair();
         let key = SigningKey::from_base64(&private, &public).unwrap();
         assert_eq!(key.public().to_spki_b64(), public);
     }
 
     #[test]
-    fn keys_that_do_not_match_or_cannot_be_read_are_refused() {
+    fn mismatched_or_malformed_keys_are_rejected() {
         let (private, public) = generate_pair();
         let (_, other) = generate_pair();
         let refusal = |private: &str, public: &str| {

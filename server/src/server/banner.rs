@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everything_that_a_person_needs_is_told() {
+    fn banner_shows_urls_api_key_and_invite() {
         let secrets = Secrets {
             client_api_key: "000102030405060708090a0b0c0d0e0f".into(),
             worker_invite_secret: "kept to itself".into(),

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn libraries_say_nothing_below_info() {
+    fn library_logs_are_capped_at_info() {
         let ceiling = ceiling();
         for ours in ["server::app", "cluster_server", "scheduler", "shared::job"] {
             assert!(ceiling.would_enable(ours, &Level::TRACE), "{ours}");

@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variants_have_names_without_what_they_hold() {
+    fn variant_labels_omit_the_payload() {
         let secret = ByeReason::Unauthorized("stale_token".into());
         assert_eq!(name_of(&secret), "unauthorized");
         assert_eq!(name_of(&RefusalReason::NotInTree), "not_in_tree");
@@ -310,7 +310,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn this_process_has_some_memory() {
+    fn resident_memory_is_reported() {
         assert!(resident_bytes().unwrap() > 100_000);
     }
 }

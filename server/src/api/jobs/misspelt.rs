@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_that_is_nearly_one_is_told_and_others_are_not() {
+    fn only_misspelt_fields_get_a_note() {
         let note = |body| note(&body).unwrap_or_default();
         assert_eq!(
             note(json!({"code": "1", "execution_model": "sharded"})),

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_described_is_shown_as_text() {
+    fn page_renders_schemas_and_escapes_html() {
         let document = json!({
             "paths": {"/api/<x>": {"get": {
                 "summary": "A & B", "operationId": "get", "tags": ["jobs"], "parameters": [

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_have_their_length_and_only_letters_that_are_not_mistaken() {
+    fn codes_have_requested_length_and_unambiguous_alphabet() {
         for length in [4, 7, 16] {
             let codes = codes(length);
             assert_eq!(codes.len(), CANDIDATES);
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn phrases_are_words_of_the_list() {
+    fn phrases_use_the_word_list() {
         for words in [3, 8] {
             for phrase in phrases(words) {
                 let parts: Vec<_> = phrase.split('-').collect();
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_chats_and_people_put_around_a_link_does_not_matter() {
+    fn typed_links_ignore_case_separators_and_punctuation() {
         let phrase = InviteLink::Phrase("lamp-river-zoo".into());
         for typed in [
             "lamp-river-zoo",

@@ -62,7 +62,7 @@ fn signed(invites: &Invites, claims: &serde_json::Value) -> String {
 }
 
 #[tokio::test]
-async fn an_invite_holds_until_its_time_is_over() {
+async fn invite_is_valid_until_it_expires() {
     let Fixture { dir: _dir, invites } = fixture(true).await;
     let token = issue(&invites).await;
     let claims = invites.check(&token, NOW).unwrap();
@@ -76,7 +76,7 @@ async fn an_invite_holds_until_its_time_is_over() {
 }
 
 #[tokio::test]
-async fn only_the_newest_invite_holds_if_that_is_required() {
+async fn require_latest_rejects_older_invites() {
     let Fixture { dir: _dir, invites } = fixture(true).await;
     let first = issue(&invites).await;
     let second = issue(&invites).await;
@@ -93,7 +93,7 @@ async fn only_the_newest_invite_holds_if_that_is_required() {
 }
 
 #[tokio::test]
-async fn the_newest_invite_is_known_after_a_restart() {
+async fn newest_invite_survives_restart() {
     let Fixture { dir, invites } = fixture(true).await;
     let claims = serde_json::json!({"typ": TYPE, "jti": "foreign", "iat": 1, "exp": NOW.0});
     assert_eq!(
@@ -136,7 +136,7 @@ async fn links_lead_to_their_invite_until_it_expires() {
 }
 
 #[tokio::test]
-async fn bad_tokens_are_refused_with_their_reason() {
+async fn invalid_tokens_are_rejected_with_a_reason() {
     let Fixture { dir: _dir, invites } = fixture(true).await;
     let good = issue(&invites).await;
     let (payload, signature) = parts(&good).unwrap();

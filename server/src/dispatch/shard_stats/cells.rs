@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_completed_before_fills_its_cells() {
+    fn previously_completed_shards_fill_their_cells() {
         let completed = RangeSetBlaze::from_iter([0..=4_999_999, 9_999_999..=9_999_999]);
         let map = Cells::new(10_000_000, &completed).view();
         assert_eq!(map.shards_per_cell, 2_442);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_end_where_there_is_nothing_more() {
+    fn trailing_zero_cells_are_omitted() {
         let mut cells = Cells::new(100, &RangeSetBlaze::new());
         cells.add(1, 10, true, 1);
         cells.add(3, 7, false, 2);

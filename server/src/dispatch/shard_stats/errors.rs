@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_that_differ_in_their_numbers_are_one_reason() {
+    fn errors_differing_only_in_numbers_are_grouped() {
         let mut errors = Errors::default();
         let worker = "a".parse().unwrap();
         for (shard, message) in [(9, "no city 17"), (4, "no city 3"), (5, "no luck")] {

@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_job_has_no_more_points_than_a_short_one() {
+    fn long_history_is_downsampled() {
         let mut history = History::since(UnixMillis(0));
         for ms in (0..3_600_000).step_by(100) {
             let now = UnixMillis(ms);

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_device_is_there_from_its_first_shard_on_but_for_long_pauses() {
+    fn slot_time_excludes_long_gaps() {
         let mut presence = Presence::default();
         let mut add = |at, run_ms, longest_ms| {
             let slots = 2;

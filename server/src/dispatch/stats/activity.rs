@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_without_work_are_there_and_old_ones_are_not() {
+    fn activity_keeps_idle_intervals_and_drops_old_ones() {
         let mut activity = RecentActivity::default();
         activity.add(9, Millis(0));
         activity.add(1, Millis(10 * SPAN_MS));

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_are_listed_whether_they_run_or_have_ended() {
+    fn newest_running_and_finished_jobs_are_listed() {
         let mut stats = JobStats::default();
         let all = 3 * MAX_LISTED as u64;
         for number in (0..all).filter(|number| number % 2 == 0) {
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_runs_as_a_whole_names_its_worker_to_the_end() {
+    fn single_run_keeps_its_worker_id_after_finishing() {
         let mut stats = JobStats::default();
         let worker: WorkerId = "worker-1".parse().unwrap();
         let running = [(job(1), brief(Plan::Single, 1), progress(1, 0, 1))];
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_job_whose_worker_left_for_good_is_queued_again() {
+    fn single_run_is_queued_again_without_workers() {
         let stats = JobStats::default();
         let left = JobProgress {
             started: true,

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_is_right_from_the_start_and_fades() {
+    fn rate_is_accurate_early_and_decays() {
         let mut rate = Rate::starting(Millis(0));
         for second in 1..=10 {
             rate.add(100, Millis(second * 1000));

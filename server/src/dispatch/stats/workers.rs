@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hard_working_come_first() {
+    fn largest_contributors_are_listed_first() {
         let mut stats = WorkerStats::default();
         for number in 1..=3 {
             connect(&mut stats, number, 0);
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_first_is_forgotten_first_and_nobody_who_is_connected() {
+    fn only_offline_workers_are_evicted_oldest_first() {
         let mut stats = WorkerStats::with_room_for(2);
         for number in 1..=3 {
             connect(&mut stats, number, number);
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_forgotten_worker_did_stays_in_the_totals() {
+    fn totals_include_evicted_workers() {
         let mut stats = WorkerStats::with_room_for(0);
         connect(&mut stats, 1, 0);
         stats.contributed(RUN, sharded(), &did(1, 2, 0), at(1));
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_is_offline_once_its_last_socket_is_gone_and_comes_back_as_itself() {
+    fn worker_goes_offline_with_last_socket_and_keeps_history() {
         let mut stats = WorkerStats::default();
         connect(&mut stats, 1, 0);
         connect(&mut stats, 1, 5);
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_lends_no_more_processors_than_its_memory_feeds() {
+    fn resource_score_caps_cores_by_memory() {
         let device = |processors, memory| DeviceFacts {
             hardware_concurrency: processors,
             device_memory_gb: memory,

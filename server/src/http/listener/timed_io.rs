@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_takes_nothing_is_given_up() {
+    async fn write_times_out_if_peer_never_reads() {
         let (mut ours, _theirs) = pair();
         let start = Instant::now();
         let written = ours.write_all(&[0; 2 * BUFFER]).await;
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_takes_a_trickle_is_given_up() {
+    async fn write_times_out_if_peer_reads_too_slowly() {
         let (mut ours, mut theirs) = pair();
         let trickle = tokio::spawn(async move {
             while theirs.read_u8().await.is_ok() {
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_peer_gets_all_and_a_pause_between_messages_is_no_stall() {
+    async fn slow_reader_and_idle_gaps_do_not_time_out() {
         let (mut ours, mut theirs) = pair();
         let reader = tokio::spawn(async move {
             let (mut total, mut buffer) = (0, [0; BUFFER]);

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_and_date_stay_and_the_rest_is_ours() {
+    fn rewritten_error_keeps_status_and_date() {
         for (status, text) in [
             ("400 Bad Request", "This is not a valid HTTP/1.1 request."),
             ("414 URI Too Long", "The path of the request is too long."),

@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_stay_inside_the_folder() {
+    fn path_traversal_is_rejected() {
         for good in ["worker-1a2b.js", "snippets/a_b/inline0.js"] {
             assert!(is_plain(good), "{good}");
         }
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_without_pages_is_told() {
+    fn directory_without_pages_is_reported() {
         let folder = tempfile::tempdir().unwrap();
         let pages = Files::new(Some(folder.path().into()));
         assert!(pages.fault().unwrap().contains("contains no pages"));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn all_who_ask_for_a_file_share_its_bytes_until_it_is_written_anew() {
+    fn file_is_cached_until_modified() {
         let folder = tempfile::tempdir().unwrap();
         let (files, path) = (
             Files::new(Some(folder.path().into())),

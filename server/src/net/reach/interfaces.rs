@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn no_phone_is_sent_into_a_tunnel_or_to_a_guest_of_this_computer() {
+    fn tunnel_and_virtual_interfaces_are_excluded() {
         for virtual_one in [
             ("tun0", "10.8.0.2"),
             ("wg0", "10.0.0.2"),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_to_the_internet_comes_before_others() {
+    fn default_route_address_comes_first() {
         let all = [
             ("br0", "10.1.0.5"),
             ("enp2s0", "192.168.1.5"),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_container_or_wsl_calls_its_network_is_nobody_elses() {
+    fn container_and_wsl_inner_networks_are_excluded() {
         let inner = [("eth0", "172.27.80.3")];
         assert!(shown(&inner, "172.27.80.3", true).is_empty());
         assert_eq!(shown(&inner, "172.27.80.3", false), ["172.27.80.3"]);

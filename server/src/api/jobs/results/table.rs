@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_come_in_the_order_in_which_they_are_met() {
+    fn columns_are_ordered_by_first_appearance() {
         let mut columns = Columns::default();
         columns.note(r#"{"b":1,"a":{}}"#, ITEM);
         columns.note(r#"{"c":1,"a":2}"#, ITEM);

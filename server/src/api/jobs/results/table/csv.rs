@@ -129,7 +129,7 @@ mod tests {
     };
 
     #[test]
-    fn values_become_cells_letter_by_letter() {
+    fn cells_keep_their_text_and_formulas_are_escaped() {
         for (json, cell) in [
             ("null", ""),
             ("12.50", "12.50"),

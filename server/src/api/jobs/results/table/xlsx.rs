@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_numbers_unless_that_would_change_them() {
+    fn numbers_stay_numeric_unless_precision_would_be_lost() {
         let text = |text: &str| Value::Text(text.into());
         for (json, expected) in [
             ("null", Value::None),
