@@ -37,7 +37,7 @@ pub use startup::StartError;
 /// Time for closing worker connections at shutdown, in addition to the grace period for requests.
 const SOCKETS_GRACE: Duration = Duration::from_secs(3);
 
-/// The same if other nodes have taken over this node's work.
+/// Replaces each grace period if other nodes have taken over this node's work.
 const LOST_GRACE: Duration = Duration::from_millis(300);
 
 /// Time for the database to flush pending writes on a slow disk.
@@ -47,9 +47,9 @@ const STORE_GRACE: Duration = Duration::from_secs(30);
 /// The reason why a server stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// It was asked to stop.
+    /// The server was asked to stop.
     Stopped,
-    /// It timed out and other nodes took over its work, so it must restart.
+    /// The node timed out and others took over its work, so it must restart.
     Lost,
 }
 
@@ -57,7 +57,7 @@ pub enum Ended {
 #[derive(Debug)]
 pub struct Server {
     app: App,
-    /// The main one, and perhaps one for redirects to HTTPS.
+    /// The main listener, and optionally one that redirects to HTTPS.
     listeners: Vec<TcpListener>,
     address: SocketAddr,
     certificate: Option<CertificateSource>,
@@ -68,7 +68,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Where it listens, with the base path and without a trailing slash.
+    /// Returns the listening URL, with the base path and without a trailing slash.
     pub fn url(&self) -> String {
         self.app.url_at(self.address)
     }
@@ -92,11 +92,8 @@ impl Server {
         has_no_domain.then(|| self.app.url_at(address))
     }
 
-    /// The shortest link of a new invite for nearby devices, unless one was ever issued, which the new one would
-    /// replace.
-    ///
-    /// # Errors
-    /// It cannot be stored.
+    /// Issues the server's first invite, and returns its shortest link. Returns `None` if any invite was issued before,
+    /// because a new one would replace it.
     pub async fn first_invite_url(&self) -> anyhow::Result<Option<String>> {
         let app = &self.app;
         if app.invites.were_made() {
@@ -112,11 +109,8 @@ impl Server {
         Ok(Some(issued.urls(&base).shortest().to_owned()))
     }
 
-    /// Serves until `stop`, then lets requests end, says bye to the workers, and writes what is
-    /// queued.
-    ///
-    /// # Errors
-    /// The listener fails, or a part of the server ended by itself.
+    /// Serves until `stop`, then lets requests finish, disconnects the workers and flushes the write queue. Fails if
+    /// the accept loop or the dispatcher ends unexpectedly.
     pub async fn run(self, stop: CancellationToken) -> anyhow::Result<Ended> {
         let url = self.url();
         let Self {
@@ -186,7 +180,7 @@ impl Server {
             others.abort();
             let _ = others.await;
         }
-        // What waits to be written is its own until the end.
+        // Keep sending heartbeats, so that other nodes do not take over while writes are pending.
         let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         renewal.abort_all();
         jumps.abort();
@@ -195,7 +189,7 @@ impl Server {
         long_shards.abort();
         room.abort();
         expiry.abort();
-        // Nobody can be answered any more, and others wait for the workers.
+        // A lost node can serve no requests, and its workers should move to other nodes quickly.
         let is_lost = lost.is_cancelled();
         let grace = |usual: Duration| if is_lost { LOST_GRACE } else { usual };
         app.gateway.stop();
@@ -210,7 +204,7 @@ impl Server {
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;
         known.abort();
-        // It has the store, and so the data folder, which the next server needs.
+        // The task holds the store, and with it the lock on the data directory that the next server needs.
         let _ = known.await;
         if is_lost {
             return Ok(Ended::Lost);
@@ -221,9 +215,6 @@ impl Server {
 }
 
 /// Starts a server and runs it to its end.
-///
-/// # Errors
-/// As [`Server::start`] and [`Server::run`].
 pub async fn run(
     config: Config,
     secrets: &Secrets,

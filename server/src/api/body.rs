@@ -50,7 +50,7 @@ impl Kind {
     }
 }
 
-/// That of the text, if it is named and known.
+/// Returns the charset named in `Content-Type`, if it is a known one.
 fn charset(headers: &HeaderMap) -> Option<&'static Charset> {
     let content_type = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     let mut parameters = content_type.split(';').skip(1);
@@ -61,7 +61,7 @@ fn charset(headers: &HeaderMap) -> Option<&'static Charset> {
     Charset::for_label(label.trim().trim_matches('"').as_bytes())
 }
 
-/// The value of a body, see [`JsonBody`].
+/// Parses a body by the rules of [`JsonBody`].
 pub(super) fn parse(kind: Kind, bytes: &[u8]) -> Result<Value, ApiError> {
     let begins = bytes.trim_ascii_start().first();
     let is_json = kind.is_json || kind.is_form && begins == Some(&b'{');
@@ -99,7 +99,7 @@ pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiErr
     let headers = request.headers();
     let announced = announced(headers);
     let asks_first = asks_first(headers);
-    // Some clients name their charset here, and are understood.
+    // An unknown encoding counts as identity, because some clients put their charset in this header.
     let encoding = Encoding::of(headers).unwrap_or(Encoding::Identity);
     let mut chunks = request.into_body().into_data_stream();
     if announced.is_some_and(|length: usize| length > max) {
@@ -168,7 +168,7 @@ pub(super) fn not_gzip(error: &std::io::Error) -> ApiError {
     ))
 }
 
-/// The announced length of the body, if any.
+/// Returns the `Content-Length`, if any.
 pub(super) fn announced<T: FromStr>(headers: &HeaderMap) -> Option<T> {
     headers
         .get(header::CONTENT_LENGTH)
@@ -193,7 +193,7 @@ async fn drop_rest(mut chunks: BodyDataStream) {
     let _ = tokio::time::timeout(MAX_BODY_DROPPING, dropped).await;
 }
 
-/// The declared media type, without parameters such as the charset.
+/// Returns the declared media type, without parameters such as the charset.
 pub(super) fn media_type(headers: &HeaderMap) -> Option<&str> {
     let content_type = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     content_type.split(';').next().map(str::trim)

@@ -132,7 +132,7 @@ async fn authorise(
     Ok((CheckpointKey { job, shard, device }, may_resume))
 }
 
-/// This node's decision on a request.
+/// Authorises a request by this node's assignments only.
 pub(crate) async fn grant_here(
     app: &App,
     request: CheckpointRequest,

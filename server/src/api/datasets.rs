@@ -21,14 +21,14 @@ use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Items in an answer that is asked for no number, and at most.
+/// Default and maximum number of items per response.
 const ITEMS: (u64, u64) = (100, 10_000);
-/// Of what is no hash.
+/// Maximum length of an invalid hash that is quoted in an error.
 const SHOWN_CHARS: usize = 80;
 
 type IdInPath = Result<Path<String>, PathRejection>;
 
-/// `POST /api/datasets`: of the body, or of the files that it names.
+/// `POST /api/datasets`: creates a dataset from the body, or from the stored files that the body lists.
 pub(crate) async fn create(
     State(app): State<App>,
     client: Submitter,

@@ -27,7 +27,7 @@ use crate::net::proxy::Caller;
 #[derive(Debug, Clone)]
 pub(crate) struct ApiClient {
     holder: Holder,
-    /// Among the requests of its key.
+    /// The permit from the key's request queue.
     _turn: Option<Arc<RequestPermit>>,
 }
 
@@ -42,7 +42,7 @@ impl FromRequestParts<App> for ApiClient {
             .limits
             .attempt_key(Caller::noted(&parts.extensions).address)?;
         let Some(holder) = app.client_keys.holder(key, app.clock.wall()) else {
-            // `cluster-server deploy` has fail2ban look for these words.
+            // The fail2ban filter that `cluster-server deploy` installs matches this message.
             let address = Caller::noted(&parts.extensions).address;
             tracing::warn!("wrong client key from {address}");
             let slip = mnemonic::slip(key);
@@ -60,8 +60,8 @@ impl FromRequestParts<App> for ApiClient {
 }
 
 impl ApiClient {
-    /// The owner of the client's files, datasets, jobs and sessions; empty for `CLIENT_API_KEY`. Users of one key share
-    /// them.
+    /// Returns the owner of the client's files, datasets, jobs and sessions; empty for `CLIENT_API_KEY`. Users of one
+    /// key share them.
     pub(crate) fn owner(&self) -> String {
         self.holder.owner.clone()
     }
@@ -70,7 +70,7 @@ impl ApiClient {
         self.holder.role
     }
 
-    /// Takes a stream permit for its key.
+    /// Takes a stream permit from the key's quota.
     pub(crate) fn stream(&self, app: &App) -> Result<StreamPermit, Overloaded> {
         let claim = app.client_keys.claim_to_read(self.owner());
         let permit = app.streams.open(&claim).map_err(|lack| match lack {
@@ -93,7 +93,7 @@ impl ApiClient {
         app.streams.open_list(&claim).map_err(|_| Overloaded::Lists)
     }
 
-    /// The account that its files and datasets are charged to.
+    /// Returns the account that the client's files and datasets are charged to.
     pub(crate) async fn account(&self, app: &App) -> Result<Account, BlobError> {
         let claim = app.client_keys.claim_to_make(self.owner());
         app.storage.account(claim).await
@@ -119,7 +119,7 @@ impl FromRequestParts<App> for Submitter {
 }
 
 impl Submitter {
-    /// Whether it may also manage the resources of other keys.
+    /// Returns whether the client may also manage the resources of other keys.
     pub(crate) fn is_admin(&self) -> bool {
         self.role() == KeyRole::Admin
     }
@@ -154,7 +154,6 @@ impl FromRequestParts<App> for Admin {
 /// A worker that has a session, or had one within a day.
 #[derive(Debug, Clone)]
 pub(crate) struct SessionWorker {
-    /// The worker's id.
     pub worker: WorkerId,
     pub session: SessionId,
 }
@@ -175,13 +174,13 @@ impl FromRequestParts<App> for SessionWorker {
     }
 }
 
-/// A worker's invite or session token. The page sends it in its own header, because a proxy may use `Authorization`
-/// itself.
+/// Returns a worker's invite or session token. The page sends it in its own header, because a proxy may use
+/// `Authorization` itself.
 pub(crate) fn worker_token(headers: &HeaderMap) -> Option<&str> {
     header_text(headers, "x-worker-token").or_else(|| bearer(headers))
 }
 
-/// The token in `Authorization: Bearer`.
+/// Returns the token in `Authorization: Bearer`.
 pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     let value = header_text(headers, header::AUTHORIZATION.as_str())?;
     let (scheme, token) = value.trim().split_once(' ')?;

@@ -15,7 +15,7 @@ use crate::http::problem::ApiError;
 /// Timeout for the database in a readiness check.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// `GET /health`, `GET /healthz`: whether the process answers.
+/// `GET /health`, `GET /healthz`: whether the process responds.
 pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
     Json(Health {
         ok: true,

@@ -83,12 +83,13 @@ impl Attempt {
         }
     }
 
-    /// Whether the body's hash will be needed.
+    /// Returns whether the request has an idempotency key, so that the body's hash will be needed.
     pub(super) const fn is_named(&self) -> bool {
         self.0.is_some()
     }
 
-    /// The stored response, if any. `body` is the hash of the decoded body.
+    /// Returns the stored response, if any, and fails if it was for a different request. `body` is the hash of the
+    /// decoded body.
     pub(super) fn stored_response(
         &self,
         body: Digest32,
@@ -105,7 +106,7 @@ impl Attempt {
         Ok(Some(earlier))
     }
 
-    /// The same, ready to be sent again.
+    /// Like [`Self::stored_response`], but builds the HTTP response to replay.
     pub(super) fn earlier(&self, body: Digest32) -> Result<Option<Response>, ApiError> {
         let Some(earlier) = self.stored_response(body)? else {
             return Ok(None);
@@ -116,7 +117,7 @@ impl Attempt {
         Ok(Some(answer.into_response()))
     }
 
-    /// The idempotency record, to be stored in the same transaction as the created resource.
+    /// Builds the idempotency record, to be stored in the same transaction as the created resource.
     pub(super) fn answer(
         &self,
         request: Digest32,
@@ -129,13 +130,13 @@ impl Attempt {
             answer: StoredResponse {
                 request: named.request(request),
                 status: status.as_u16(),
-                body: serde_json::to_string(body).expect("an answer has no unserialisable part"),
+                body: serde_json::to_string(body).expect("API types serialise to JSON"),
             },
         })
     }
 }
 
-/// `None` for a request without a key.
+/// Parses the `Idempotency-Key` header, if any, and scopes it to the client and route.
 fn name_of(client: &Submitter, request: &Request) -> Result<Option<IdempotencyKey>, ApiError> {
     let Some(key) = request.headers().get(HEADER) else {
         return Ok(None);
@@ -161,7 +162,7 @@ fn name_of(client: &Submitter, request: &Request) -> Result<Option<IdempotencyKe
 }
 
 impl Named {
-    /// The hash of all that was asked.
+    /// Hashes the query together with the body's hash, to detect a key that is reused for another request.
     fn request(&self, body: Digest32) -> Digest32 {
         Digest32::of(format!("{}\n{body}", self.query).as_bytes())
     }
@@ -193,7 +194,7 @@ impl Origin {
         }
     }
 
-    /// As [`Attempt::answer`].
+    /// Builds the idempotency record, if the request has a key.
     pub(super) fn answer(
         &self,
         status: StatusCode,
@@ -203,7 +204,7 @@ impl Origin {
     }
 }
 
-/// The reason why a request submits nothing.
+/// A submission that creates nothing: it was rejected, or repeats an earlier one.
 pub(crate) enum Settled {
     Refused(ApiError),
     Before(Response),

@@ -15,7 +15,7 @@ use crate::api::extract::Admin;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// Every request's key is compared with all of them.
+/// Limited because each request's key is compared with all keys.
 const MAX_KEYS: usize = 1000;
 const MAX_NAME_CHARS: usize = 64;
 
@@ -113,7 +113,7 @@ pub(super) fn wish(body: &Value) -> Result<(String, KeyRole), ApiError> {
     Ok((name.to_owned(), role))
 }
 
-/// It becomes a part of a path, and people type it.
+/// Validates a key name, which must be safe in a URL path and easy to type.
 fn is_name(text: &str) -> bool {
     let is_of_names = |it: char| it.is_ascii_alphanumeric() || "._@-".contains(it);
     text.len() <= MAX_NAME_CHARS

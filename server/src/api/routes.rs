@@ -37,7 +37,6 @@ fn one_of(names: &str) -> Value {
     json!({"enum": names.split(", ").collect::<Vec<_>>()})
 }
 
-/// All API routes.
 pub(crate) fn routes() -> Vec<Route> {
     let mut routes = jobs_and_results();
     routes.extend(data());

@@ -14,12 +14,12 @@ use super::body::{Encoding, announced, asks_first, not_gzip};
 use crate::http::problem::ApiError;
 use crate::limits::input::{UPLOAD_CHUNK_TIMEOUT, UPLOAD_DISCARD_TIME};
 
-/// Bytes that are written at once, where so many come.
+/// Minimum bytes per write, except for the last.
 const BATCH_BYTES: usize = 1 << 20;
 /// Shorter chunks are copied, because each would keep its whole read buffer alive, even for a single byte.
 const SHORT_BYTES: usize = 16 * 1024;
 
-/// Writes a body to `target`, which is given back.
+/// Writes a body to `target`, and returns `target`.
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
     let expected = announced(request.headers());
     let decoder = Decoder::new(request.headers(), target);
@@ -70,7 +70,7 @@ async fn write_all<R: Receive>(
     }
 }
 
-/// Pieces of a body with [`BATCH_BYTES`] or more together, unless there are no more.
+/// Reads chunks until they total at least [`BATCH_BYTES`], or the body ends.
 async fn next_batch(chunks: &mut BodyDataStream) -> Result<Vec<Bytes>, ApiError> {
     let (mut batch, mut short, mut bytes) = (Vec::new(), Vec::new(), 0);
     while bytes < BATCH_BYTES {
@@ -105,7 +105,7 @@ impl<R: Receive> Decoder<R> {
         })
     }
 
-    /// Does something that blocks.
+    /// Runs `work` on a blocking thread, and returns the decoder.
     async fn then(
         mut self,
         work: impl FnOnce(&mut Self) -> io::Result<()> + Send + 'static,
@@ -114,7 +114,7 @@ impl<R: Receive> Decoder<R> {
         done.await.map_err(|_| ApiError::Internal)?.map_err(refusal)
     }
 
-    /// Refuses what is too much before it comes.
+    /// Rejects an upload whose announced size is too large, before its body is read.
     fn expect(&mut self, bytes: Option<u64>) -> io::Result<()> {
         match (self, bytes) {
             (Self::Plain(target), Some(bytes)) => Ok(target.expect(bytes)?),
@@ -146,7 +146,7 @@ impl<R: Receive> Decoder<R> {
     }
 }
 
-/// Tells the target's own errors from the decoder's.
+/// Converts a write error, distinguishing storage errors from gzip errors.
 fn refusal(error: io::Error) -> ApiError {
     match error.downcast::<BlobError>() {
         Ok(error) => error.into(),

@@ -19,17 +19,16 @@ pub(crate) struct ClientKeys {
     current: ClientKey,
     previous: Vec<PreviousKey>,
     named: RwLock<Vec<Named>>,
-    /// Held by who changes the stored ones and puts that in force.
+    /// Held while changing the stored keys and reloading them.
     pub(crate) changes: Mutex<()>,
     /// Per-key request queues.
     pub(crate) turns: RequestQueues,
 }
 
-/// A named key.
 #[derive(Debug)]
 struct Named {
     stored: StoredKey,
-    /// Cancels its token when the key goes.
+    /// Cancels its token when the key is removed.
     removal: DropGuard,
 }
 
@@ -46,7 +45,7 @@ pub(crate) struct Holder {
     /// As [`StoredKey::owner`]; empty for `CLIENT_API_KEY`.
     pub(crate) owner: String,
     pub(crate) role: KeyRole,
-    /// The end of one that was replaced.
+    /// The expiry of a rotated key.
     pub(crate) until: Option<UnixMillis>,
 }
 
@@ -71,7 +70,7 @@ impl ClientKeys {
         }
     }
 
-    /// A token that is cancelled when the named key is removed; never for the unnamed key.
+    /// Returns a token that is cancelled when the named key is removed; never for the unnamed key.
     pub(crate) fn removal_of(&self, owner: &str) -> CancellationToken {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(key) = named.iter().find(|it| it.stored.owner == owner) {
@@ -84,17 +83,17 @@ impl ClientKeys {
         token
     }
 
-    /// A key's claim on resources that all keys share.
+    /// Returns a key's claim on resources that all keys share.
     pub(crate) fn claim_to_read(&self, key: String) -> Claim {
         self.claim(key, |_| true)
     }
 
-    /// A key's claim on resources that only submitting keys share.
+    /// Returns a key's claim on resources that only submitting keys share.
     pub(crate) fn claim_to_make(&self, key: String) -> Claim {
         self.claim(key, |named| named.role != KeyRole::Read)
     }
 
-    /// `CLIENT_API_KEY` is always there, so one named key makes two.
+    /// Builds a claim. `CLIENT_API_KEY` always exists, so one matching named key is enough for there to be rivals.
     fn claim(&self, key: String, is_rival: impl Fn(&StoredKey) -> bool) -> Claim {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
         let has_rivals = named.iter().any(|it| is_rival(&it.stored));

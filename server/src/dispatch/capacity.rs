@@ -18,28 +18,26 @@ pub(super) const JOB_KIB: usize = 16;
 /// An exceeded capacity limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Overloaded {
-    /// Too much waits to be looked at.
+    /// The dispatcher's mailbox is full.
     #[error("the server is overloaded")]
     Mailbox,
-    /// Too many jobs have not ended.
     #[error("too many unfinished jobs")]
     Jobs,
     /// The key has used its share; the rest is reserved for other keys.
     #[error("too many unfinished jobs for this key")]
     OwnJobs,
-    /// Too many clients follow a job.
     #[error("too many streams are open")]
     Streams,
-    /// The rest of them is for other keys.
+    /// The key has used its share of the streams.
     #[error("too many streams of this key are open")]
     OwnStreams,
-    /// Each `limit` is a list of its own.
+    /// Each distinct `limit` of the cluster metrics needs its own feed.
     #[error("too many metrics streams with different limits are open")]
     Lists,
-    /// They wait to be taken.
+    /// The memory budget for large responses is used up.
     #[error("too many large responses are in progress")]
     Answers,
-    /// The same, of a request that has changed something.
+    /// The response budget is used up, but the request may already have taken effect.
     #[error("too many large responses are in progress; the request may have been accepted")]
     AnswersOfChange,
     /// The memory for checkpoints in transfer is used up.
@@ -48,10 +46,8 @@ pub(crate) enum Overloaded {
     /// The storage quota is full until clients acknowledge results.
     #[error("the storage is full of results that clients have yet to fetch")]
     Results,
-    /// Too much waits to be stored.
     #[error("the database write queue is full")]
     Store,
-    /// Other servers take the devices of this one.
     #[error("this node is draining")]
     Leaving,
 }
@@ -115,7 +111,7 @@ impl JobQuota {
 }
 
 impl Dispatch {
-    /// The same handle, whose jobs count for this key.
+    /// Returns a handle whose jobs count against this key's quota.
     pub(crate) fn for_key(&self, claim: Claim) -> Self {
         let mut dispatch = self.clone();
         dispatch.job_quota.claim = claim;
@@ -131,7 +127,7 @@ pub(super) async fn in_time<T>(
     done.unwrap_or(Err(Overloaded::Mailbox))
 }
 
-/// Memory that an unfinished job may take, in KiB.
+/// Returns the maximum memory of an unfinished job, in KiB.
 fn kib_of(spec: &JobSpec) -> u32 {
     let reducer = spec.reducer().map_or(0, Reducer::max_bytes);
     let kib = JOB_KIB + (spec.text_bytes() + reducer).div_ceil(1024);

@@ -4,8 +4,8 @@ use scheduler::{BlockedReason, Ending, JobProgress};
 use shared::api::{Checked, ControlState, JobStatus};
 use shared::plan::Plan;
 
-/// The status of an unfinished job. It counts as running while its result awaits a commit, as long as there is a
-/// worker.
+/// Returns the status of an unfinished job. It counts as running while its result awaits a commit, as long as there is
+/// a worker.
 pub(crate) const fn of_running(
     plan: Plan,
     progress: &JobProgress,
@@ -67,7 +67,7 @@ pub(crate) fn waiting_for(
     }
 }
 
-/// The number of devices that are loading a job, if that is all it waits for.
+/// Returns the number of devices that are loading a job, if that is all it waits for.
 pub(crate) fn loading(progress: &JobProgress, has_workers: bool) -> Option<usize> {
     let is_blocked = progress.is_paused
         || progress.blocked_reason.is_some()
@@ -137,7 +137,6 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
     }
 }
 
-/// The status of a finished job.
 pub(crate) const fn of_ended(ending: Ending) -> (JobStatus, ControlState) {
     match ending {
         Ending::Done => (JobStatus::Done, ControlState::Running),
@@ -146,7 +145,6 @@ pub(crate) const fn of_ended(ending: Ending) -> (JobStatus, ControlState) {
     }
 }
 
-/// The control state of an unfinished job.
 pub(crate) const fn control_state(is_paused: bool) -> ControlState {
     if is_paused {
         ControlState::Paused

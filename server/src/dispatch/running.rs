@@ -40,29 +40,29 @@ pub(super) struct RunningJob {
     pub(super) owner: Arc<str>,
     /// The signed description of the job.
     task: Task,
-    /// Its input dataset.
+    /// The job's input items, if it has any.
     items: Option<Arc<Items>>,
     created_at: UnixMillis,
     /// Time of the last stored change.
     updated_at: UnixMillis,
     /// The worker whose result was stored last.
     pub(super) last_worker: Option<WorkerId>,
-    /// Numbers its events; `None` for a job that is not sharded, which has none.
+    /// `None` for a job that is not sharded, and so has no events.
     pub(super) events: Option<EventNumbers>,
-    /// Shard statistics; `None` if it has no shards.
+    /// Shard statistics; `None` if the job is not sharded, or too many jobs have statistics.
     pub(super) tally: Option<Box<ShardStats>>,
     pub(super) progress: ReportedProgress,
-    /// The bytes for which it has been charged.
+    /// The peak checkpoint bytes charged to the key's quota so far.
     pub(super) checkpoint_bytes: u64,
     pub(super) log_bytes: u64,
     watchers: Watchers,
-    /// When it was last seen to have a watcher.
+    /// The last time that the job was seen to have a watcher.
     followed_at: Instant,
     _room: Option<OwnedSemaphorePermit>,
 }
 
 impl RunningJobs {
-    /// None yet; programs in other languages are run by `runtimes`.
+    /// Creates an empty set. `runtimes` has the bundles for languages other than JavaScript.
     pub(super) fn with(runtimes: Runtimes, max_output_bytes: u64) -> Self {
         Self {
             runtimes,
@@ -122,25 +122,25 @@ impl RunningJobs {
         self.jobs.get_mut(&job)
     }
 
-    /// Those that the key `owner` submitted; all without one.
+    /// Lists the jobs that the key `owner` submitted, or all jobs for `None`.
     pub(super) fn ids(&self, owner: Option<&str>) -> Vec<JobId> {
         let is_wanted = |job: &RunningJob| owner.is_none_or(|owner| *job.owner == *owner);
         let jobs = self.jobs.iter().filter(|(_, job)| is_wanted(job));
         jobs.map(|(id, _)| *id).collect()
     }
 
-    /// Code or args of a job.
+    /// Returns the code or args with this hash.
     pub(super) fn content(&self, hash: Digest32) -> Option<&SharedText> {
         self.contents.get(hash)
     }
 
-    /// The jobs whose code or args have this hash.
+    /// Lists the jobs whose code or args have this hash.
     pub(super) fn with_content(&self, hash: Digest32) -> impl Iterator<Item = JobId> {
         self.contents.jobs(hash)
     }
 
-    /// The jobs of an assignment as they are signed, in the same order; `None` if one is not known,
-    /// for leaving it out would number the attempts wrongly.
+    /// Converts an assignment's jobs to their signed form, in the same order. Returns `None` if one is unknown, because
+    /// omitting it would shift the attempt numbers.
     pub(super) fn leaf_jobs(&self, jobs: Vec<JobAssignment>) -> Option<Vec<LeafJob>> {
         jobs.into_iter()
             .map(|assignment| {
@@ -153,7 +153,7 @@ impl RunningJobs {
             .collect()
     }
 
-    /// The items of those jobs of a leaf that have some, by the job's place in it.
+    /// Returns the items of each job in a leaf that has any, with the job's index in the leaf.
     pub(super) fn slices(&self, jobs: &[LeafJob]) -> Vec<(usize, Slice)> {
         let slice = |(place, job): (usize, &LeafJob)| {
             let items = Arc::clone(self.get(job.job)?.items.as_ref()?);
@@ -175,7 +175,7 @@ impl RunningJobs {
         Some(watch)
     }
 
-    /// The call jobs that have had no watcher for so long.
+    /// Lists the call jobs that have had no watcher for `time`.
     pub(super) fn unfollowed(&mut self, time: Duration) -> Vec<JobId> {
         let calls = self.jobs.iter_mut().filter(|(_, job)| job.spec.is_calls());
         let unfollowed = calls.filter_map(|(id, job)| {
@@ -199,7 +199,7 @@ impl RunningJobs {
         }
     }
 
-    /// Something changed that every job shows.
+    /// Wakes the watchers of all jobs, after a change that affects every job's state.
     pub(super) fn all_changed(&mut self) {
         self.jobs
             .values_mut()
@@ -214,13 +214,13 @@ impl RunningJobs {
 }
 
 impl RunningJob {
-    /// Something of it was stored, or handed out.
+    /// Records that the job changed, and wakes its watchers.
     pub(super) fn changed(&mut self, at: UnixMillis) {
         self.updated_at = at;
         self.watchers.changed();
     }
 
-    /// A result of `worker` was stored.
+    /// Records the worker whose result was stored last.
     pub(super) fn contributed(&mut self, worker: &WorkerId) {
         if self.last_worker.as_ref() != Some(worker) {
             self.last_worker = Some(worker.clone());

@@ -17,7 +17,7 @@ use crate::limits::sockets::MAX_KNOWN_CONTENTS;
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
     known: BTreeMap<SessionId, Session>,
-    /// Sockets that come from here on are closed at once.
+    /// The server is stopping: new connections are closed at once.
     is_closing: bool,
     /// This node is draining: idle sessions move to other nodes.
     is_leaving: bool,
@@ -26,13 +26,13 @@ pub(super) struct Sessions {
 #[derive(Debug)]
 struct Session {
     worker: WorkerId,
-    /// The invite that first let it in.
+    /// Id of the invite with which the worker first joined.
     invite: String,
-    /// Of its secret.
+    /// Digest of the device's secret.
     secret: Digest32,
     device: Arc<DeviceFacts>,
     last_seen: Millis,
-    /// `None` while it is away.
+    /// `None` while the worker is disconnected.
     socket: Option<Socket>,
 }
 
@@ -110,7 +110,7 @@ impl Sessions {
         Some(&session.worker)
     }
 
-    /// As [`Self::hear`], for the last time.
+    /// Detaches a closed connection from its session. Returns false if the connection had been replaced.
     pub(super) fn detach(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
         let is_own = self.hear(session, connection, now);
         if is_own && let Some(session) = self.known.get_mut(&session) {
@@ -145,12 +145,11 @@ impl Sessions {
             .collect()
     }
 
-    /// The time at which a session was last seen.
     pub(super) fn last_seen(&self, session: SessionId) -> Option<Millis> {
         self.known.get(&session).map(|session| session.last_seen)
     }
 
-    /// A ping to this socket was answered after so many milliseconds.
+    /// Records a ping's round-trip time, unless the connection has been replaced.
     pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {
         let session = self.known.get_mut(&session);
         let socket = session.and_then(|session| session.socket.as_mut());
@@ -159,7 +158,7 @@ impl Sessions {
         }
     }
 
-    /// The status of a worker that the scheduler knows.
+    /// Returns the status of a worker that the scheduler knows.
     pub(super) fn standing(&self, view: &WorkerView, is_draining: bool) -> WorkerStanding {
         let session = self.known.get(&view.session);
         let socket = session.and_then(|session| session.socket.as_ref());
@@ -206,7 +205,8 @@ impl Sessions {
         Some(&self.known.get(&session)?.worker)
     }
 
-    /// The welcome, sent once per connection, and the challenge that follows it.
+    /// Builds the welcome message, and returns it with the time challenge. Returns `None` if the connection already got
+    /// one.
     pub(super) fn welcome(
         &mut self,
         session: SessionId,
@@ -224,7 +224,7 @@ impl Sessions {
         Some((welcome, greeting.challenge))
     }
 
-    /// Whether the socket was not sent this content yet; it counts as sent afterwards.
+    /// Returns whether this content still has to be sent on the session's connection, and marks it as sent.
     pub(super) fn needs_content(&mut self, session: SessionId, hash: Digest32) -> bool {
         let socket = self
             .known
@@ -286,7 +286,7 @@ mod tests {
         assert!(sessions.needs_content(session, hash(MAX_KNOWN_CONTENTS)));
         assert!(
             sessions.needs_content(session, hash(0)),
-            "all were forgotten"
+            "the cache was cleared"
         );
     }
 }

@@ -64,7 +64,10 @@ async fn a_mailbox_that_stays_full_is_told_and_takes_no_job_in_vain() {
     );
     let submitted = tokio::spawn(place.submit(job));
     assert!(matches!(mailbox.recv().await, Some(Message::Submit(..))));
-    assert!(submitted.await.unwrap().is_none(), "nobody answered");
+    assert!(
+        submitted.await.unwrap().is_none(),
+        "the dispatcher did not reply"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,7 +98,7 @@ async fn who_finds_no_room_for_a_report_is_told_after_a_while() {
     assert_eq!(
         whole.await,
         Err(Overloaded::Mailbox),
-        "more than all of it is not waited for"
+        "an oversized frame times out too"
     );
 }
 
@@ -150,7 +153,11 @@ async fn while_the_store_is_behind_a_job_can_be_cancelled_but_not_paused_and_res
             Some(Message::Control(_, Command::Cancel, _))
         ));
     });
-    assert_eq!(ordered, Err(Overloaded::Mailbox), "nobody answered");
+    assert_eq!(
+        ordered,
+        Err(Overloaded::Mailbox),
+        "the dispatcher did not reply"
+    );
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Timeout for a whole body.
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for its next chunk.
+/// Timeout for the next chunk of a body.
 pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for the next chunk of an authenticated upload, which has no overall timeout.
@@ -20,9 +20,9 @@ pub(crate) const MAX_DROPPED_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum time spent draining a body.
 pub(crate) const MAX_BODY_DROPPING: Duration = Duration::from_secs(5);
 
-/// Characters of an invite's token.
+/// Accepted lengths of an invite token.
 pub(crate) const INVITE_TOKEN_CHARS: RangeInclusive<usize> = 20..=2048;
 /// Longest code or phrase that is looked up: eight words of eight letters, with room for separators.
 pub(crate) const MAX_TYPED_BYTES: usize = 256;
-/// Longer than any session token that is made here.
+/// Longer than any session token that the server issues.
 pub(crate) const MAX_SESSION_TOKEN_BYTES: usize = 1024;

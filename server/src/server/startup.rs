@@ -45,21 +45,17 @@ use crate::tls;
 /// A startup failure. The messages say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// No key to sign with.
     #[error(transparent)]
     SigningKey(#[from] SigningKeyError),
-    /// The one before it is none.
     #[error(
         "JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS and JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS are not a key pair; set them to the former values of the two settings without _PREVIOUS, or remove both"
     )]
     PreviousKey,
-    /// The lock file of Python packages is unusable.
     #[error(transparent)]
     PackageLock(#[from] LockError),
-    /// No database.
+    /// The SQLite database or the data directory cannot be opened.
     #[error(transparent)]
     Store(#[from] OpenError),
-    /// No database on a server.
     #[error(transparent)]
     Postgres(#[from] postgres::OpenError),
     /// The database's contents cannot be read.
@@ -82,9 +78,6 @@ pub enum StartError {
 
 impl Server {
     /// Checks the keys, opens the database and resumes unfinished jobs.
-    ///
-    /// # Errors
-    /// [`StartError`].
     pub async fn start(
         config: Config,
         secrets: &Secrets,
@@ -277,7 +270,7 @@ impl Server {
     }
 }
 
-/// The signing key of before, if one is set, and what it says of `key`.
+/// Loads the previous signing key, if one is set, and signs its endorsement of `key`.
 fn previous_key(
     settings: &SecretSettings,
     key: &SigningKey,
@@ -293,7 +286,7 @@ fn previous_key(
     Ok(Some((previous, announcement)))
 }
 
-/// The store that is set, and its clocks.
+/// Opens the configured database, and returns it with its clock.
 async fn open_store(
     settings: &StoreSettings,
     is_here: IsHere,

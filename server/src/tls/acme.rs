@@ -113,7 +113,7 @@ fn parse(text: &str) -> Result<Certificate> {
     Certificate::new(pem::certificates(text)?, &pem::private_key(text)?)
 }
 
-/// The pause after a failure that follows `earlier` others.
+/// Returns the delay after a failure that follows `earlier` others.
 fn backoff(earlier: u32, retry_after: Duration) -> Duration {
     let doubled = FIRST_BACKOFF.saturating_mul(2u32.saturating_pow(earlier));
     let asked = retry_after.min(MAX_RETRY_AFTER);

@@ -26,11 +26,10 @@ const MAX_LOOKED_AT: usize = 10_000;
 /// Jobs loaded at a time, each with a program of up to 4 MiB.
 const READ_AT_ONCE: usize = 20;
 
-/// The parsed query.
 #[derive(Debug)]
 struct ListQuery {
     status: Option<Wanted>,
-    /// In lower case.
+    /// The search text, in lower case.
     text: Option<String>,
     limit: usize,
     after: Option<JobId>,
@@ -40,7 +39,6 @@ struct ListQuery {
 enum Wanted {
     Status(JobStatus),
     Control(ControlState),
-    /// Not ended.
     Unfinished,
 }
 
@@ -129,7 +127,7 @@ pub(crate) async fn list(
     }
 }
 
-/// A job in a list: without its result, and with its times.
+/// Builds a job's list entry: its state without the result, plus timestamps and worker count.
 async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
     let live = match stored.outcome {
         None => app.dispatch.job(stored.job).await?,

@@ -29,10 +29,10 @@ use cleanup::Cleanup;
 const MAX_BODY_BYTES: usize = 8 << 20;
 const MAX_ITEMS: usize = 100_000;
 
-/// Jobs that one request may follow.
+/// Maximum jobs that one request may follow.
 const MAX_FOLLOWED: usize = 256;
 
-/// Jobs that one request may release, and that it may acknowledge.
+/// Maximum jobs that one request may release, and likewise acknowledge.
 const MAX_RELEASED: usize = 4096;
 
 /// `POST /api/calls`

@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::dispatch::LiveJob;
 use crate::http::problem::ApiError;
 
-/// The job that a path names.
+/// Parses the job id in a path.
 pub(in crate::api) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, ApiError> {
     let Path(job) = job.map_err(|_| ApiError::UnknownJob)?;
     job.parse().map_err(|_| ApiError::UnknownJob)
@@ -33,9 +33,9 @@ pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Re
 
 /// A job, from the scheduler or the database.
 pub(super) enum Found {
-    /// It has not ended.
+    /// An unfinished job in the scheduler.
     Live(Box<LiveJob>),
-    /// The store alone knows it.
+    /// A job that only the database has.
     Stored(Box<StoredJob>),
 }
 
@@ -48,7 +48,7 @@ pub(super) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
     Ok(Found::Stored(Box::new(stored)))
 }
 
-/// A job's state, without its result.
+/// Returns a job's state, without its result.
 pub(super) async fn progress(app: &App, job: JobId) -> Result<JobState, ApiError> {
     Ok(match find(app, job).await? {
         Found::Live(live) => state::of_live(job, &live),

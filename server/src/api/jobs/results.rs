@@ -39,10 +39,9 @@ use table::{Table, parquet, xlsx};
 
 /// Longest pause between two database reads for a follower.
 const PACE: Duration = Duration::from_millis(100);
-/// An empty line comes so often, by which proxies and clients see that a silent connection is alive.
+/// Interval of the empty lines that show proxies and clients that an idle connection is alive.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-/// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Format {
     Ndjson,
@@ -53,21 +52,21 @@ enum Format {
     Zip,
 }
 
-/// In which order lines come.
+/// The order of the result lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Order {
-    /// Of the items.
+    /// By item index.
     Index,
-    /// Of their arrival.
+    /// By time of completion.
     Done,
 }
 
-/// What is asked for.
+/// The parsed query.
 #[derive(Debug, Clone, Copy)]
 struct Params {
     format: Format,
     order: Order,
-    /// Lines that are passed over: up to this index, or as many.
+    /// The first index or, with `order=done`, the number of results to skip.
     from: u64,
     limit: u64,
     follow: bool,
@@ -195,7 +194,7 @@ pub(crate) async fn results(
     };
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),
-        // Whoever follows must not wait for a proxy's buffer to fill.
+        // A client that follows the job must not wait for a proxy's buffer to fill.
         (
             "x-accel-buffering",
             if params.follow { "no" } else { "yes" },
@@ -209,7 +208,7 @@ const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 const PARQUET: &str = "application/vnd.apache.parquet";
 
-/// The results as a table or an archive, once all are there. `name` is the template for an archive's file names.
+/// Responds with a finished job's results as a table or an archive. `name` is the template for an archive's file names.
 async fn download(
     export: Export,
     stored: &StoredJob,
@@ -291,25 +290,25 @@ async fn download(
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// Nothing was written.
+    /// No JSON array element has been written yet.
     First,
     Within,
-    /// Everything was.
+    /// The response is complete.
     Over,
 }
 
-/// One client that reads the results of a job.
+/// The state of one download of results as JSON or NDJSON.
 struct Reader {
     app: App,
     job: JobId,
     total: u64,
     keeps_rows: bool,
     params: Params,
-    /// The first place in the order that was not written.
+    /// The position of the next result to write, in the requested order.
     next: u64,
-    /// The place after the last one that is wanted.
+    /// The exclusive end of the requested range.
     end: u64,
-    /// Of a job that has not ended; only for those who follow.
+    /// Set while the client follows an unfinished job.
     watch: Option<Watch>,
     stage: Stage,
     began: Instant,
@@ -317,14 +316,14 @@ struct Reader {
 }
 
 impl Reader {
-    /// The next chunk of the response; `None` after its end. An error aborts the connection, so that partial results do
-    /// not look complete.
+    /// Returns the next chunk of the response, or `None` after the last. An error aborts the connection, so that
+    /// partial results do not look complete.
     async fn piece(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         loop {
             if self.stage == Stage::Over {
                 return Ok(None);
             }
-            // Asked before the store is read: what it has after the end is everything.
+            // Checked before reading the database, so that a read after the job's end has all results.
             let has_ended = !self.params.follow || self.has_ended();
             let rows = self.rows().await?;
             let mut text = Vec::new();
@@ -358,7 +357,8 @@ impl Reader {
     }
 
     async fn wait(&mut self) {
-        // A short job is answered at once; a long one is read in larger chunks.
+        // The delay grows with the request's age: a short job responds at once, and a long one is read in larger
+        // chunks.
         tokio::time::sleep(PACE.min(self.began.elapsed() / 10)).await;
         let left = KEEP_ALIVE.saturating_sub(self.silent_since.elapsed());
         if let Some(watch) = &mut self.watch
@@ -376,7 +376,7 @@ impl Reader {
         if self.keeps_rows && self.params.order == Order::Done {
             return store.arrivals(self.job, self.next).await;
         }
-        // Of each in order of the shards the place is known, too.
+        // In index order, a result's 1-based position follows from its index.
         let arrival = |(shard, result): (ShardIndex, ShardResult)| Arrival {
             place: shard.0 + 1,
             shard,
@@ -398,7 +398,7 @@ impl Reader {
     fn write(&mut self, rows: &[Arrival], has_ended: bool, text: &mut Vec<u8>) -> bool {
         let first = self.next;
         for row in rows {
-            // In the order of the items some may still be missing.
+            // In index order, wait for earlier items that have not finished.
             let is_early = self.params.order == Order::Index && row.place > self.next + 1;
             if row.place > self.end || (!has_ended && is_early) {
                 break;
@@ -417,13 +417,13 @@ impl Reader {
         self.next > first
     }
 
-    /// Writes what comes after the last row.
+    /// Writes the trailer: the closing bracket, or the `end` line.
     async fn close(&mut self, text: &mut Vec<u8>) -> Result<(), StoreError> {
         match self.params.format {
             Format::Json if self.stage == Stage::First => text.extend_from_slice(b"[]\n"),
             Format::Json => text.extend_from_slice(b"\n]\n"),
             Format::Ndjson if self.params.follow => {
-                // Without an outcome the server stops, and whoever follows is to come back.
+                // No outcome means that the server is stopping. Without an `end` line, the client reconnects.
                 if let Some(stored) = self.app.store.job(self.job).await?
                     && let Some(end) = end_of(&stored, self.total)
                 {

@@ -17,16 +17,15 @@ use crate::dispatch::{LiveJob, job_status};
 /// The level of detail of a job state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
-    /// All of it.
     Whole,
     /// The result, which may be large, is left out.
     WithoutResult,
 }
 
-/// Error of a job that its owner ended.
+/// The `error` of a cancelled job.
 const STOPPED: &str = "stopped_by_client";
 
-/// A job that the scheduler has.
+/// Builds the state of a job in the scheduler.
 pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     let JobProgress {
         completed, failed, ..
@@ -48,12 +47,11 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state
 }
 
-/// How a stored job ended.
 pub(super) fn ending(stored: &StoredJob) -> Option<Ending> {
     stored.outcome.as_ref().map(Outcome::ending)
 }
 
-/// A job as it is stored.
+/// Builds the state of a job from its database row.
 pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     let Progress {
         completed,
@@ -100,7 +98,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     state
 }
 
-/// Whether its results are those of items, which are read by themselves.
+/// Returns whether the job keeps per-item results, which clients fetch from `/results` instead of the job's state.
 fn has_items(spec: &JobSpec) -> bool {
     let program = spec
         .program()
@@ -108,7 +106,7 @@ fn has_items(spec: &JobSpec) -> bool {
     program.is_some_and(|program| program.run.keeps_rows())
 }
 
-/// The script of a job whose rows are a part of its result.
+/// Returns the script of a job whose collected rows are included in its result.
 pub(super) fn collecting(spec: &JobSpec) -> Option<&RunJs> {
     spec.script()
         .filter(|run| run.keeps_rows() && !has_items(spec))
@@ -120,7 +118,7 @@ fn items_result(stored: &StoredJob) -> Box<RawValue> {
         failed: stored.progress.failed_shards,
         results: format!("/api/jobs/{}/results", stored.job),
     };
-    to_raw_value(&result).expect("numbers and a text can be written")
+    to_raw_value(&result).expect("numbers and a string serialise to JSON")
 }
 
 /// Adds the partial result of a job that ended early, which its owner may still want.
@@ -163,26 +161,27 @@ fn unfinished(
     }
 }
 
-/// The integer of an `add`, the envelope of a script.
+/// Renders the result of a single run: the sum of an `add` job, or the envelope of a script.
 fn single(spec: &JobSpec, result: &ShardResult) -> Box<RawValue> {
     if let JobSpec::Add(operands) = spec {
         let sum = operands.a + operands.b;
         return RawValue::from_string(sum.to_string()).expect("an integer is JSON");
     }
-    let run = spec.script().expect("all else is a script");
+    let run = spec
+        .script()
+        .expect("every job other than add has a script");
     let mut envelope = RunEnvelope::new(result, &run.args, run.timeout_ms);
     let hints = hints(spec, &envelope);
     envelope.notes.extend(hints);
     envelope.into()
 }
 
-/// The partial result of a job; `None` for one that collects all results.
+/// Returns the partial result of a job, or `None` for one that collects all results.
 fn partial(spec: &JobSpec, folded: &ReducerState, completed: u64) -> Option<ReducedResult> {
     let reducer = spec.reducer().filter(|reducer| !reducer.keeps_rows())?;
     Some(reduced(reducer, spec.plan(), folded, completed))
 }
 
-/// The reduced result of the completed shards.
 fn reduced(reducer: &Reducer, plan: Plan, folded: &ReducerState, completed: u64) -> ReducedResult {
     ReducedResult::new(reducer, folded, completed, plan.total_shards())
 }

@@ -53,7 +53,7 @@ pub(crate) async fn submit_run_js(
     accept(&app, origin, spec, created).await
 }
 
-/// Fits a job to the cluster as it is at this moment; what its owner should know of that.
+/// Adapts a script's sharding to the cluster's current capacity. Returns a note for the submitter, if any.
 async fn adjust(app: &App, spec: &mut JobSpec) -> Result<Option<String>, ApiError> {
     let Some(run) = spec.script_mut() else {
         return Ok(None);
@@ -79,11 +79,11 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());
         let stored_status = JobStatus::unfinished(plan, false);
         let answer = origin.answer(StatusCode::CREATED, &tell(id, stored_status));
-        // Who asks again is told the same, so it cannot be how the job stands by then.
+        // A retry replays the stored response, so this one must report the same status rather than a later one.
         let told_status = answer.as_ref().map(|_| stored_status);
         let is_shared = app.store.may_be_shared();
         let high_water = match is_shared {
-            // Other servers may have more workers, which ask for the rest.
+            // Claim only enough shards for this node's slots, and leave the rest to other nodes.
             true => app
                 .dispatch
                 .capacity()
@@ -126,7 +126,7 @@ pub(super) async fn hand_over(
     job: ReadyJob,
     plan: Plan,
 ) -> JobStatus {
-    // Another server may have received them.
+    // The dataset may have been uploaded to another node.
     app.storage.bring_items(job.spec()).await;
     let view = permit.submit(job).await;
     let is_started = view.is_some_and(|view| view.progress.started);

@@ -26,7 +26,7 @@ pub(super) struct Issuer {
 }
 
 impl Issuer {
-    /// A new key and its certificate chain, as PEM.
+    /// Orders a certificate, and returns the new key and its chain as PEM.
     pub(super) async fn issue(&self) -> Result<String> {
         let mut order = self.place_order().await.map_err(explain_non_acme)?;
         self.validate(&mut order).await?;

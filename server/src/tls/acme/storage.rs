@@ -25,7 +25,7 @@ impl Storage {
         Ok(Self(path))
     }
 
-    /// `None` if the file is missing or damaged, since the CA can replace it.
+    /// Reads and parses a file. Returns `None` if it is missing or damaged, since the CA can replace it.
     pub(super) fn load<T>(&self, name: &str, parse: fn(&str) -> Result<T>) -> Result<Option<T>> {
         let path = self.0.join(name);
         let bytes = match std::fs::read(&path) {

@@ -109,7 +109,7 @@ impl Follower {
     async fn results(&mut self) -> Result<Vec<u8>, ApiError> {
         let mut chunk = Vec::new();
         let arrivals = match self.app.store.arrivals(self.job, self.after).await {
-            // Its `end` line says so.
+            // The job was deleted, which its `end` line reports.
             Err(StoreError::UnknownJob) => Vec::new(),
             arrivals => arrivals?,
         };
@@ -125,13 +125,14 @@ impl Follower {
                 buffers
             });
             lines::write(shard, Some(place), &result, &mut chunk);
-            // Reopens the object.
+            // Remove the closing brace, to append more fields.
             chunk.pop();
             if let Some(buffers) = &buffers {
                 let lengths: Vec<_> = buffers.iter().map(Vec::len).collect();
-                write!(chunk, r#","buffers":{}"#, json!(lengths)).expect("memory can be written");
+                write!(chunk, r#","buffers":{}"#, json!(lengths))
+                    .expect("writing to a Vec cannot fail");
             }
-            writeln!(chunk, r#","jobId":"{}"}}"#, self.job).expect("memory can be written");
+            writeln!(chunk, r#","jobId":"{}"}}"#, self.job).expect("writing to a Vec cannot fail");
             for buffer in buffers.into_iter().flatten() {
                 chunk.extend_from_slice(&buffer);
             }
@@ -178,7 +179,7 @@ impl Follower {
         }))
     }
 
-    /// `None` if the job has not ended.
+    /// Builds the job's `end` line, or returns `None` if the job has not ended.
     async fn end_line(&self) -> Result<Option<String>, ApiError> {
         let end = match self
             .app
