@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_has_a_name_and_submits_unless_it_is_to_do_otherwise() {
+    fn key_needs_valid_name_and_defaults_to_submit() {
         let ok = |body: &Value| wish(body).ok();
         let submit = Some(("room-3".to_owned(), KeyRole::Submit));
         assert_eq!(ok(&json!({"name": " room-3 "})), submit);

@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_file_that_comes_byte_by_byte_keeps_no_buffer_for_each() {
+    async fn short_upload_chunks_are_coalesced() {
         let long = vec![b'x'; SHORT_BYTES];
         let pieces =
             [b"a".as_slice(), b"", b"b", &long, &long, b"c"].map(|it| io::Result::Ok(it.to_vec()));

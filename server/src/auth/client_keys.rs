@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_previous_key_is_good_until_its_end() {
+    fn rotated_key_is_valid_until_it_expires() {
         let list = ["the key of before", "the key before that"]
             .map(|key| ClientKey::new(key).to_digests())
             .join("@2026-01-01T00:00:00.000Z, ")
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_named_key_is_good_for_what_its_role_says_until_it_is_removed() {
+    fn named_key_has_its_role_until_removed() {
         let now = UnixMillis(0);
         let named = StoredKey {
             name: "room-3".into(),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_of_previous_keys_is_refused() {
+    fn malformed_previous_key_list_is_rejected() {
         assert_eq!(PreviousKey::parse_list(""), Some(Vec::new()));
         let digests = ClientKey::new("the key of before").to_digests();
         for text in [

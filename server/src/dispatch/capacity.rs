@@ -149,7 +149,7 @@ mod tests {
     };
 
     #[test]
-    fn a_job_takes_room_for_all_that_its_reducer_may_add_up() {
+    fn job_quota_includes_largest_reducer_state() {
         let names: Vec<String> = (0..1000)
             .map(|number| format!("field-{number:08}"))
             .collect();

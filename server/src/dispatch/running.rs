@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_live_as_long_as_a_job_that_uses_them() {
+    fn code_is_released_with_its_last_job() {
         let mut jobs = running([1, 2]);
         let code = Digest32::of(b"return 1");
         jobs.remove(id(1));
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_nobody_watches_any_more_is_forgotten() {
+    fn watch_channel_is_freed_without_receivers() {
         let mut jobs = running([1, 2]);
         drop(jobs.watch(id(1)));
         drop(jobs.watch(id(2)));
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn after_closing_every_watch_is_over() {
+    async fn close_watches_ends_current_and_future_watches() {
         let mut jobs = running([1]);
         let mut before = jobs.watch(id(1)).unwrap();
         jobs.close_watches();

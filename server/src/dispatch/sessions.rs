@@ -274,7 +274,7 @@ mod tests {
     use crate::dispatch::outbox::outbox;
 
     #[test]
-    fn a_content_is_sent_once_a_socket_and_again_to_who_was_sent_very_many() {
+    fn content_is_sent_once_until_the_cache_overflows() {
         let mut sessions = Sessions::default();
         let session = SessionId::from_bytes([1; 16]);
         sessions.attach(Join::of_test_worker(1, outbox().0), Millis(0));

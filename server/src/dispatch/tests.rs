@@ -41,7 +41,7 @@ fn add() -> JobSpec {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_mailbox_that_stays_full_is_told_and_takes_no_job_in_vain() {
+async fn full_mailbox_rejects_a_job_before_it_is_stored() {
     let (letters, mut mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(letters, uncongested());
     let place = dispatch.reserve(&add()).await.unwrap();
@@ -71,7 +71,7 @@ async fn a_mailbox_that_stays_full_is_told_and_takes_no_job_in_vain() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_question_waits_while_workers_keep_the_mailbox_full() {
+async fn query_waits_for_mailbox_capacity() {
     let (letters, mut mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(letters, uncongested());
     let report = dispatch.report(SessionId::from_bytes([1; 16]), 1, Report::Credit(1), 10);
@@ -87,7 +87,7 @@ async fn a_question_waits_while_workers_keep_the_mailbox_full() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_finds_no_room_for_a_report_is_told_after_a_while() {
+async fn report_times_out_on_a_full_mailbox() {
     let (letters, _mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(letters, uncongested());
     let session = SessionId::from_bytes([1; 16]);
@@ -103,7 +103,7 @@ async fn who_finds_no_room_for_a_report_is_told_after_a_while() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn results_wait_while_the_store_is_behind_and_nothing_else_does() {
+async fn database_backlog_blocks_only_result_reports() {
     let (letters, mut mailbox) = mpsc::channel(4);
     let (congestion, backlog) = watch::channel(CONGESTED);
     let dispatch = Dispatch::new(letters, backlog);
@@ -124,7 +124,7 @@ async fn results_wait_while_the_store_is_behind_and_nothing_else_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_joins_with_much_in_hand_waits_for_room_like_a_report() {
+async fn hello_counts_against_the_frame_budget() {
     let (letters, mut mailbox) = mpsc::channel(2);
     let dispatch = Dispatch::new(letters, uncongested());
     let (outbox, _outgoing) = outbox();
@@ -137,7 +137,7 @@ async fn who_joins_with_much_in_hand_waits_for_room_like_a_report() {
 }
 
 #[tokio::test]
-async fn while_the_store_is_behind_a_job_can_be_cancelled_but_not_paused_and_resumed() {
+async fn database_backlog_allows_cancel_but_not_pause_or_resume() {
     let (letters, mut mailbox) = mpsc::channel(4);
     let (_congestion, backlog) = watch::channel(CONGESTED);
     let dispatch = Dispatch::new(letters, backlog);
@@ -161,7 +161,7 @@ async fn while_the_store_is_behind_a_job_can_be_cancelled_but_not_paused_and_res
 }
 
 #[tokio::test]
-async fn unfinished_jobs_are_bounded_and_make_room_when_they_end() {
+async fn job_quota_is_limited_and_freed_on_drop() {
     let (letters, _mailbox) = mpsc::channel(MAX_JOBS_KIB);
     let dispatch = Dispatch::new(letters, uncongested());
     let mut places = Vec::new();
@@ -250,7 +250,7 @@ fn invite(jti: &str) -> NewInvite {
 }
 
 #[tokio::test]
-async fn who_was_let_in_a_moment_before_an_order_is_held_to_it() {
+async fn admin_action_between_admission_and_join_applies() {
     let Fixture {
         dispatch,
         admin_actions,
