@@ -34,9 +34,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = server.parent().ok_or("the server lies in a repository")?;
     let pages = if variable("PROFILE")? == "release" {
         match build(root, Path::new(&variable("OUT_DIR")?)) {
-            Err(fault @ BuildError::NoTarget) => {
+            Err(error @ BuildError::NoTarget) => {
                 // Prints one line; returning the error would make cargo dump all of the script's output.
-                println!("cargo::error={fault}");
+                println!("cargo::error={error}");
                 return Ok(());
             }
             built => built?,

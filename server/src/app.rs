@@ -69,7 +69,7 @@ pub(crate) struct AppParts {
     pub clock: Clock,
     pub client_keys: ClientKeys,
     /// Idempotency keys of the requests in progress.
-    pub under_way: Mutex<HashSet<IdempotencyKey>>,
+    pub requests_in_progress: Mutex<HashSet<IdempotencyKey>>,
     /// Held while the output of shards is being stored.
     pub log_writes: tokio::sync::Mutex<()>,
     /// One permit for each byte of the checkpoints in transfer.

@@ -57,7 +57,7 @@ pub(crate) use crate::dispatch::capacity::Overloaded;
 pub(crate) use crate::dispatch::effects::DispatchParts;
 pub(crate) use crate::dispatch::mailbox::{CheckpointRequest, LiveJob, Unsettled};
 pub(crate) use crate::dispatch::shard_stats::{
-    MAX_RUNNING, MAX_WORKERS as MAX_TALLIED, ShardsSnapshot, done_cells, same_reason,
+    MAX_RUNNING, MAX_WORKERS as MAX_LISTED_WORKERS, ShardsSnapshot, done_cells, same_reason,
 };
 pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
@@ -65,15 +65,15 @@ pub(crate) use event_log::{
 pub(crate) use long_shards::Refreshed;
 pub(crate) use ready::ReadyJob;
 pub(crate) use stats::ClusterSnapshot;
+pub(crate) use stats::contribution_rank;
 pub(crate) use stats::jobs::MAX_LISTED;
-pub(crate) use stats::merit;
 pub(crate) use watchers::Watch;
 pub(crate) use worker::{Join, LiveWorker, Report};
 
 /// A handle to the dispatcher task.
 #[derive(Debug, Clone)]
 pub(crate) struct Dispatch {
-    letters: mpsc::Sender<Message>,
+    mailbox: mpsc::Sender<Message>,
     frame_budget: FrameBudget,
     job_quota: JobQuota,
     backlog: watch::Receiver<Backlog>,
@@ -83,16 +83,16 @@ pub(crate) struct Dispatch {
 #[derive(Debug)]
 pub(crate) struct JobPermit {
     message: mpsc::OwnedPermit<Message>,
-    room: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
 }
 
 impl JobPermit {
     /// Passes a stored job to the dispatcher and returns its status.
     pub(crate) async fn submit(self, job: ReadyJob) -> Option<JobView> {
-        let (reply, answer) = oneshot::channel();
-        let job = Box::new(job.with_permit(self.room));
+        let (reply, response) = oneshot::channel();
+        let job = Box::new(job.with_permit(self.permit));
         self.message.send(Message::Submit(job, reply));
-        answer.await.ok()
+        response.await.ok()
     }
 }
 
@@ -106,13 +106,13 @@ impl Dispatch {
     ) -> (Self, JoinHandle<()>) {
         let mut scheduler = Scheduler::new(random::bytes(), config);
         scheduler.remember(std::mem::take(&mut parts.reputation));
-        let (sender, letters) = mpsc::channel(MAX_MAILBOX_MESSAGES);
+        let (sender, mailbox) = mpsc::channel(MAX_MAILBOX_MESSAGES);
         let (commits, committed) = mpsc::unbounded_channel();
         let (sent_backlog, backlog) = watch::channel(Backlog::default());
         let clock = parts.clock;
         let dispatcher = Dispatcher {
             scheduler,
-            shell: EffectRunner::new(parts, commits, ended),
+            effects: EffectRunner::new(parts, commits, ended),
             clock,
             backlog: sent_backlog,
             logs: Default::default(),
@@ -120,15 +120,15 @@ impl Dispatch {
         let dispatch = Self::new(sender, backlog);
         let resumed = unfinished
             .into_iter()
-            .map(|job| dispatch.make_room(ReadyJob::resumed(job)))
+            .map(|job| dispatch.charge_quota(ReadyJob::resumed(job)))
             .collect();
-        let running = tokio::spawn(dispatcher.run(resumed, letters, committed));
+        let running = tokio::spawn(dispatcher.run(resumed, mailbox, committed));
         (dispatch, running)
     }
 
-    fn new(letters: mpsc::Sender<Message>, backlog: watch::Receiver<Backlog>) -> Self {
+    fn new(mailbox: mpsc::Sender<Message>, backlog: watch::Receiver<Backlog>) -> Self {
         Self {
-            letters,
+            mailbox,
             frame_budget: FrameBudget::default(),
             job_quota: JobQuota::default(),
             backlog,
@@ -138,19 +138,19 @@ impl Dispatch {
     /// Reserves capacity for a job before it is stored, so that it is not stored in vain. Like every request, it waits
     /// for space in the mailbox, which many workers keep full.
     pub(crate) async fn reserve(&self, spec: &JobSpec) -> Result<JobPermit, Overloaded> {
-        let room = self.job_quota.take(spec)?;
+        let permit = self.job_quota.take(spec)?;
         let message = in_time(async {
-            let reserved = self.letters.clone().reserve_owned().await;
+            let reserved = self.mailbox.clone().reserve_owned().await;
             reserved.map_err(|_| Overloaded::Mailbox)
         });
         let message = message.await?;
-        Ok(JobPermit { message, room })
+        Ok(JobPermit { message, permit })
     }
 
     /// Charges a resumed job to the quota as far as possible. It was accepted earlier, so it runs in any case.
-    fn make_room(&self, job: ReadyJob) -> ReadyJob {
+    fn charge_quota(&self, job: ReadyJob) -> ReadyJob {
         match self.job_quota.take_again(&job.spec, &job.owner) {
-            Ok(room) => job.with_permit(room),
+            Ok(permit) => job.with_permit(permit),
             Err(_) => job,
         }
     }
@@ -204,12 +204,12 @@ impl Dispatch {
 
     /// Frees a job's events, which hold copies of its results.
     pub(crate) async fn drop_events(&self, job: JobId) {
-        let _ = self.letters.send(Message::DropEvents(job)).await;
+        let _ = self.mailbox.send(Message::DropEvents(job)).await;
     }
 
     /// Reports that the storage quota for results is reached, or no longer is.
-    pub(crate) async fn tell_results_full(&self, no_room: scheduler::QuotaExceeded) {
-        let _ = self.letters.send(Message::ResultsFull(no_room)).await;
+    pub(crate) async fn set_quota_exceeded(&self, exceeded: scheduler::QuotaExceeded) {
+        let _ = self.mailbox.send(Message::ResultsFull(exceeded)).await;
     }
 
     /// Whether the database rejects all writes for some job, including its failure.
@@ -242,8 +242,8 @@ impl Dispatch {
 
     /// Ends sessions immediately, and returns how many were connected. The admin action must already be recorded, so
     /// that it applies to workers that join meanwhile.
-    pub(crate) async fn dismiss(&self, whom: Dismissed) -> Result<u64, Overloaded> {
-        self.ask(|reply| Message::Dismiss(whom, reply)).await
+    pub(crate) async fn dismiss(&self, target: Dismissed) -> Result<u64, Overloaded> {
+        self.ask(|reply| Message::Dismiss(target, reply)).await
     }
 
     /// Assigns no more shards to a session, and ends it once it is idle. The admin action must already be recorded.
@@ -258,13 +258,19 @@ impl Dispatch {
 
     /// Reports that a session resumed at another node this long ago. It ends here if it has no connection; a connection
     /// that has been silent since is closed.
-    pub(crate) async fn let_go(&self, session: SessionId, since: Duration) {
-        let _ = self.letters.send(Message::LetGo(session, since)).await;
+    pub(crate) async fn release_session(&self, session: SessionId, since: Duration) {
+        let _ = self
+            .mailbox
+            .send(Message::ReleaseSession(session, since))
+            .await;
     }
 
     /// Applies another node's reputation changes.
-    pub(crate) async fn learn(&self, learnt: Reputation) {
-        let _ = self.letters.send(Message::Learn(Box::new(learnt))).await;
+    pub(crate) async fn learn(&self, reputation: Reputation) {
+        let _ = self
+            .mailbox
+            .send(Message::Learn(Box::new(reputation)))
+            .await;
     }
 
     /// Clears the strikes of the device with this secret digest.
@@ -274,7 +280,7 @@ impl Dispatch {
     }
 
     /// Returns a snapshot of the cluster, at most a quarter of a second old.
-    pub(crate) async fn look(&self) -> Result<Arc<ClusterSnapshot>, Overloaded> {
+    pub(crate) async fn snapshot(&self) -> Result<Arc<ClusterSnapshot>, Overloaded> {
         self.ask(Message::ClusterSnapshot).await
     }
 
@@ -324,7 +330,7 @@ impl Dispatch {
 
     /// Applies the progress that another node's workers have reported.
     pub(crate) async fn note_progress(&self, node: NodeId, jobs: Vec<(JobId, f64)>) {
-        let _ = self.letters.send(Message::RemoteProgress(node, jobs)).await;
+        let _ = self.mailbox.send(Message::RemoteProgress(node, jobs)).await;
     }
 
     /// Takes the lines that shards have printed since the last call; the caller must store them.
@@ -347,24 +353,24 @@ impl Dispatch {
         &self,
         message: impl FnOnce(oneshot::Sender<T>) -> Message,
     ) -> Result<T, Overloaded> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         in_time(self.send(message(reply))).await?;
-        answer.await.map_err(|_| Overloaded::Mailbox)
+        response.await.map_err(|_| Overloaded::Mailbox)
     }
 
     /// Applies other nodes' changes, polled at time `seen`. Returns the jobs that need further lookups.
-    pub(crate) async fn hear(
+    pub(crate) async fn apply_changes(
         &self,
-        news: ChangeFeed,
+        changes: ChangeFeed,
         seen: Millis,
     ) -> Result<Unsettled, Overloaded> {
-        self.ask(|reply| Message::Hear(Box::new(news), seen, reply))
+        self.ask(|reply| Message::Changes(Box::new(changes), seen, reply))
             .await
     }
 
     /// Starts working on a job that was submitted to another node.
     pub(crate) async fn adopt(&self, job: UnfinishedJob) -> Result<(), Overloaded> {
-        let job = Box::new(self.make_room(ReadyJob::adopted(job)));
+        let job = Box::new(self.charge_quota(ReadyJob::adopted(job)));
         self.send(Message::Adopt(job)).await
     }
 
@@ -376,8 +382,8 @@ impl Dispatch {
     /// Adds an admitted worker, whose hello frame had `bytes`. Waits up to 10 s for mailbox capacity.
     pub(crate) async fn join(&self, join: Join, bytes: usize) -> Result<(), Overloaded> {
         let joined = async {
-            let room = self.frame_budget.take(bytes).await?;
-            self.send(Message::Join(Box::new(join), room)).await
+            let permit = self.frame_budget.take(bytes).await?;
+            self.send(Message::Join(Box::new(join), permit)).await
         };
         in_time(joined).await
     }
@@ -389,7 +395,7 @@ impl Dispatch {
             connection,
             is_silent,
         };
-        let _ = self.letters.send(message).await;
+        let _ = self.mailbox.send(message).await;
     }
 
     /// Records a ping's round-trip time in milliseconds. It is dropped if the task is busy; the next one will do.
@@ -399,7 +405,7 @@ impl Dispatch {
             connection,
             ms,
         };
-        let _ = self.letters.try_send(message);
+        let _ = self.mailbox.try_send(message);
     }
 
     /// Forwards a worker's report, whose frame had `bytes`. Waits up to 10 s for mailbox capacity. Results also wait
@@ -417,12 +423,12 @@ impl Dispatch {
                 let relieved = backlog.wait_for(|backlog| !backlog.is_too_large).await;
                 relieved.map_err(|_| Overloaded::Mailbox)?;
             }
-            let room = self.frame_budget.take(bytes).await?;
+            let permit = self.frame_budget.take(bytes).await?;
             let message = Message::Report {
                 session,
                 connection,
                 report,
-                _room: room,
+                _permit: permit,
             };
             self.send(message).await
         };
@@ -430,17 +436,17 @@ impl Dispatch {
     }
 
     async fn send(&self, message: Message) -> Result<(), Overloaded> {
-        let sent = self.letters.send(message).await;
+        let sent = self.mailbox.send(message).await;
         sent.map_err(|_| Overloaded::Mailbox)
     }
 
     /// Drains this node: assigns nothing more, and sends each worker to another node once it is idle.
     pub(crate) async fn leave(&self) {
-        let _ = self.letters.send(Message::Leave).await;
+        let _ = self.mailbox.send(Message::Leave).await;
     }
 
     /// Closes all current and future worker connections.
     pub(crate) async fn dismiss_all(&self) {
-        let _ = self.letters.send(Message::DismissAll).await;
+        let _ = self.mailbox.send(Message::DismissAll).await;
     }
 }

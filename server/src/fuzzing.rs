@@ -72,8 +72,8 @@ pub fn request(lines: &str, body: &[u8]) -> Option<Value> {
     let _ = extract::worker_token(&headers);
     match crate::api::fuzzed::body(&headers, body) {
         Ok(value) => Some(value),
-        Err(refusal) => {
-            let _ = refusal.into_response();
+        Err(error) => {
+            let _ = error.into_response();
             None
         }
     }

@@ -43,7 +43,7 @@ pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};
 pub(crate) async fn open(
     State(gateway): State<Arc<Gateway>>,
     caller: Caller,
-    intake: Option<Extension<ReadBudget>>,
+    read_budget: Option<Extension<ReadBudget>>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
@@ -59,27 +59,32 @@ pub(crate) async fn open(
     if upgrade.selected_protocol().is_none() {
         return Err(ApiError::NotAWorkerSocket);
     }
-    let Extension(intake) = intake.unwrap_or_default();
-    let socket_permit = socket_permit_for(&gateway, caller, intake).await?;
+    let Extension(read_budget) = read_budget.unwrap_or_default();
+    let socket_permit = socket_permit_for(&gateway, caller, read_budget).await?;
     let network = AddressBlock::of(caller.address).network();
     Ok(upgrade.on_upgrade(move |socket| {
         let tasks = gateway.tasks.clone();
-        let line = Transport::Socket(socket);
-        tasks.track_future(connection::serve(gateway, line, network, socket_permit))
+        let transport = Transport::Socket(socket);
+        tasks.track_future(connection::serve(
+            gateway,
+            transport,
+            network,
+            socket_permit,
+        ))
     }))
 }
 
 async fn socket_permit_for(
     gateway: &Gateway,
     caller: Caller,
-    intake: ReadBudget,
+    read_budget: ReadBudget,
 ) -> Result<Greeting, ApiError> {
     if gateway.is_leaving() {
         return Err(Overloaded::Leaving.into());
     }
     let socket_permit = gateway
         .socket_limits
-        .enter_soon(caller.address, intake)
+        .enter_soon(caller.address, read_budget)
         .await;
     socket_permit.ok_or(ApiError::TooManySockets)
 }

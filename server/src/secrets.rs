@@ -47,7 +47,7 @@ pub enum SecretsError {
     },
     /// The data directory cannot be locked; another server may be generating the secrets.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
 }
 
 impl ServerSecrets {
@@ -69,7 +69,7 @@ impl ServerSecrets {
                 kept_in: None,
             });
         }
-        let (path, kept) = kept_or_made(data_dir)?;
+        let (path, kept) = load_or_generate(data_dir)?;
         let (private, public) = match pair {
             Some(pair) => pair,
             None => checked_key_pair(&kept, &path)?,
@@ -102,12 +102,12 @@ fn checked_key_pair(kept: &Secrets, path: &Path) -> Result<(String, String), Sec
     Ok((private.clone(), public.clone()))
 }
 
-fn kept_or_made(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
+fn load_or_generate(data_dir: &Path) -> Result<(PathBuf, Secrets), SecretsError> {
     let directory = DataDir(data_dir);
     let path = directory.secrets();
     let secrets = match kept(&path)? {
         Some(secrets) => secrets,
-        None => made(directory, &path)?,
+        None => generate_and_store(directory, &path)?,
     };
     Ok((path, secrets))
 }
@@ -128,7 +128,7 @@ fn kept(path: &Path) -> Result<Option<Secrets>, SecretsError> {
 }
 
 /// Generates the secrets under the directory lock, unless another server already has.
-fn made(directory: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
+fn generate_and_store(directory: DataDir<'_>, path: &Path) -> Result<Secrets, SecretsError> {
     let failed = |cause| SecretsError::File {
         path: path.into(),
         cause,
@@ -200,10 +200,10 @@ mod tests {
     fn secrets_are_generated_once_with_private_permissions() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = dir.path().join("deep/data");
-        let made = ServerSecrets::complete(&given(&[]), &data_dir).unwrap();
-        let file = made.kept_in.unwrap();
+        let generated = ServerSecrets::complete(&given(&[]), &data_dir).unwrap();
+        let file = generated.kept_in.unwrap();
         assert_eq!((mode(&file), mode(&data_dir)), (0o600, 0o700));
-        assert_eq!(complete(&data_dir), made.secrets);
+        assert_eq!(complete(&data_dir), generated.secrets);
     }
 
     #[test]
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(mixed.worker_invite_secret, kept.worker_invite_secret);
     }
 
-    fn refusal(data_dir: &Path) -> String {
+    fn error_message(data_dir: &Path) -> String {
         let error = ServerSecrets::complete(&given(&[]), data_dir).unwrap_err();
         let text = error.to_string();
         assert!(!text.contains('\n'), "{text}");
@@ -238,7 +238,7 @@ mod tests {
             ),
         ] {
             std::fs::write(&file, text).unwrap();
-            let error = refusal(dir.path());
+            let error = error_message(dir.path());
             assert!(error.contains(&format!("has no {missing}")), "{error}");
             assert_eq!(std::fs::read_to_string(&file).unwrap(), text, "left alone");
         }
@@ -249,15 +249,15 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = DataDir(dir.path()).secrets();
         std::fs::create_dir(&file).unwrap();
-        assert!(refusal(dir.path()).contains("check its permissions"));
+        assert!(error_message(dir.path()).contains("check its permissions"));
         std::fs::remove_dir(&file).unwrap();
 
         std::fs::write(&file, [0xff, 0xfe, 0, 1]).unwrap();
-        assert!(refusal(dir.path()).contains("check its permissions"));
+        assert!(error_message(dir.path()).contains("check its permissions"));
         std::fs::remove_file(&file).unwrap();
 
         std::os::unix::fs::symlink(dir.path().join("not-mounted"), &file).unwrap();
-        assert!(refusal(dir.path()).contains("check its permissions"));
+        assert!(error_message(dir.path()).contains("check its permissions"));
         assert!(file.is_symlink(), "a link is not replaced by fresh secrets");
     }
 
@@ -269,7 +269,7 @@ mod tests {
         let cut = &good.private_key_b64[..400];
         let lines = good.to_lines().replace(&good.private_key_b64, cut);
         std::fs::write(&file, &lines).unwrap();
-        let error = refusal(dir.path());
+        let error = error_message(dir.path());
         assert!(
             error.contains(PRIVATE_KEY) && !error.contains(cut),
             "{error}"
@@ -299,7 +299,7 @@ mod tests {
                     makers += 1;
                     assert_eq!(secrets.secrets.to_lines(), kept);
                 }
-                Err(SecretsError::Folder(DataDirError::InUse(_))) => {}
+                Err(SecretsError::Directory(DataDirError::InUse(_))) => {}
                 Err(error) => panic!("{error}"),
             }
         }

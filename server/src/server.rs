@@ -96,7 +96,7 @@ impl Server {
     /// because a new one would replace it.
     pub async fn first_invite_url(&self) -> anyhow::Result<Option<String>> {
         let app = &self.app;
-        if app.invites.were_made() {
+        if app.invites.any_issued() {
             return Ok(None);
         }
         let now = app.clock.wall();
@@ -132,7 +132,7 @@ impl Server {
         let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
         long_shards::refresh(&app).await;
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
-        let room = tokio::spawn(result_quota::watch(app.clone()));
+        let quota_watch = tokio::spawn(result_quota::watch(app.clone()));
         let mut renewal = JoinSet::new();
         if let Some(certificate) = certificate {
             renewal.spawn(certificate.maintain());
@@ -181,13 +181,13 @@ impl Server {
             let _ = others.await;
         }
         // Keep sending heartbeats, so that other nodes do not take over while writes are pending.
-        let known = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
+        let heartbeats = tokio::spawn(node_sync::send_heartbeats(Arc::clone(&store)));
         renewal.abort_all();
         jumps.abort();
         visits.abort();
         abandoned.abort();
         long_shards.abort();
-        room.abort();
+        quota_watch.abort();
         expiry.abort();
         // A lost node can serve no requests, and its workers should move to other nodes quickly.
         let is_lost = lost.is_cancelled();
@@ -203,9 +203,9 @@ impl Server {
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), reputation).await;
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;
-        known.abort();
+        heartbeats.abort();
         // The task holds the store, and with it the lock on the data directory that the next server needs.
-        let _ = known.await;
+        let _ = heartbeats.await;
         if is_lost {
             return Ok(Ended::Lost);
         }

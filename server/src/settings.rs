@@ -31,7 +31,7 @@ pub use given::{Given, Mistyped};
 pub(crate) use path::normal_path;
 pub(crate) use reader::{Declared, Reader};
 pub use reader::{SettingError, SettingErrors};
-pub(crate) use secret::{MIN_SECRET_BYTES, Secret, any_secret, shown_secret};
+pub(crate) use secret::{MIN_SECRET_BYTES, Secret, any_secret, header_secret};
 pub(crate) use setting::Group;
 pub use setting::{Kind, Setting};
 

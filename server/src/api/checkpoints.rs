@@ -50,7 +50,7 @@ pub(crate) async fn upload(
             .await?
             .ok_or(ApiError::UnknownJob)?;
         let memory = reserve(&app, most)?;
-        let claim = app.client_keys.claim_to_make(owner);
+        let claim = app.client_keys.claim_to_submit(owner);
         let space = app.storage.reserve_checkpoint(key, claim, most as u64);
         Ok((space.await?, memory))
     };

@@ -48,11 +48,11 @@ pub(crate) async fn stream(
     State(app): State<App>,
     client: ApiClient,
 ) -> Result<Response, ApiError> {
-    let room = client.stream(&app)?;
+    let permit = client.stream(&app)?;
     let event = stream::once(async { Event::default().event("begin").data("{}") });
     let silence = stream::once(async move {
         tokio::time::sleep(SILENCE).await;
-        drop(room);
+        drop(permit);
         Event::default().event("end").data("{}")
     });
     let events = event.chain(silence).map(Ok::<_, Infallible>);

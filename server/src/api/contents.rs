@@ -31,7 +31,7 @@ const IMMUTABLE: (header::HeaderName, &str) = (
 );
 
 /// Media type of the runtime bundles of other languages.
-const PACK: &str = "application/x-pack";
+const BUNDLE_TYPE: &str = "application/x-pack";
 
 /// `GET /api/content/<sha256 in hex>`: the text or the file with this hash.
 pub(crate) async fn show(
@@ -42,11 +42,11 @@ pub(crate) async fn show(
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
-    if let Some(pack) = app.pages.runtime(hash) {
+    if let Some(bundle) = app.pages.runtime(hash) {
         return Ok((
-            [(header::CONTENT_TYPE, PACK), IMMUTABLE],
+            [(header::CONTENT_TYPE, BUNDLE_TYPE), IMMUTABLE],
             Extension(InMemory),
-            pack,
+            bundle,
         )
             .into_response());
     }

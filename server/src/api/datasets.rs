@@ -57,14 +57,14 @@ pub(crate) async fn create(
         let hash = text.hash().unwrap_or(Digest32::from_bytes([0; 32]));
         (text, hash)
     };
-    if let Some(answer) = attempt.earlier(hash)? {
-        return Ok(answer);
+    if let Some(response) = attempt.earlier(hash)? {
+        return Ok(response);
     }
     let read = app.storage.read_dataset(text, options).await?;
     let storage = Arc::clone(&app.storage);
     let added = async move {
-        let answer = |view: &DatasetView| attempt.answer(hash, StatusCode::CREATED, view);
-        Ok(storage.add_dataset(read, client.owner(), answer).await?)
+        let record = |view: &DatasetView| attempt.record(hash, StatusCode::CREATED, view);
+        Ok(storage.add_dataset(read, client.owner(), record).await?)
     };
     let view = run_to_completion(added).await?;
     Ok((StatusCode::CREATED, Json(view)).into_response())

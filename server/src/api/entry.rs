@@ -29,26 +29,26 @@ pub(crate) async fn show(
 ) -> Json<WorkerEntry> {
     let name = query.iter().find(|(name, _)| name == "worker");
     let worker = name.and_then(|(_, worker)| worker.parse().ok());
-    let refusal = match (worker_token(&headers), worker) {
+    let error = match (worker_token(&headers), worker) {
         (None, _) => None,
         (Some(token), Some(worker)) if !is_invite(token) => {
             let is_over = !app.gateway.opens_again(token, &worker);
             is_over.then_some(SESSION_OVER)
         }
         (Some(invite), worker) => {
-            let refusal = refusal_of(&app, invite, worker).await;
-            refusal.map(InviteError::reason)
+            let error = invite_error(&app, invite, worker).await;
+            error.map(InviteError::reason)
         }
     };
     Json(WorkerEntry {
-        refusal: refusal.map(str::to_owned),
+        refusal: error.map(str::to_owned),
         is_full: !app.gateway.has_capacity(caller),
     })
 }
 
-async fn refusal_of(app: &App, invite: &str, worker: Option<WorkerId>) -> Option<InviteError> {
+async fn invite_error(app: &App, invite: &str, worker: Option<WorkerId>) -> Option<InviteError> {
     match app.invites.check_anywhere(invite, app.clock.wall()).await {
-        Err(refusal) => Some(refusal),
+        Err(error) => Some(error),
         Ok(claims) => {
             let is_used_up = is_used_up(app, claims, worker).await;
             is_used_up.then_some(InviteError::Closed(Closed::UsedUp))

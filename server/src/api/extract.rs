@@ -28,7 +28,7 @@ use crate::net::proxy::Caller;
 pub(crate) struct ApiClient {
     holder: Holder,
     /// The permit from the key's request queue.
-    _turn: Option<Arc<RequestPermit>>,
+    _permit: Option<Arc<RequestPermit>>,
 }
 
 impl FromRequestParts<App> for ApiClient {
@@ -51,10 +51,10 @@ impl FromRequestParts<App> for ApiClient {
         attempt.forgive();
         let claim = app.client_keys.claim_to_read(holder.owner.clone());
         Requester::Key(claim.clone()).note(parts);
-        let turn = app.client_keys.turns.take(claim).await;
+        let permit = app.client_keys.queues.take(claim).await;
         Ok(Self {
             holder,
-            _turn: turn.map(Arc::new),
+            _permit: permit.map(Arc::new),
         })
     }
 }
@@ -95,7 +95,7 @@ impl ApiClient {
 
     /// Returns the account that the client's files and datasets are charged to.
     pub(crate) async fn account(&self, app: &App) -> Result<Account, BlobError> {
-        let claim = app.client_keys.claim_to_make(self.owner());
+        let claim = app.client_keys.claim_to_submit(self.owner());
         app.storage.account(claim).await
     }
 }

@@ -69,13 +69,13 @@ async fn store(
             "The uploaded bytes have the SHA-256 {hash}, not {announced}. Nothing was stored; upload the file again."
         )));
     }
-    if let Some(answer) = attempt.earlier(hash)? {
-        return Ok(answer);
+    if let Some(response) = attempt.earlier(hash)? {
+        return Ok(response);
     }
     let storage = Arc::clone(&app.storage);
     let stored = async move {
-        let answer = attempt.answer(hash, StatusCode::CREATED, &received);
-        Ok(storage.add_file(file, client.owner(), answer).await?)
+        let record = attempt.record(hash, StatusCode::CREATED, &received);
+        Ok(storage.add_file(file, client.owner(), record).await?)
     };
     let (stored, is_new) = run_to_completion(stored).await?;
     let status = if is_new {

@@ -45,17 +45,20 @@ pub(crate) async fn follow<S: Source>(
     subject: Subject,
     open: impl Future<Output = Result<S, ApiError>> + Send,
 ) -> Result<Response, ApiError> {
-    let room = client.stream(app)?;
+    let permit = client.stream(app)?;
     let update = match app.feeds.join(subject) {
         Some(update) => update,
         None => {
             let mut source = open.await?;
-            let seen = source.look().await?;
+            let seen = source.poll().await?;
             app.feeds.begin(subject, source, seen)
         }
     };
-    let follower = Follower { update, told: None };
-    let events = room.body(stream::unfold(follower, Follower::next));
+    let follower = Follower {
+        update,
+        last_sent: None,
+    };
+    let events = permit.body(stream::unfold(follower, Follower::next));
     let headers = [
         (CONTENT_TYPE.as_str(), "text/event-stream"),
         (CACHE_CONTROL.as_str(), "no-cache"),
@@ -68,13 +71,13 @@ pub(crate) async fn follow<S: Source>(
 struct Follower {
     update: watch::Receiver<Arc<Update>>,
     /// The last update sent to the subscriber.
-    told: Option<Arc<Update>>,
+    last_sent: Option<Arc<Update>>,
 }
 
 impl Follower {
     async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
         loop {
-            if self.told.is_some() {
+            if self.last_sent.is_some() {
                 match tokio::time::timeout(KEEP_ALIVE, self.update.changed()).await {
                     Ok(Ok(())) => {}
                     // The polling task has ended.
@@ -83,8 +86,8 @@ impl Follower {
                 }
             }
             let latest = Arc::clone(&self.update.borrow_and_update());
-            let event = latest.since(self.told.as_deref());
-            self.told = Some(latest);
+            let event = latest.since(self.last_sent.as_deref());
+            self.last_sent = Some(latest);
             if let Some(event) = event {
                 return Some((Ok(event), self));
             }

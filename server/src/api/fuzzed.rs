@@ -34,9 +34,9 @@ pub(crate) fn body(headers: &HeaderMap, bytes: &[u8]) -> Result<Value, ApiError>
 
 /// Parses a body as each submission route does.
 pub fn jobs(body: &Value) -> Vec<JobSpec> {
-    let refused = |refusal: ApiError| drop(refusal.into_response());
-    let add = parse_add(body).map_err(|it| refused(it.into()));
-    let script = parse_run_js(body, &LIMITS, 7).map_err(|it| refused(it.into()));
+    let render = |error: ApiError| drop(error.into_response());
+    let add = parse_add(body).map_err(|it| render(it.into()));
+    let script = parse_run_js(body, &LIMITS, 7).map_err(|it| render(it.into()));
     if script.is_ok() {
         let _ = misspelt::note(body);
     }
@@ -48,12 +48,12 @@ pub fn jobs(body: &Value) -> Vec<JobSpec> {
         let program = request.understood(found, &LIMITS, 7)?;
         Ok(JobSpec::Program(Box::new(program)))
     });
-    let program = program.map_err(|it| refused(it.into()));
+    let program = program.map_err(|it| render(it.into()));
     [add, script, program].into_iter().flatten().collect()
 }
 
 /// Parses a body as a request for an invite and for a named key.
 pub fn admin_actions(body: &Value) {
     let _ = invites::InviteParams::parse(body);
-    let _ = keys::wish(body);
+    let _ = keys::parse_request(body);
 }

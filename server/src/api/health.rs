@@ -25,12 +25,12 @@ pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
 
 /// `GET /readyz`: whether the server accepts jobs, which needs a readable and writable database.
 pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiError> {
-    let answers = async {
+    let check = async {
         app.store.newest_invite().await?;
         app.store.check_writable().await
     };
-    let answered = tokio::time::timeout(STORE_TIMEOUT, answers).await;
-    answered.unwrap_or(Err(StoreError::Slow))?;
+    let outcome = tokio::time::timeout(STORE_TIMEOUT, check).await;
+    outcome.unwrap_or(Err(StoreError::Slow))?;
     if app.gateway.is_leaving() {
         return Err(Overloaded::Leaving.into());
     }

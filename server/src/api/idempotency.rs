@@ -30,21 +30,21 @@ struct InFlight {
 
 impl InFlight {
     fn take(app: &App, name: IdempotencyKey) -> Result<Self, ApiError> {
-        let mut taken = app.under_way.lock();
+        let mut taken = app.requests_in_progress.lock();
         let taken = taken.as_mut().map_err(|_| ApiError::Internal)?;
         match taken.insert(name.clone()) {
             true => Ok(Self {
                 app: app.clone(),
                 name,
             }),
-            false => Err(ApiError::UnderWay),
+            false => Err(ApiError::InProgress),
         }
     }
 }
 
 impl Drop for InFlight {
     fn drop(&mut self) {
-        let taken = &self.app.under_way;
+        let taken = &self.app.requests_in_progress;
         let mut taken = taken.lock().unwrap_or_else(PoisonError::into_inner);
         taken.remove(&self.name);
     }
@@ -101,7 +101,7 @@ impl Attempt {
             return Ok(None);
         };
         if earlier.request != named.request(body) {
-            return Err(ApiError::OtherRequest);
+            return Err(ApiError::IdempotencyKeyReused);
         }
         Ok(Some(earlier))
     }
@@ -113,12 +113,12 @@ impl Attempt {
         };
         let status = StatusCode::from_u16(earlier.status).map_err(|_| ApiError::Internal)?;
         let content_type = (header::CONTENT_TYPE, "application/json");
-        let answer = (status, [content_type], [REPLAYED], earlier.body.clone());
-        Ok(Some(answer.into_response()))
+        let response = (status, [content_type], [REPLAYED], earlier.body.clone());
+        Ok(Some(response.into_response()))
     }
 
     /// Builds the idempotency record, to be stored in the same transaction as the created resource.
-    pub(super) fn answer(
+    pub(super) fn record(
         &self,
         request: Digest32,
         status: StatusCode,
@@ -195,32 +195,32 @@ impl Origin {
     }
 
     /// Builds the idempotency record, if the request has a key.
-    pub(super) fn answer(
+    pub(super) fn record(
         &self,
         status: StatusCode,
         body: &impl Serialize,
     ) -> Option<IdempotencyRecord> {
-        self.attempt.answer(self.request, status, body)
+        self.attempt.record(self.request, status, body)
     }
 }
 
 /// A submission that creates nothing: it was rejected, or repeats an earlier one.
 pub(crate) enum Settled {
-    Refused(ApiError),
-    Before(Response),
+    Rejected(ApiError),
+    Replayed(Response),
 }
 
 impl From<ApiError> for Settled {
     fn from(error: ApiError) -> Self {
-        Self::Refused(error)
+        Self::Rejected(error)
     }
 }
 
 impl IntoResponse for Settled {
     fn into_response(self) -> Response {
         match self {
-            Self::Refused(error) => error.into_response(),
-            Self::Before(answer) => answer,
+            Self::Rejected(error) => error.into_response(),
+            Self::Replayed(response) => response,
         }
     }
 }
@@ -239,8 +239,8 @@ impl FromRequest<App> for Submission {
             true => Digest32::of(&bytes),
             false => Digest32::from_bytes([0; 32]),
         };
-        if let Some(answer) = attempt.earlier(hash)? {
-            return Err(Settled::Before(answer));
+        if let Some(response) = attempt.earlier(hash)? {
+            return Err(Settled::Replayed(response));
         }
         Ok(Self {
             body: body::parse(kind, &bytes)?,

@@ -40,16 +40,16 @@ pub(crate) async fn create(
     headers: HeaderMap,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let wish = InviteParams::parse(&body)?;
-    let ttl_sec = wish.ttl_sec.unwrap_or(app.invite_ttl_sec);
+    let params = InviteParams::parse(&body)?;
+    let ttl_sec = params.ttl_sec.unwrap_or(app.invite_ttl_sec);
     let terms = InviteTerms {
         ttl_sec,
-        label: wish.label,
-        max_uses: wish.max_uses,
+        label: params.label,
+        max_uses: params.max_uses,
     };
     let (invites, now) = (Arc::clone(&app.invites), app.clock.wall());
     let issued = run_to_completion(async move {
-        Ok(match wish.is_only_if_none {
+        Ok(match params.is_only_if_none {
             true => invites.issue_if_none(now, terms).await?,
             false => Some(invites.issue(now, terms).await?),
         })
@@ -67,9 +67,9 @@ pub(crate) async fn create(
     let network = elsewhere.next();
     let other_networks: Vec<NetworkLinks> = elsewhere.collect();
     let base = app.invite_base(&headers, caller);
-    let mut created = answer(&base, issued, ttl_sec);
+    let mut created = response_body(&base, issued, ttl_sec);
     (created.network, created.other_networks) = (network, other_networks);
-    created.max_uses = wish.max_uses;
+    created.max_uses = params.max_uses;
     Ok((StatusCode::CREATED, Json(created)).into_response())
 }
 
@@ -85,7 +85,7 @@ fn network_links(base: &str, issued: &Issued) -> NetworkLinks {
 }
 
 /// Builds the response body. `base` is the base URL as the client reaches it.
-fn answer(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
+fn response_body(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
     let urls = issued.urls(base);
     InviteCreated {
         invite_qr_data_url: urls.qr_data_url(),
@@ -112,9 +112,9 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
     let listed = app.invites.list().await?;
     let now = app.clock.wall();
     let rows = listed.into_iter().enumerate();
-    let invites = rows.map(|(place, invite)| {
+    let invites = rows.map(|(index, invite)| {
         let state = app.invites.state(&invite, now);
-        row(invite, place == 0, state)
+        row(invite, index == 0, state)
     });
     Ok(Json(InviteList {
         invites: invites.collect(),
@@ -200,8 +200,8 @@ impl InviteParams {
             .transpose()?;
         let is_only_if_none = given("onlyIfNone")
             .map(|value| {
-                let answer = value.as_bool();
-                answer.ok_or_else(|| bad("onlyIfNone must be true or false."))
+                let flag = value.as_bool();
+                flag.ok_or_else(|| bad("onlyIfNone must be true or false."))
             })
             .transpose()?;
         Ok(Self {
@@ -248,8 +248,8 @@ mod tests {
             (json!(3600), 3600),
             (json!(1e9), 86_400),
         ] {
-            let wish = InviteParams::parse(&json!({"ttlSec": ttl})).unwrap();
-            assert_eq!(wish.ttl_sec, Some(expected));
+            let params = InviteParams::parse(&json!({"ttlSec": ttl})).unwrap();
+            assert_eq!(params.ttl_sec, Some(expected));
         }
         assert_eq!(
             InviteParams::parse(&json!({"ttlSec": null}))
@@ -266,8 +266,8 @@ mod tests {
             (json!(1), Some(1)),
             (json!(10_000), Some(10_000)),
         ] {
-            let wish = InviteParams::parse(&json!({"maxUses": uses})).unwrap();
-            assert_eq!(wish.max_uses, expected);
+            let params = InviteParams::parse(&json!({"maxUses": uses})).unwrap();
+            assert_eq!(params.max_uses, expected);
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) async fn create(
     _: Admin,
     JsonBody(body): JsonBody,
 ) -> Result<(StatusCode, Json<KeyCreated>), ApiError> {
-    let (name, role) = wish(&body)?;
+    let (name, role) = parse_request(&body)?;
     let key = mnemonic::to_base64url(&random::bytes::<32>());
     let stored = StoredKey {
         owner: store::new_owner(&name),
@@ -58,7 +58,7 @@ pub(crate) async fn create(
                 "A key with this name already exists; remove it first, or choose another name.",
             ));
         }
-        put_in_force(&app).await?;
+        reload_keys(&app).await?;
         Ok((StatusCode::CREATED, Json(created)))
     })
     .await
@@ -74,7 +74,7 @@ pub(crate) async fn remove(
     run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
         let was_there = app.store.remove_key(name).await?;
-        put_in_force(&app).await?;
+        reload_keys(&app).await?;
         match was_there {
             true => Ok(StatusCode::NO_CONTENT),
             false => Err(ApiError::UnknownKey),
@@ -83,7 +83,7 @@ pub(crate) async fn remove(
     .await
 }
 
-async fn put_in_force(app: &App) -> Result<(), StoreError> {
+async fn reload_keys(app: &App) -> Result<(), StoreError> {
     app.client_keys.replace(app.store.keys().await?);
     Ok(())
 }
@@ -97,11 +97,11 @@ fn row(key: &StoredKey) -> KeyRow {
 }
 
 /// Parses the requested name and role.
-pub(super) fn wish(body: &Value) -> Result<(String, KeyRole), ApiError> {
-    let refused = |text: &str| ApiError::BadRequest(text.into());
+pub(super) fn parse_request(body: &Value) -> Result<(String, KeyRole), ApiError> {
+    let bad_request = |text: &str| ApiError::BadRequest(text.into());
     let name = body["name"].as_str().map(str::trim);
     let name = name.filter(|name| is_name(name)).ok_or_else(|| {
-        refused(
+        bad_request(
             "name must have 1 to 64 letters, digits and . _ @ -, and begin with a letter or digit.",
         )
     })?;
@@ -109,7 +109,7 @@ pub(super) fn wish(body: &Value) -> Result<(String, KeyRole), ApiError> {
         true => Some(KeyRole::Submit),
         false => body["role"].as_str().and_then(|role| role.parse().ok()),
     };
-    let role = role.ok_or_else(|| refused("role must be 'read', 'submit' or 'admin'."))?;
+    let role = role.ok_or_else(|| bad_request("role must be 'read', 'submit' or 'admin'."))?;
     Ok((name.to_owned(), role))
 }
 
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn key_needs_valid_name_and_defaults_to_submit() {
-        let ok = |body: &Value| wish(body).ok();
+        let ok = |body: &Value| parse_request(body).ok();
         let submit = Some(("room-3".to_owned(), KeyRole::Submit));
         assert_eq!(ok(&json!({"name": " room-3 "})), submit);
         let read = Some(("Ada@lab".to_owned(), KeyRole::Read));

@@ -22,23 +22,23 @@ pub(crate) async fn open(
     typed: Result<Path<String>, PathRejection>,
 ) -> Response {
     let link = typed.ok().and_then(|Path(text)| links::typed(&text));
-    let answer = follow(&app, caller, link).await.into_response();
-    for_people(&app, caller, &headers, answer)
+    let response = follow(&app, caller, link).await.into_response();
+    for_people(&app, caller, &headers, response)
 }
 
 /// Explains an invalid link with a page for browsers; programs get the plain response.
-fn for_people(app: &App, caller: Caller, headers: &HeaderMap, answer: Response) -> Response {
-    let why = match answer.status() {
+fn for_people(app: &App, caller: Caller, headers: &HeaderMap, response: Response) -> Response {
+    let why = match response.status() {
         StatusCode::GONE => "expired_token",
         StatusCode::NOT_FOUND => "unknown_link",
         StatusCode::TOO_MANY_REQUESTS => "too_many_links",
-        _ => return answer,
+        _ => return response,
     };
     let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
     if !accepted.is_some_and(|accepted| accepted.contains("text/html")) {
-        return answer;
+        return response;
     }
-    app.pages.of_dead_link(caller, headers, answer, why)
+    app.pages.of_dead_link(caller, headers, response, why)
 }
 
 /// Redirects a short link to the worker page. `link` is `None` if the path is not a well-formed code or phrase.

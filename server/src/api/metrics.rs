@@ -36,7 +36,7 @@ pub(crate) async fn cluster(
     let open = async {
         let kept = (app.clone(), client.list(&app)?);
         Ok(Repeated::new(&app.streams, move || {
-            let (app, _room) = &kept;
+            let (app, _permit) = &kept;
             let app = app.clone();
             async move {
                 Ok(Snapshot::whole(
@@ -56,10 +56,10 @@ pub(crate) async fn cluster(
 async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
     let most = limit.unwrap_or(usize::MAX);
     let others = app.node_client.ask(&RpcRequest::Cluster(most)).await;
-    let look = app.dispatch.look().await?;
+    let snapshot = app.dispatch.snapshot().await?;
     let mut cluster = match limit {
-        None => look.cluster.clone(),
-        Some(limit) => beginning(&look.cluster, limit),
+        None => snapshot.cluster.clone(),
+        Some(limit) => truncated(&snapshot.cluster, limit),
     };
     if !others.is_empty() {
         merge::add_clusters(&mut cluster, others, most);
@@ -68,7 +68,7 @@ async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, A
 }
 
 /// Copies the metrics with at most `limit` workers and jobs.
-pub(crate) fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
+pub(crate) fn truncated(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
     let ClusterMetrics {
         now,
         workers,
@@ -95,10 +95,10 @@ pub(crate) fn beginning(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
 /// `GET /api/worker/metrics`
 pub(crate) async fn worker(
     State(app): State<App>,
-    asker: Requester,
+    requester: Requester,
 ) -> Result<Json<WorkersMetrics>, ApiError> {
-    let look = app.dispatch.look().await?;
-    Ok(Json(seen_by(&asker, &look.cluster.workers)))
+    let snapshot = app.dispatch.snapshot().await?;
+    Ok(Json(seen_by(&requester, &snapshot.cluster.workers)))
 }
 
 /// The identity of a caller of the worker metrics.
@@ -144,9 +144,9 @@ impl Requester {
 
 /// Returns the metrics that a worker may see: its own row, and the work but not the hardware of others. Its
 /// verification counts are hidden, because they would tell a cheating device whether it was caught.
-fn seen_by(asker: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
+fn seen_by(requester: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     let row_of = |worker: &WorkerId| all.workers.iter().find(|row| row.worker_id == *worker);
-    let own = match asker {
+    let own = match requester {
         Requester::Worker(worker) => row_of(worker).map(|row| WorkerMetrics {
             standing: without_opinion(&row.standing),
             ..row.clone()

@@ -93,11 +93,11 @@ fn describe(base_path: &str, routes: &[Route]) -> Value {
 /// Removes rustdoc links and Rust terms from descriptions, which come from doc comments.
 fn reword(schema: &mut Value) {
     match schema {
-        Value::Object(members) => {
-            if let Some(Value::String(text)) = members.get_mut("description") {
+        Value::Object(fields) => {
+            if let Some(Value::String(text)) = fields.get_mut("description") {
                 *text = reworded(text);
             }
-            members.values_mut().for_each(reword);
+            fields.values_mut().for_each(reword);
         }
         Value::Array(items) => items.iter_mut().for_each(reword),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -110,13 +110,13 @@ fn reworded(text: &str) -> String {
     let text = text.replace('\n', " ").replace("`None`", "null");
     let text = text.replace(" (addition)", "").replace("[`", "`");
     let mut parts = text.split("`]");
-    let mut told = parts.next().unwrap_or_default().to_owned();
+    let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let target = part.strip_prefix('(').and_then(|rest| rest.split_once(')'));
-        told += "`";
-        told += target.map_or(part, |(_, rest)| rest);
+        plain += "`";
+        plain += target.map_or(part, |(_, rest)| rest);
     }
-    told
+    plain
 }
 
 fn describe_operation(
@@ -126,7 +126,7 @@ fn describe_operation(
     generator: &mut SchemaGenerator,
 ) -> Value {
     let mut described = json!({
-        "summary": operation.says,
+        "summary": operation.description,
         "operationId": operation_id(route.path, method),
         "tags": [tag(route.path)],
         "parameters": parameters(route.path, operation),
@@ -168,7 +168,7 @@ fn parameters(path: &str, operation: &Operation) -> Vec<Value> {
         Some(json!({"name": name, "in": "path", "required": true, "schema": {"type": "string"}}))
     });
     let in_query = operation.query.iter().map(
-        |it| json!({"name": it.name, "in": "query", "description": it.says, "schema": it.schema}),
+        |it| json!({"name": it.name, "in": "query", "description": it.description, "schema": it.schema}),
     );
     let key = operation.is_repeatable.then(|| {
         json!({
@@ -182,10 +182,10 @@ fn parameters(path: &str, operation: &Operation) -> Vec<Value> {
 
 fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap<String, Value> {
     let mut responses = BTreeMap::new();
-    for (status, answer) in &operation.answers {
+    for (status, body) in &operation.responses {
         let mut described = json!({"description": "Success"});
-        if let Some(answer) = answer {
-            described["content"] = content(answer, generator);
+        if let Some(body) = body {
+            described["content"] = content(body, generator);
         }
         responses.insert(status.to_string(), described);
     }
@@ -197,7 +197,7 @@ fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap
     });
     let body = operation.body.iter().flat_map(|_| WITH_BODY);
     let repeated = operation.is_repeatable.then_some(REPEATABLE);
-    let all = operation.refusals.iter().copied();
+    let all = operation.errors.iter().copied();
     let all = all.chain(key.into_iter().flatten()).chain(body);
     for (status, when) in all.chain(repeated.into_iter().flatten()).chain(ANY) {
         reasons.entry(status).or_default().push(when);
@@ -205,8 +205,8 @@ fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap
     for (status, when) in reasons {
         let content =
             json!({"application/json": {"schema": {"$ref": "#/components/schemas/Problem"}}});
-        let refusal = json!({"description": when.join("; or "), "content": content});
-        responses.insert(status.to_string(), refusal);
+        let response = json!({"description": when.join("; or "), "content": content});
+        responses.insert(status.to_string(), response);
     }
     responses
 }

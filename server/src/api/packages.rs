@@ -94,7 +94,7 @@ async fn uploaded_wheel(
     let read = move || Ok(wheels::usable(storage.open_file(hash)?));
     let wheel = app.storage.in_turn(&account, read).await?;
     let wheel = wheel
-        .map_err(|fault| ApiError::BadRequest(format!("packages: the file {hash} {fault}.")))?;
+        .map_err(|reason| ApiError::BadRequest(format!("packages: the file {hash} {reason}.")))?;
     let wheel = Arc::new(wheel);
     app.packages.remember_uploaded(hash, Arc::clone(&wheel));
     Ok(wheel)

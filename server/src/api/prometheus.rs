@@ -15,11 +15,11 @@ use crate::telemetry::metrics::Measured;
 
 /// `GET <METRICS_PATH>`
 pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response, ApiError> {
-    let look = app.dispatch.look().await?;
+    let snapshot = app.dispatch.snapshot().await?;
     let text = app.metrics.read(&Measured {
-        cluster: &look.cluster,
+        cluster: &snapshot.cluster,
         others: &app.node_client.known(),
-        uncommitted_bytes: look.uncommitted_bytes,
+        uncommitted_bytes: snapshot.uncommitted_bytes,
         resident_bytes: metrics::resident_bytes(),
     });
     Ok(([(header::CONTENT_TYPE, metrics::MEDIA_TYPE)], text).into_response())

@@ -29,7 +29,7 @@ const UNAUTHENTICATED_KIB: usize = 32 * 1024;
 pub(crate) struct ResponseBudget {
     keys: FairQuota,
     workers: FairQuota,
-    strangers: FairQuota,
+    unauthenticated: FairQuota,
 }
 
 impl Default for ResponseBudget {
@@ -37,7 +37,7 @@ impl Default for ResponseBudget {
         Self {
             keys: FairQuota::new(BUDGET_KIB as usize),
             workers: FairQuota::new(BUDGET_KIB as usize),
-            strangers: FairQuota::new(UNAUTHENTICATED_KIB),
+            unauthenticated: FairQuota::new(UNAUTHENTICATED_KIB),
         }
     }
 }
@@ -67,7 +67,7 @@ pub(crate) struct InMemory;
 /// Response bytes with their reservation, because the connection keeps the bytes after it drops the body.
 struct Counted {
     bytes: Bytes,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl AsRef<[u8]> for Counted {
@@ -78,13 +78,13 @@ impl AsRef<[u8]> for Counted {
 
 /// Rejects a large response that exceeds the budget.
 pub(crate) async fn count(
-    State(room): State<Arc<ResponseBudget>>,
+    State(budget): State<Arc<ResponseBudget>>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (asker, caller) = (Noted::default(), Caller::noted(request.extensions()));
-    let is_question = request.method().is_safe();
-    request.extensions_mut().insert(Arc::clone(&asker));
+    let (requester, caller) = (Noted::default(), Caller::noted(request.extensions()));
+    let is_read_only = request.method().is_safe();
+    request.extensions_mut().insert(Arc::clone(&requester));
     let (head, body) = next.run(request).await.into_parts();
     let is_own = head.extensions.get::<InMemory>().is_none();
     let length = body.size_hint().exact();
@@ -97,22 +97,22 @@ pub(crate) async fn count(
         key: format!("{:?}", AddressBlock::of(caller.address)),
         has_rivals: true,
     };
-    let taken = match asker.get() {
-        Some(Requester::Key(claim)) => room.keys.take(claim, kib),
-        Some(Requester::Worker) => room.workers.take(&of_address, kib),
-        None => room.strangers.take(&of_address, kib),
+    let taken = match requester.get() {
+        Some(Requester::Key(claim)) => budget.keys.take(claim, kib),
+        Some(Requester::Worker) => budget.workers.take(&of_address, kib),
+        None => budget.unauthenticated.take(&of_address, kib),
     };
-    let Ok(_room) = taken else {
-        let why = match is_question || !head.status.is_success() {
-            true => Overloaded::Answers,
-            false => Overloaded::AnswersOfChange,
+    let Ok(_permit) = taken else {
+        let why = match is_read_only || !head.status.is_success() {
+            true => Overloaded::Responses,
+            false => Overloaded::ResponsesAfterWrite,
         };
         return ApiError::from(why).into_response();
     };
     match axum::body::to_bytes(body, usize::MAX).await {
         Ok(bytes) => Response::from_parts(
             head,
-            Body::from(Bytes::from_owner(Counted { bytes, _room })),
+            Body::from(Bytes::from_owner(Counted { bytes, _permit })),
         ),
         Err(_) => ApiError::Internal.into_response(),
     }

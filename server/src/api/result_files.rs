@@ -50,16 +50,15 @@ async fn prepare(
 ) -> Result<(JobId, String, FileDraft), ApiError> {
     let job = lookup::job_id(job)?;
     // A load balancer may have sent the worker's socket to another node.
-    let question = RpcRequest::MayUpload(session, job);
-    if !may_upload(app, session, job).await?
-        && !app.node_client.ask(&question).await.contains(&true)
+    let request = RpcRequest::MayUpload(session, job);
+    if !may_upload(app, session, job).await? && !app.node_client.ask(&request).await.contains(&true)
     {
         return Err(ApiError::UnknownJob);
     }
     let owner = app.store.owner(job).await?.ok_or(ApiError::UnknownJob)?;
     let account = app
         .storage
-        .account(app.client_keys.claim_to_make(owner.clone()))
+        .account(app.client_keys.claim_to_submit(owner.clone()))
         .await?;
     let draft = FileDraft::new(&app.storage, account)?.with_limit(app.jobs.max_output_bytes);
     let draft = app.storage.reserve_result_file(draft, job, bytes).await?;

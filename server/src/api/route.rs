@@ -67,14 +67,14 @@ impl Route {
 #[derive(Debug, Clone)]
 pub(crate) struct Operation {
     /// A summary of a few words.
-    pub(crate) says: &'static str,
+    pub(crate) description: &'static str,
     /// The minimum role required; `None` if no key is needed.
     pub(crate) role: Option<KeyRole>,
     pub(crate) query: Vec<Parameter>,
     pub(crate) body: Option<Content>,
-    pub(crate) answers: Vec<(u16, Option<Content>)>,
+    pub(crate) responses: Vec<(u16, Option<Content>)>,
     /// Status and cause of the errors specific to this operation.
-    pub(crate) refusals: Vec<(u16, &'static str)>,
+    pub(crate) errors: Vec<(u16, &'static str)>,
     /// The request may be retried with the same `Idempotency-Key`.
     pub(crate) is_repeatable: bool,
 }
@@ -82,7 +82,7 @@ pub(crate) struct Operation {
 #[derive(Debug, Clone)]
 pub(crate) struct Parameter {
     pub(crate) name: &'static str,
-    pub(crate) says: &'static str,
+    pub(crate) description: &'static str,
     pub(crate) schema: Value,
 }
 
@@ -100,44 +100,53 @@ const JSON: &str = "application/json";
 
 impl Operation {
     /// Requires no key.
-    pub(crate) const fn open(says: &'static str) -> Self {
+    pub(crate) const fn open(description: &'static str) -> Self {
         Self {
-            says,
+            description,
             role: None,
             query: Vec::new(),
             body: None,
-            answers: Vec::new(),
-            refusals: Vec::new(),
+            responses: Vec::new(),
+            errors: Vec::new(),
             is_repeatable: false,
         }
     }
 
     /// Requires the role `read`.
-    pub(crate) fn read(says: &'static str) -> Self {
+    pub(crate) fn read(description: &'static str) -> Self {
         Self {
             role: Some(KeyRole::Read),
-            ..Self::open(says)
+            ..Self::open(description)
         }
     }
 
     /// Requires the role `submit`.
-    pub(crate) fn submit(says: &'static str) -> Self {
+    pub(crate) fn submit(description: &'static str) -> Self {
         Self {
             role: Some(KeyRole::Submit),
-            ..Self::open(says)
+            ..Self::open(description)
         }
     }
 
-    pub(crate) fn admin(says: &'static str) -> Self {
+    pub(crate) fn admin(description: &'static str) -> Self {
         Self {
             role: Some(KeyRole::Admin),
-            ..Self::open(says)
+            ..Self::open(description)
         }
     }
 
     /// Documents a query parameter.
-    pub(crate) fn query(mut self, name: &'static str, schema: Value, says: &'static str) -> Self {
-        self.query.push(Parameter { name, says, schema });
+    pub(crate) fn query(
+        mut self,
+        name: &'static str,
+        schema: Value,
+        description: &'static str,
+    ) -> Self {
+        self.query.push(Parameter {
+            name,
+            description,
+            schema,
+        });
         self
     }
 
@@ -173,13 +182,13 @@ impl Operation {
             schema: Some(|generator| generator.subschema_for::<T>()),
             example: Value::Null,
         };
-        self.answers.push((status, Some(content)));
+        self.responses.push((status, Some(content)));
         self
     }
 
     /// Documents a response without a body.
     pub(crate) fn gives_nothing(mut self, status: u16) -> Self {
-        self.answers.push((status, None));
+        self.responses.push((status, None));
         self
     }
 
@@ -190,12 +199,12 @@ impl Operation {
             schema: None,
             example: Value::Null,
         };
-        self.answers.push((status, Some(content)));
+        self.responses.push((status, Some(content)));
         self
     }
 
-    pub(crate) fn refuses(mut self, status: u16, when: &'static str) -> Self {
-        self.refusals.push((status, when));
+    pub(crate) fn error(mut self, status: u16, when: &'static str) -> Self {
+        self.errors.push((status, when));
         self
     }
 }

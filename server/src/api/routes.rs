@@ -53,15 +53,15 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<RunRequest>(json!({"code": "return 6 * args.n", "args": {"n": 7}}))
                 .repeatable()
                 .gives::<JobCreated>(201)
-                .refuses(
+                .error(
                     400,
                     "a field is invalid, or names something that does not exist",
                 )
-                .refuses(
+                .error(
                     409,
                     "referenced files are not uploaded: 'missing' lists them",
                 )
-                .refuses(507, FULL),
+                .error(507, FULL),
         ),
         at("/api/calls").post(
             jobs::calls,
@@ -74,12 +74,12 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<CallsRequest>(json!({"job": {"code": "return 2 * item", "items": [21]}}))
                 .repeatable()
                 .gives_bytes(200, CALLS_CONTENT_TYPE)
-                .refuses(400, "a field is invalid")
-                .refuses(
+                .error(400, "a field is invalid")
+                .error(
                     409,
                     "referenced files are not uploaded: 'missing' lists them",
                 )
-                .refuses(507, FULL),
+                .error(507, FULL),
         ),
         at("/api/jobs/run-js").post(
             jobs::submit_run_js,
@@ -87,8 +87,8 @@ fn jobs_and_results() -> Vec<Route> {
                 .takes::<RunJsRequest>(json!({"code": "return 42"}))
                 .repeatable()
                 .gives::<JobCreated>(201)
-                .refuses(400, "a field is invalid")
-                .refuses(507, FULL),
+                .error(400, "a field is invalid")
+                .error(507, FULL),
         ),
         at("/api/jobs")
             .get(
@@ -103,7 +103,7 @@ fn jobs_and_results() -> Vec<Route> {
                     .query("limit", count(), "page size, at most 500")
                     .query("after", text(), "the 'next' value of the previous response")
                     .gives::<JobList>(200)
-                    .refuses(400, "a parameter is invalid"),
+                    .error(400, "a parameter is invalid"),
             )
             .post(
                 jobs::submit_add,
@@ -111,8 +111,8 @@ fn jobs_and_results() -> Vec<Route> {
                     .takes::<Operands>(json!({"a": 2, "b": 40}))
                     .repeatable()
                     .gives::<AddCreated>(201)
-                    .refuses(400, "an operand is not an integer, or is too large")
-                    .refuses(507, FULL),
+                    .error(400, "an operand is not an integer, or is too large")
+                    .error(507, FULL),
             ),
         at("/api/jobs/{job}")
             .get(
@@ -120,15 +120,15 @@ fn jobs_and_results() -> Vec<Route> {
                 Operation::read("Returns a job's status and result")
                     .query("result", one_of("none"), "omits the result")
                     .gives::<JobState>(200)
-                    .refuses(404, UNKNOWN_JOB),
+                    .error(404, UNKNOWN_JOB),
             )
             .delete(
                 jobs::remove,
                 Operation::submit("Deletes a finished job and its results")
                     .gives_nothing(204)
-                    .refuses(403, NOT_YOURS)
-                    .refuses(404, UNKNOWN_JOB)
-                    .refuses(409, "the job has not ended"),
+                    .error(403, NOT_YOURS)
+                    .error(404, UNKNOWN_JOB)
+                    .error(409, "the job has not ended"),
             ),
         at("/api/jobs/{job}/results").get(
             jobs::results,
@@ -163,13 +163,13 @@ fn jobs_and_results() -> Vec<Route> {
                     "with format=zip: the name of each item's file, such as {stem}.png",
                 )
                 .gives_bytes(200, "application/x-ndjson")
-                .refuses(
+                .error(
                     400,
                     "a parameter is invalid, or the job does not store per-item results",
                 )
-                .refuses(404, UNKNOWN_JOB)
-                .refuses(409, "a table or archive was requested before the job ended")
-                .refuses(
+                .error(404, UNKNOWN_JOB)
+                .error(409, "a table or archive was requested before the job ended")
+                .error(
                     410,
                     "a table or archive was requested, but the dataset was deleted",
                 ),
@@ -178,30 +178,30 @@ fn jobs_and_results() -> Vec<Route> {
             jobs::request,
             Operation::read("Returns the job's request, for resubmission to /api/jobs/run")
                 .gives::<RunRequest>(200)
-                .refuses(400, "the job is an add job")
-                .refuses(404, UNKNOWN_JOB),
+                .error(400, "the job is an add job")
+                .error(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/retry").post(
             jobs::retry,
             Operation::submit("Retries the failed items or shards of a finished job")
                 .gives::<JobCreated>(200)
-                .refuses(403, NOT_YOURS)
-                .refuses(404, UNKNOWN_JOB)
-                .refuses(409, "the job has not ended, or nothing failed")
-                .refuses(410, "the job's data was deleted"),
+                .error(403, NOT_YOURS)
+                .error(404, UNKNOWN_JOB)
+                .error(409, "the job has not ended, or nothing failed")
+                .error(410, "the job's data was deleted"),
         ),
         at("/api/jobs/{job}/stream").get(
             jobs::stream,
             Operation::read("Streams a job's state as Server-Sent Events")
                 .gives_bytes(200, EVENTS)
-                .refuses(404, UNKNOWN_JOB),
+                .error(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/shards").get(
             jobs::shards,
             Operation::read("Returns a job's shard progress, workers and errors")
                 .gives::<JobShards>(200)
-                .refuses(400, "the job has no shards")
-                .refuses(404, UNKNOWN_JOB),
+                .error(400, "the job has no shards")
+                .error(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/logs").get(
             jobs::logs,
@@ -215,8 +215,8 @@ fn jobs_and_results() -> Vec<Route> {
                 "keeps the response open until the job ends",
             )
             .gives_bytes(200, "application/x-ndjson")
-            .refuses(400, "a parameter is invalid")
-            .refuses(404, UNKNOWN_JOB),
+            .error(400, "a parameter is invalid")
+            .error(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/events").get(
             jobs::events,
@@ -224,8 +224,8 @@ fn jobs_and_results() -> Vec<Route> {
                 .query("after", count(), "the last 'seq' received")
                 .query("limit", count(), "page size, at most 256")
                 .gives::<jobs::Events>(200)
-                .refuses(400, "the job has no shards")
-                .refuses(404, UNKNOWN_JOB),
+                .error(400, "the job has no shards")
+                .error(404, UNKNOWN_JOB),
         ),
         at("/api/jobs/{job}/pause").post(
             jobs::pause,
@@ -240,14 +240,14 @@ fn jobs_and_results() -> Vec<Route> {
     ]
 }
 
-fn control(says: &'static str) -> Operation {
-    Operation::submit(says)
+fn control(description: &'static str) -> Operation {
+    Operation::submit(description)
         .gives::<Controlled>(200)
-        .refuses(
+        .error(
             400,
             "job_not_found, not_sharded, or terminal (the job has ended)",
         )
-        .refuses(403, NOT_YOURS)
+        .error(403, NOT_YOURS)
 }
 
 fn data() -> Vec<Route> {
@@ -269,16 +269,16 @@ fn data() -> Vec<Route> {
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
-                    .refuses(413, "the file exceeds UPLOAD_MAX_BYTES")
-                    .refuses(507, FULL),
+                    .error(413, "the file exceeds UPLOAD_MAX_BYTES")
+                    .error(507, FULL),
             ),
         at("/api/files/{hash}")
             .get(
                 files::show,
                 Operation::read("Downloads a file, or a byte range of it")
                     .gives_bytes(200, "application/octet-stream")
-                    .refuses(400, "the hash is not a valid SHA-256")
-                    .refuses(404, unknown),
+                    .error(400, "the hash is not a valid SHA-256")
+                    .error(404, unknown),
             )
             .put(
                 files::put,
@@ -287,17 +287,17 @@ fn data() -> Vec<Route> {
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
-                    .refuses(400, "the body does not match the SHA-256")
-                    .refuses(413, "the file exceeds UPLOAD_MAX_BYTES")
-                    .refuses(507, FULL),
+                    .error(400, "the body does not match the SHA-256")
+                    .error(413, "the file exceeds UPLOAD_MAX_BYTES")
+                    .error(507, FULL),
             )
             .delete(
                 files::remove,
                 Operation::submit("Deletes a file")
                     .gives_nothing(204)
-                    .refuses(400, "the hash is not a valid SHA-256")
-                    .refuses(404, unknown)
-                    .refuses(409, "a dataset or an unfinished job uses the file"),
+                    .error(400, "the hash is not a valid SHA-256")
+                    .error(404, unknown)
+                    .error(409, "a dataset or an unfinished job uses the file"),
             ),
         at("/api/packages").get(
             packages::list,
@@ -346,27 +346,27 @@ fn data() -> Vec<Route> {
                     .takes_bytes()
                     .repeatable()
                     .gives::<DatasetView>(201)
-                    .refuses(400, "the file cannot be parsed: 'error' gives the position")
-                    .refuses(
+                    .error(400, "the file cannot be parsed: 'error' gives the position")
+                    .error(
                         409,
                         "referenced files are not uploaded: 'missing' lists them",
                     )
-                    .refuses(413, "the file or an item is too large")
-                    .refuses(507, FULL),
+                    .error(413, "the file or an item is too large")
+                    .error(507, FULL),
             ),
         at("/api/datasets/{dataset}")
             .get(
                 datasets::show,
                 Operation::read("Returns a dataset's metadata and how it was parsed")
                     .gives::<DatasetView>(200)
-                    .refuses(404, unknown_dataset),
+                    .error(404, unknown_dataset),
             )
             .delete(
                 datasets::remove,
                 Operation::submit("Deletes a dataset")
                     .gives_nothing(204)
-                    .refuses(404, unknown_dataset)
-                    .refuses(409, "an unfinished job uses the dataset"),
+                    .error(404, unknown_dataset)
+                    .error(409, "an unfinished job uses the dataset"),
             ),
         at("/api/datasets/{dataset}/items").get(
             datasets::items,
@@ -374,17 +374,17 @@ fn data() -> Vec<Route> {
                 .query("from", count(), "the first index")
                 .query("limit", count(), "page size, at most 10,000")
                 .gives::<DatasetItems>(200)
-                .refuses(404, unknown_dataset),
+                .error(404, unknown_dataset),
         ),
     ]
 }
 
 fn devices() -> Vec<Route> {
     let unknown = "no such worker";
-    let ordered = |says| {
-        Operation::admin(says)
+    let worker_action = |description| {
+        Operation::admin(description)
             .gives::<WorkerOrdered>(200)
-            .refuses(404, unknown)
+            .error(404, unknown)
     };
     vec![
         at("/api/invites/worker").post(
@@ -393,7 +393,7 @@ fn devices() -> Vec<Route> {
                 .takes::<InviteWish>(json!({"ttlSec": 3600, "maxUses": 30}))
                 .gives::<InviteCreated>(201)
                 .gives_nothing(204)
-                .refuses(400, "a field is invalid"),
+                .error(400, "a field is invalid"),
         ),
         at("/api/invites").get(
             invites::list,
@@ -403,7 +403,7 @@ fn devices() -> Vec<Route> {
             invites::revoke,
             Operation::admin("Revokes an invite and disconnects the workers that used it")
                 .gives::<InviteRevoked>(200)
-                .refuses(404, "no such invite"),
+                .error(404, "no such invite"),
         ),
         at("/api/workers").get(
             workers::list,
@@ -411,18 +411,20 @@ fn devices() -> Vec<Route> {
         ),
         at("/api/workers/{worker}/drain").post(
             workers::drain,
-            ordered("Drains a worker: disconnects it once its running shards finish"),
+            worker_action("Drains a worker: disconnects it once its running shards finish"),
         ),
         at("/api/workers/{worker}/disconnect").post(
             workers::disconnect,
-            ordered("Ends a worker's session; it can rejoin with an invite"),
+            worker_action("Ends a worker's session; it can rejoin with an invite"),
         ),
         at("/api/workers/{worker}/ban").post(
             workers::ban,
-            ordered("Disconnects a worker and bans its device"),
+            worker_action("Disconnects a worker and bans its device"),
         ),
-        at("/api/workers/{worker}/unban")
-            .post(workers::unban, ordered("Lets a banned worker join again")),
+        at("/api/workers/{worker}/unban").post(
+            workers::unban,
+            worker_action("Lets a banned worker join again"),
+        ),
         at("/api/metrics/cluster").get(
             metrics::cluster,
             Operation::read("Returns metrics of all workers and jobs")
@@ -440,7 +442,7 @@ fn server() -> Vec<Route> {
     let ready = || {
         Operation::open("Readiness check: whether the server accepts jobs")
             .gives::<Health>(200)
-            .refuses(503, "the database is not writable")
+            .error(503, "the database is not writable")
     };
     vec![
         at("/api/nodes").get(
@@ -460,8 +462,8 @@ fn server() -> Vec<Route> {
                 Operation::admin("Creates an API key, which is shown only in this response")
                     .takes::<KeyWish>(json!({"name": "room-3", "role": "submit"}))
                     .gives::<KeyCreated>(201)
-                    .refuses(400, "a field is invalid")
-                    .refuses(
+                    .error(400, "a field is invalid")
+                    .error(
                         409,
                         "the name is taken, or the limit of 1,000 keys is reached",
                     ),
@@ -470,7 +472,7 @@ fn server() -> Vec<Route> {
             keys::remove,
             Operation::admin("Revokes an API key")
                 .gives_nothing(204)
-                .refuses(404, "no such key"),
+                .error(404, "no such key"),
         ),
         at("/api/auth/check").get(
             health::auth_check,

@@ -25,9 +25,9 @@ pub(crate) async fn throttle(
     let Some(counted) = counted else {
         return next.run(request).await;
     };
-    let (limit, standing) = (counted.limit, counted.standing);
+    let (limit, state) = (counted.limit, counted.state);
     let mut response = if counted.is_over {
-        let retry_after = standing.reset;
+        let retry_after = state.reset;
         ApiError::TooManyRequests { retry_after }.into_response()
     } else {
         next.run(request).await
@@ -35,8 +35,8 @@ pub(crate) async fn throttle(
     let policy = format!("{};w={}", limit.max, whole_seconds(limit.window));
     for (name, value) in [
         (LIMIT, limit.max.to_string()),
-        (REMAINING, standing.remaining.to_string()),
-        (RESET, whole_seconds(standing.reset).to_string()),
+        (REMAINING, state.remaining.to_string()),
+        (RESET, whole_seconds(state.reset).to_string()),
         (POLICY, policy),
     ] {
         let value = HeaderValue::from_str(&value).expect("digits and punctuation");

@@ -111,7 +111,9 @@ impl<R: Receive> Decoder<R> {
         work: impl FnOnce(&mut Self) -> io::Result<()> + Send + 'static,
     ) -> Result<Self, ApiError> {
         let done = tokio::task::spawn_blocking(move || work(&mut self).map(|()| self));
-        done.await.map_err(|_| ApiError::Internal)?.map_err(refusal)
+        done.await
+            .map_err(|_| ApiError::Internal)?
+            .map_err(write_error)
     }
 
     /// Rejects an upload whose announced size is too large, before its body is read.
@@ -140,14 +142,16 @@ impl<R: Receive> Decoder<R> {
             Self::Plain(target) => Ok(target),
             Self::Gzip(decoder) => {
                 let done = tokio::task::spawn_blocking(move || decoder.finish());
-                done.await.map_err(|_| ApiError::Internal)?.map_err(refusal)
+                done.await
+                    .map_err(|_| ApiError::Internal)?
+                    .map_err(write_error)
             }
         }
     }
 }
 
 /// Converts a write error, distinguishing storage errors from gzip errors.
-fn refusal(error: io::Error) -> ApiError {
+fn write_error(error: io::Error) -> ApiError {
     match error.downcast::<BlobError>() {
         Ok(error) => error.into(),
         Err(error) => not_gzip(&error),

@@ -61,10 +61,10 @@ pub(crate) async fn drain(
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
         app.admin_actions
-            .order(session, SessionAction::Drain)
+            .apply(session, SessionAction::Drain)
             .await?;
         app.dispatch.drain(session).await?;
-        Ok(ordered(worker, WorkerState::Draining))
+        Ok(state_changed(worker, WorkerState::Draining))
     })
     .await
 }
@@ -78,9 +78,9 @@ pub(crate) async fn disconnect(
     let worker = named(worker)?;
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
-        app.admin_actions.order(session, SessionAction::End).await?;
+        app.admin_actions.apply(session, SessionAction::End).await?;
         app.dispatch.dismiss(Dismissed::Session(session)).await?;
-        Ok(ordered(worker, WorkerState::Disconnected))
+        Ok(state_changed(worker, WorkerState::Disconnected))
     })
     .await
 }
@@ -98,7 +98,7 @@ pub(crate) async fn ban(
         app.dispatch
             .dismiss(Dismissed::Profile(profile.secret))
             .await?;
-        Ok(ordered(worker, WorkerState::Banned))
+        Ok(state_changed(worker, WorkerState::Banned))
     })
     .await
 }
@@ -114,7 +114,7 @@ pub(crate) async fn unban(
         let allowed = app.admin_actions.unban(worker.clone()).await?;
         let profile = allowed.ok_or(ApiError::UnknownWorker)?;
         app.dispatch.pardon(profile.secret).await?;
-        Ok(ordered(worker, WorkerState::Allowed))
+        Ok(state_changed(worker, WorkerState::Allowed))
     })
     .await
 }
@@ -163,7 +163,7 @@ async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError>
     })
 }
 
-fn ordered(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
+fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
     tracing::info!(worker.id = %worker_id, ?state, "worker state changed");
     Json(WorkerOrdered {
         ok: true,

@@ -39,12 +39,12 @@ impl Feeds {
             return theirs.subscribe();
         }
         all.insert(subject, sender.clone());
-        let look = Poller {
+        let poll = Poller {
             all: self.clone(),
             subject,
             sender,
         };
-        tokio::spawn(look.run(source));
+        tokio::spawn(poll.run(source));
         update
     }
 
@@ -75,7 +75,7 @@ impl Poller {
                     return;
                 },
             }
-            let Ok(seen) = source.look().await else {
+            let Ok(seen) = source.poll().await else {
                 return;
             };
             let is_final = seen.is_final;
@@ -124,7 +124,7 @@ pub(crate) enum Subject {
 
 /// A source of snapshots of a subject.
 pub(crate) trait Source: Send + 'static {
-    fn look(&mut self) -> impl Future<Output = Result<Snapshot, ApiError>> + Send;
+    fn poll(&mut self) -> impl Future<Output = Result<Snapshot, ApiError>> + Send;
 
     /// Waits until the next poll is due. Returns false if there will be no more changes. Must be cancel-safe.
     fn wait(&mut self) -> impl Future<Output = bool> + Send;
@@ -142,14 +142,14 @@ mod tests {
 
     /// A source that counts its polls and ends after a given number.
     struct Counted {
-        looks: Arc<AtomicU64>,
+        polls: Arc<AtomicU64>,
         most: u64,
     }
 
     impl Source for Counted {
-        async fn look(&mut self) -> Result<Snapshot, ApiError> {
-            let look = self.looks.fetch_add(1, Ordering::Relaxed) + 1;
-            Ok(Snapshot::whole(&look, look == self.most))
+        async fn poll(&mut self) -> Result<Snapshot, ApiError> {
+            let poll = self.polls.fetch_add(1, Ordering::Relaxed) + 1;
+            Ok(Snapshot::whole(&poll, poll == self.most))
         }
 
         async fn wait(&mut self) -> bool {
@@ -158,10 +158,10 @@ mod tests {
         }
     }
 
-    async fn begin(feeds: &Feeds, looks: &Arc<AtomicU64>, most: u64) -> Receiver {
-        let looks = Arc::clone(looks);
-        let mut source = Counted { looks, most };
-        let seen = source.look().await.unwrap();
+    async fn begin(feeds: &Feeds, polls: &Arc<AtomicU64>, most: u64) -> Receiver {
+        let polls = Arc::clone(polls);
+        let mut source = Counted { polls, most };
+        let seen = source.poll().await.unwrap();
         feeds.begin(subject(), source, seen)
     }
 
@@ -171,25 +171,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn subscribers_share_one_poller_until_the_last_leaves() {
-        let (feeds, looks) = (Feeds::default(), Arc::default());
-        let first = begin(&feeds, &looks, u64::MAX).await;
+        let (feeds, polls) = (Feeds::default(), Arc::default());
+        let first = begin(&feeds, &polls, u64::MAX).await;
         let others: Vec<_> = (0..50).map(|_| feeds.join(subject()).unwrap()).collect();
         drop(first);
         tokio::time::sleep(Duration::from_millis(1_050)).await;
-        assert_eq!(looks.load(Ordering::Relaxed), 11);
+        assert_eq!(polls.load(Ordering::Relaxed), 11);
         drop(others);
         tokio::time::sleep(Duration::from_secs(9)).await;
-        assert_eq!(looks.load(Ordering::Relaxed), 11);
+        assert_eq!(polls.load(Ordering::Relaxed), 11);
         assert!(feeds.join(subject()).is_none());
-        let again = begin(&feeds, &looks, u64::MAX).await;
+        let again = begin(&feeds, &polls, u64::MAX).await;
         assert!(feeds.join(subject()).is_some());
         drop(again);
     }
 
     #[tokio::test(start_paused = true)]
     async fn final_update_is_sent_and_ends_the_feed() {
-        let (feeds, looks) = (Feeds::default(), Arc::default());
-        let mut update = begin(&feeds, &looks, 2).await;
+        let (feeds, polls) = (Feeds::default(), Arc::default());
+        let mut update = begin(&feeds, &polls, 2).await;
         update.changed().await.unwrap();
         let last = update.borrow_and_update().since(None);
         assert_eq!(last.unwrap(), "event: snapshot\ndata: 2\n\n");

@@ -6,7 +6,7 @@ use shared::job::{FanOut, JobLimits};
 use shared::limits::MAX_SAFE_INTEGER;
 
 use crate::settings::{
-    MIB, Reader, Secret, choice, int, int_as, normal_path, secret, settings, shown_secret, size,
+    MIB, Reader, Secret, choice, header_secret, int, int_as, normal_path, secret, settings, size,
     text,
 };
 
@@ -75,7 +75,7 @@ impl JobSettings {
         let (min, max) = (self.min_timeout_ms, self.max_timeout_ms);
         if min > max {
             let expected = format!("at most CUSTOM_JOB_MAX_TIMEOUT_MS, which is {max}");
-            reader.fault(&CUSTOM_JOB_MIN_TIMEOUT_MS.setting, expected);
+            reader.reject(&CUSTOM_JOB_MIN_TIMEOUT_MS.setting, expected);
         }
         if self.default_timeout_ms > 0 {
             self.default_timeout_ms = self.default_timeout_ms.max(min).min(max);
@@ -109,7 +109,7 @@ settings! {
     /// Path of the Prometheus metrics endpoint, under BASE_PATH.
     METRICS_PATH = "/metrics/prometheus", text("a path in the format of BASE_PATH, below /metrics or not used by another route", metrics_path) => path: String;
     /// Bearer token for the metrics endpoint; without one, only direct requests from this machine may read it, and none if its proxy is trusted.
-    METRICS_TOKEN = "", secret("empty, or at least 16 bytes of printable ASCII", shown_secret) => token: Option<Secret>;
+    METRICS_TOKEN = "", secret("empty, or at least 16 bytes of printable ASCII", header_secret) => token: Option<Secret>;
 }
 
 /// First path segments that other routes use.

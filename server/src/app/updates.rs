@@ -31,7 +31,7 @@ impl Snapshot {
     }
 
     /// Creates a snapshot of an object, of which later updates send only the changed fields.
-    pub(crate) fn by_member(body: &impl Serialize, is_final: bool) -> Self {
+    pub(crate) fn by_field(body: &impl Serialize, is_final: bool) -> Self {
         Self {
             body: Payload::Members(Members::of(body)),
             is_final,
@@ -67,7 +67,7 @@ impl Update {
     pub(crate) fn next(&self, seen: Snapshot) -> Option<Self> {
         let change = match (&self.members, &seen.body) {
             (Some(before), Payload::Members(members)) => {
-                Some(event(CHANGE_EVENT, &written(&members.since(before)?)))
+                Some(event(CHANGE_EVENT, &to_json(&members.since(before)?)))
             }
             (None, _) | (_, Payload::Whole(_)) => None,
         };
@@ -77,7 +77,7 @@ impl Update {
     fn new(number: u64, change: Option<Bytes>, seen: Snapshot) -> Self {
         let (text, members) = match seen.body {
             Payload::Whole(text) => (text, None),
-            Payload::Members(members) => (written(&members), Some(members)),
+            Payload::Members(members) => (to_json(&members), Some(members)),
         };
         Self {
             number,
@@ -96,12 +96,12 @@ impl Update {
         match &self.change {
             Some(change) if before.number + 1 == self.number => Some(change.clone()),
             // A slow subscriber skipped updates, and needs a diff of its own.
-            _ => Some(event(CHANGE_EVENT, &written(&members.since(known)?))),
+            _ => Some(event(CHANGE_EVENT, &to_json(&members.since(known)?))),
         }
     }
 }
 
-fn written(members: &Members) -> String {
+fn to_json(members: &Members) -> String {
     serde_json::to_string(members).expect("the fields are valid JSON")
 }
 
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     fn seen(body: Value) -> Snapshot {
-        Snapshot::by_member(&body, false)
+        Snapshot::by_field(&body, false)
     }
 
     fn text(event: Option<Bytes>) -> String {
@@ -151,8 +151,8 @@ mod tests {
     fn whole_snapshots_are_resent_on_one_line() {
         let first = Update::first(Snapshot::whole(&json!([1]), false));
         let second = first.next(Snapshot::whole(&json!([1]), false)).unwrap();
-        let told = "event: snapshot\ndata: [1]\n\n";
-        assert_eq!(text(second.since(Some(&first))), told);
+        let expected = "event: snapshot\ndata: [1]\n\n";
+        assert_eq!(text(second.since(Some(&first))), expected);
         assert_eq!(event("x", "{\r\n}"), "event: x\ndata: {  }\n\n");
     }
 }

@@ -68,28 +68,28 @@ impl AdminActions {
             .revoked
             .keys()
             .filter(|it| !known.revoked.contains_key(*it));
-        let mut news = NewAdminActions {
+        let mut added = NewAdminActions {
             dismissed: secrets
                 .map(|secret| Dismissed::Profile(*secret))
                 .chain(invites.map(|invite| Dismissed::Invite(invite.clone())))
                 .collect(),
             draining: Vec::new(),
         };
-        for (session, (order, _)) in &stored.sessions {
+        for (session, (action, _)) in &stored.sessions {
             if known
                 .sessions
                 .get(session)
-                .is_some_and(|(known, _)| known >= order)
+                .is_some_and(|(known, _)| known >= action)
             {
                 continue;
             }
-            match order {
-                SessionAction::End => news.dismissed.push(Dismissed::Session(*session)),
-                SessionAction::Drain => news.draining.push(*session),
+            match action {
+                SessionAction::End => added.dismissed.push(Dismissed::Session(*session)),
+                SessionAction::Drain => added.draining.push(*session),
             }
         }
         *known = stored;
-        Ok(news)
+        Ok(added)
     }
 
     pub(crate) fn is_revoked(&self, jti: &str) -> bool {
@@ -106,7 +106,10 @@ impl AdminActions {
 
     /// Returns the admin action on a session, if any.
     pub(crate) fn about(&self, session: SessionId) -> Option<SessionAction> {
-        self.known().sessions.get(&session).map(|(order, _)| *order)
+        self.known()
+            .sessions
+            .get(&session)
+            .map(|(action, _)| *action)
     }
 
     /// Whether a session token with these claims is still allowed.
@@ -115,7 +118,7 @@ impl AdminActions {
         let has_ended = known
             .sessions
             .get(&claims.session)
-            .is_some_and(|(order, _)| *order == SessionAction::End);
+            .is_some_and(|(action, _)| *action == SessionAction::End);
         let is_revoked = known.revoked.contains_key(&claims.invite);
         !has_ended && !is_revoked && !known.banned_workers.contains(&claims.worker)
     }
@@ -132,14 +135,16 @@ impl AdminActions {
     }
 
     /// Applies an admin action to a session.
-    pub(crate) async fn order(
+    pub(crate) async fn apply(
         &self,
         session: SessionId,
-        order: SessionAction,
+        action: SessionAction,
     ) -> Result<(), StoreError> {
         let until = self.end();
-        self.store.set_session_action(session, order, until).await?;
-        self.known().note(session, order, until);
+        self.store
+            .set_session_action(session, action, until)
+            .await?;
+        self.known().note(session, action, until);
         Ok(())
     }
 
@@ -191,7 +196,7 @@ fn forget_excess<K: Clone + Eq + Hash, V>(
     if admin_actions.len() <= MAX_ADMIN_ACTIONS {
         return;
     }
-    let first = admin_actions.iter().min_by_key(|(_, order)| end(order));
+    let first = admin_actions.iter().min_by_key(|(_, action)| end(action));
     if let Some(first) = first.map(|(key, _)| key.clone()) {
         admin_actions.remove(&first);
     }
@@ -226,9 +231,9 @@ impl Known {
         is_last
     }
 
-    fn note(&mut self, session: SessionId, order: SessionAction, until: UnixMillis) {
-        let known = self.sessions.entry(session).or_insert((order, until));
-        *known = (known.0.max(order), known.1.max(until));
+    fn note(&mut self, session: SessionId, action: SessionAction, until: UnixMillis) {
+        let known = self.sessions.entry(session).or_insert((action, until));
+        *known = (known.0.max(action), known.1.max(until));
         forget_excess(&mut self.sessions, |(_, until)| *until);
     }
 }
@@ -239,7 +244,7 @@ impl From<StoredAdminActions> for Known {
         Self {
             revoked: stored.revoked.into_iter().collect(),
             sessions: sessions
-                .map(|(session, order, until)| (session, (order, until)))
+                .map(|(session, action, until)| (session, (action, until)))
                 .collect(),
             banned_secrets: stored.banned.iter().map(|(_, secret)| *secret).collect(),
             banned_workers: stored

@@ -22,7 +22,7 @@ pub(crate) struct ClientKeys {
     /// Held while changing the stored keys and reloading them.
     pub(crate) changes: Mutex<()>,
     /// Per-key request queues.
-    pub(crate) turns: RequestQueues,
+    pub(crate) queues: RequestQueues,
 }
 
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl ClientKeys {
             previous,
             named: RwLock::new(named.into_iter().map(Named::from).collect()),
             changes: Mutex::default(),
-            turns: RequestQueues::default(),
+            queues: RequestQueues::default(),
         }
     }
 
@@ -66,7 +66,7 @@ impl ClientKeys {
         let mut before = std::mem::take(&mut *known);
         for stored in named {
             let kept = before.iter().position(|it| it.stored.owner == stored.owner);
-            known.push(kept.map_or_else(|| stored.into(), |place| before.remove(place)));
+            known.push(kept.map_or_else(|| stored.into(), |index| before.remove(index)));
         }
     }
 
@@ -89,7 +89,7 @@ impl ClientKeys {
     }
 
     /// Returns a key's claim on resources that only submitting keys share.
-    pub(crate) fn claim_to_make(&self, key: String) -> Claim {
+    pub(crate) fn claim_to_submit(&self, key: String) -> Claim {
         self.claim(key, |named| named.role != KeyRole::Read)
     }
 

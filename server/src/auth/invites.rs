@@ -170,7 +170,7 @@ impl Invites {
     }
 
     /// Whether any invite is known, even one that has expired.
-    pub(crate) fn were_made(&self) -> bool {
+    pub(crate) fn any_issued(&self) -> bool {
         self.newest().is_some()
     }
 
@@ -182,14 +182,14 @@ impl Invites {
     }
 
     /// Whether anyone may join: the newest invite has no use limit.
-    pub(crate) fn are_for_anybody(&self) -> bool {
+    pub(crate) fn are_unlimited(&self) -> bool {
         let newest = self.newest();
         newest.as_ref().is_some_and(|(_, it)| it.max_uses.is_none())
     }
 
     /// Whether anyone may join, and some workers have come over the internet.
-    pub(crate) fn let_in_strangers(&self) -> bool {
-        self.has_public_workers.load(Ordering::Relaxed) && self.are_for_anybody()
+    pub(crate) fn admit_public_workers(&self) -> bool {
+        self.has_public_workers.load(Ordering::Relaxed) && self.are_unlimited()
     }
 
     /// Lists the most recent invites, newest first.
@@ -206,13 +206,13 @@ impl Invites {
         let record = &invite.record;
         let taken = invite.uses;
         let limited = |most| InviteUses::Limited { taken, most };
-        let standing = InviteValidity {
+        let validity = InviteValidity {
             has_expired: is_over(record.expires_at_sec, now),
             is_revoked: invite.is_revoked,
             rank: self.rank(&record.jti, record.issued_at_sec),
             places: record.max_uses.map_or(InviteUses::Free, limited),
         };
-        match standing.objection() {
+        match validity.objection() {
             None => InviteState::Open,
             Some(Closed::Expired) => InviteState::Expired,
             Some(Closed::Revoked) => InviteState::Revoked,
@@ -237,13 +237,13 @@ impl Invites {
     /// Validates an invite and returns its claims. The use limit is checked later, when a worker id is claimed.
     pub(crate) fn check(&self, token: &str, now: UnixMillis) -> Result<InviteClaims, InviteError> {
         let claims = self.key.read(token)?;
-        let standing = InviteValidity {
+        let validity = InviteValidity {
             has_expired: claims.exp.is_none_or(|exp| is_over(exp, now)),
             is_revoked: self.admin_actions.is_revoked(&claims.jti),
             rank: self.rank(&claims.jti, claims.iat),
             places: InviteUses::Free,
         };
-        match standing.objection() {
+        match validity.objection() {
             None => Ok(claims),
             Some(why) => Err(InviteError::Closed(why)),
         }

@@ -135,9 +135,9 @@ mod tests {
             None,
             "signed with the new secret"
         );
-        for place in 0..token.len() {
+        for index in 0..token.len() {
             let mut changed = token.clone().into_bytes();
-            changed[place] = if changed[place] == b'A' { b'B' } else { b'A' };
+            changed[index] = if changed[index] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
             assert_eq!(tokens.check(&changed, NOW), None, "{changed}");
         }

@@ -9,7 +9,7 @@ use shared::api::{
 };
 use shared::ids::WorkerId;
 
-use crate::dispatch::{MAX_RUNNING, MAX_TALLIED, merit, same_reason};
+use crate::dispatch::{MAX_LISTED_WORKERS, MAX_RUNNING, contribution_rank, same_reason};
 
 /// Adds the workers of other nodes, listing at most `limit`. Every node already knows all jobs.
 pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>, limit: usize) {
@@ -33,7 +33,7 @@ pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>
     let mut workers: BTreeMap<WorkerId, WorkerMetrics> = BTreeMap::new();
     for row in rows {
         match workers.entry(row.worker_id.clone()) {
-            Entry::Vacant(place) => drop(place.insert(row)),
+            Entry::Vacant(entry) => drop(entry.insert(row)),
             Entry::Occupied(mut known) => {
                 own.workers.totals.workers_tracked -= 1;
                 add_worker(known.get_mut(), row);
@@ -41,7 +41,7 @@ pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>
         }
     }
     own.workers.workers = workers.into_values().collect();
-    own.workers.workers.sort_by_key(merit);
+    own.workers.workers.sort_by_key(contribution_rank);
     own.workers.workers.truncate(limit);
 }
 
@@ -103,31 +103,31 @@ pub(crate) fn add_shards(own: &mut JobShards, other: JobShards) {
 
 fn add_tally(sum: &mut ShardTally, other: ShardTally) {
     // Maps the other node's 1-based worker numbers to those of the merged list; 0 (no worker) stays 0.
-    let mut places = vec![0];
+    let mut numbers = vec![0];
     for worker in other.workers {
-        let place = match sum
+        let number = match sum
             .workers
             .iter()
             .position(|it| it.worker_id == worker.worker_id)
         {
-            Some(place) => {
-                let known = &mut sum.workers[place];
+            Some(number) => {
+                let known = &mut sum.workers[number];
                 known.completed += worker.completed;
                 known.failed += worker.failed;
                 known.units = known.units.saturating_add(worker.units);
                 known.run_ms = known.run_ms.saturating_add(worker.run_ms);
                 known.slot_ms = known.slot_ms.saturating_add(worker.slot_ms);
-                place + 1
+                number + 1
             }
-            None if sum.workers.len() < MAX_TALLIED => {
+            None if sum.workers.len() < MAX_LISTED_WORKERS => {
                 sum.workers.push(worker);
                 sum.workers.len()
             }
             None => 0,
         };
-        places.push(u16::try_from(place).unwrap_or_default());
+        numbers.push(u16::try_from(number).unwrap_or_default());
     }
-    add_map(&mut sum.map, &other.map, &places);
+    add_map(&mut sum.map, &other.map, &numbers);
     for error in other.errors {
         match sum
             .errors
@@ -152,7 +152,7 @@ fn add_tally(sum: &mut ShardTally, other: ShardTally) {
     }
 }
 
-fn add_map(sum: &mut ShardMap, other: &ShardMap, places: &[u16]) {
+fn add_map(sum: &mut ShardMap, other: &ShardMap, numbers: &[u16]) {
     combine(&mut sum.done, &other.done, u32::max);
     combine(&mut sum.failed, &other.failed, u32::saturating_add);
     combine(&mut sum.run_ms, &other.run_ms, |one, two| {
@@ -162,7 +162,7 @@ fn add_map(sum: &mut ShardMap, other: &ShardMap, places: &[u16]) {
         }
     });
     combine(&mut sum.worker, &other.worker, |one, two| {
-        let two = places.get(usize::from(two)).copied();
+        let two = numbers.get(usize::from(two)).copied();
         one.max(two.unwrap_or_default())
     });
 }

@@ -65,7 +65,7 @@ impl ReputationKeeper {
                 unstored.update(part);
                 return;
             }
-            self.node_client.tell(part.into()).await;
+            self.node_client.broadcast_reputation(part.into()).await;
         }
     }
 

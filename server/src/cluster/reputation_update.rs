@@ -37,10 +37,10 @@ impl From<Reputation> for ReputationUpdate {
 }
 
 impl From<ReputationUpdate> for Reputation {
-    fn from(learnt: ReputationUpdate) -> Self {
+    fn from(reputation: ReputationUpdate) -> Self {
         let profile = |device| Profile(u128::from_le_bytes(device));
         let proofs =
-            learnt
+            reputation
                 .proofs
                 .into_iter()
                 .map(|(device, class, language, answers, work_us)| {
@@ -54,7 +54,7 @@ impl From<ReputationUpdate> for Reputation {
                         TrustEvidence { answers, work_us },
                     )
                 });
-        let strikes = learnt
+        let strikes = reputation
             .strikes
             .into_iter()
             .map(|(device, count, confirmed, worker)| {

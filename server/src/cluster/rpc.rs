@@ -59,7 +59,8 @@ pub(crate) enum RpcRequest {
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Message {
     RpcRequest(u64, Box<RawValue>),
-    Answer(u64, Box<RawValue>),
+    #[serde(rename = "answer")]
+    Response(u64, Box<RawValue>),
     #[serde(rename = "learnt")]
     ReputationUpdate(ReputationUpdate),
     /// A session has resumed at the sending node.
@@ -79,7 +80,7 @@ pub(crate) struct NodeClient {
     known: Mutex<Vec<Node>>,
     open: Mutex<HashMap<u64, mpsc::UnboundedSender<Box<RawValue>>>>,
     numbers: AtomicU64,
-    turns: Semaphore,
+    permits: Semaphore,
     stored: Notify,
 }
 
@@ -102,7 +103,7 @@ impl NodeClient {
             known: Mutex::default(),
             open: Mutex::default(),
             numbers: AtomicU64::new(0),
-            turns: Semaphore::new(MAX_OPEN),
+            permits: Semaphore::new(MAX_OPEN),
             stored: Notify::new(),
         }
     }
@@ -127,38 +128,41 @@ impl NodeClient {
 
     /// Sends a request to all other nodes and collects the non-empty responses. Returns immediately if there are no
     /// other nodes.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, question: &RpcRequest) -> Vec<T> {
-        let answers = self.collect(question).await;
-        let read = |answer: &RawValue| {
-            serde_json::from_str::<Option<T>>(answer.get())
+    pub(crate) async fn ask<T: DeserializeOwned>(&self, request: &RpcRequest) -> Vec<T> {
+        let responses = self.collect(request).await;
+        let read = |response: &RawValue| {
+            serde_json::from_str::<Option<T>>(response.get())
                 .ok()
                 .flatten()
         };
-        answers.iter().filter_map(|answer| read(answer)).collect()
+        responses
+            .iter()
+            .filter_map(|response| read(response))
+            .collect()
     }
 
     /// Broadcasts this node's reputation changes.
-    pub(crate) async fn tell(&self, learnt: ReputationUpdate) {
-        self.tell_all(&Message::ReputationUpdate(learnt)).await;
+    pub(crate) async fn broadcast_reputation(&self, reputation: ReputationUpdate) {
+        self.broadcast(&Message::ReputationUpdate(reputation)).await;
     }
 
     /// Broadcasts the failed guesses at this node.
     pub(crate) async fn broadcast_failures(&self, failed: Vec<Failed>) {
         if !failed.is_empty() {
-            self.tell_all(&Message::Failed(failed)).await;
+            self.broadcast(&Message::Failed(failed)).await;
         }
     }
 
     /// Broadcasts the progress that this node's workers have reported.
     pub(crate) async fn broadcast_progress(&self, jobs: Vec<(JobId, f64)>) {
         if !jobs.is_empty() {
-            self.tell_all(&Message::Progress(jobs)).await;
+            self.broadcast(&Message::Progress(jobs)).await;
         }
     }
 
     /// Broadcasts that files or datasets were added or removed.
     pub(crate) async fn broadcast_storage_change(&self) {
-        self.tell_all(&Message::Stored).await;
+        self.broadcast(&Message::Stored).await;
     }
 
     /// Waits until another node has added or removed files or datasets since the last call.
@@ -173,7 +177,7 @@ impl NodeClient {
 
     /// Responds to another node's request; `None` if this node has nothing to report.
     pub(crate) async fn respond(&self, to: NodeId, number: u64, response: Option<Box<RawValue>>) {
-        let message = Message::Answer(number, response.unwrap_or_else(|| written(&())));
+        let message = Message::Response(number, response.unwrap_or_else(|| to_json(&())));
         self.send(Some(to), &message).await;
     }
 
@@ -184,7 +188,7 @@ impl NodeClient {
         }
     }
 
-    async fn tell_all(&self, message: &Message) {
+    async fn broadcast(&self, message: &Message) {
         if self.listeners() > 0 {
             self.send(None, message).await;
         }
@@ -198,13 +202,13 @@ impl NodeClient {
         }
     }
 
-    async fn collect(&self, question: &RpcRequest) -> Vec<Box<RawValue>> {
-        let (expected, mut answers) = (self.listeners(), Vec::new());
+    async fn collect(&self, request: &RpcRequest) -> Vec<Box<RawValue>> {
+        let (expected, mut responses) = (self.listeners(), Vec::new());
         if expected == 0 {
-            return answers;
+            return responses;
         }
         let asked = async {
-            let _turn = self.turns.acquire().await;
+            let _permit = self.permits.acquire().await;
             let number = self.numbers.fetch_add(1, Ordering::Relaxed);
             let (sender, mut receiver) = mpsc::unbounded_channel();
             lock(&self.open).insert(number, sender);
@@ -212,16 +216,16 @@ impl NodeClient {
                 node_client: self,
                 number,
             };
-            self.send(None, &Message::RpcRequest(number, written(question)))
+            self.send(None, &Message::RpcRequest(number, to_json(request)))
                 .await;
-            while answers.len() < expected
-                && let Some(answer) = receiver.recv().await
+            while responses.len() < expected
+                && let Some(response) = receiver.recv().await
             {
-                answers.push(answer);
+                responses.push(response);
             }
         };
         let _ = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await;
-        answers
+        responses
     }
 
     /// Returns the number of nodes expected to respond.
@@ -232,14 +236,14 @@ impl NodeClient {
 
     /// Sends a message to one node, or to all. Errors are only logged: the request then gets no response.
     async fn send(&self, to: Option<NodeId>, message: &Message) {
-        let body = written(message).get().as_bytes().to_vec();
+        let body = to_json(message).get().as_bytes().to_vec();
         if let Err(error) = self.store.send_message(to, body).await {
             tracing::debug!(%error, "cannot send a message to other nodes");
         }
     }
 }
 
-pub(crate) fn written(value: &impl Serialize) -> Box<RawValue> {
+pub(crate) fn to_json(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("RPC messages serialise to JSON")
 }
 

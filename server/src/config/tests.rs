@@ -77,8 +77,8 @@ fn integer_settings_accept_exactly_their_range() {
             let value = value.to_string();
             if let Err(SettingErrors(errors)) = Config::new(&given(&[(setting.name, &value)])) {
                 assert!(
-                    errors.iter().all(|fault| fault.name != setting.name
-                        || fault.expected.contains("CUSTOM_JOB_MAX_TIMEOUT_MS")),
+                    errors.iter().all(|error| error.name != setting.name
+                        || error.expected.contains("CUSTOM_JOB_MAX_TIMEOUT_MS")),
                     "{errors:?}"
                 );
             }
@@ -126,7 +126,7 @@ fn secrets_are_mandatory_in_production_and_never_shown() {
         "JOB_SIGNING_PRIVATE_KEY_B64 is not set",
         "JOB_SIGNING_PUBLIC_KEY_B64 is not set",
     ] {
-        assert!(all.iter().any(|fault| fault.starts_with(name)), "{all:?}");
+        assert!(all.iter().any(|error| error.starts_with(name)), "{all:?}");
     }
     let short = errors(&[("CLIENT_API_KEY", "hunter2")]);
     assert_eq!(
@@ -487,19 +487,19 @@ fn log_level_must_be_a_level_or_filter() {
 fn unreadable_default_env_file_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(".env");
-    let refusal = || {
+    let assert_fails = || {
         let args = ["cluster-server"].map(OsString::from);
         let error = parse_args(args, |_| None, &file).unwrap_err().to_string();
         assert!(error.contains(".env") && !error.contains('\n'), "{error}");
     };
     std::os::unix::fs::symlink(dir.path().join("not-mounted"), &file).unwrap();
-    refusal();
+    assert_fails();
     std::fs::remove_file(&file).unwrap();
     std::fs::create_dir(&file).unwrap();
-    refusal();
+    assert_fails();
     std::fs::remove_dir(&file).unwrap();
     std::fs::write(&file, [0xff, 0xfe, 0, 1]).unwrap();
-    refusal();
+    assert_fails();
 }
 
 #[test]

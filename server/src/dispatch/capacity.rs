@@ -36,10 +36,10 @@ pub(crate) enum Overloaded {
     Lists,
     /// The memory budget for large responses is used up.
     #[error("too many large responses are in progress")]
-    Answers,
+    Responses,
     /// The response budget is used up, but the request may already have taken effect.
     #[error("too many large responses are in progress; the request may have been accepted")]
-    AnswersOfChange,
+    ResponsesAfterWrite,
     /// The memory for checkpoints in transfer is used up.
     #[error("too many checkpoints are being transferred")]
     Checkpoints,
@@ -73,8 +73,8 @@ impl FrameBudget {
     /// Waits for capacity. Even the largest possible frame fits eventually.
     pub(super) async fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> {
         let kib = bytes.div_ceil(1024).clamp(1, MAX_MAILBOX_KIB) as u32;
-        let room = Arc::clone(&self.0).acquire_many_owned(kib);
-        room.await.map_err(|_| Overloaded::Mailbox)
+        let permit = Arc::clone(&self.0).acquire_many_owned(kib);
+        permit.await.map_err(|_| Overloaded::Mailbox)
     }
 }
 
@@ -89,8 +89,8 @@ impl Default for JobQuota {
 
 impl JobQuota {
     pub(super) fn take(&self, spec: &JobSpec) -> Result<OwnedSemaphorePermit, Overloaded> {
-        let room = self.shares.take(&self.claim, kib_of(spec));
-        room.map_err(|lack| match lack {
+        let permit = self.shares.take(&self.claim, kib_of(spec));
+        permit.map_err(|lack| match lack {
             QuotaError::All => Overloaded::Jobs,
             QuotaError::Share => Overloaded::OwnJobs,
         })

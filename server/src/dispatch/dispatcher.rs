@@ -21,7 +21,7 @@ use crate::dispatch::mailbox::{LiveJob, Message, Unsettled};
 
 pub(super) struct Dispatcher {
     pub(super) scheduler: Scheduler,
-    pub(super) shell: EffectRunner,
+    pub(super) effects: EffectRunner,
     pub(super) clock: Clock,
     pub(super) backlog: watch::Sender<Backlog>,
     pub(super) logs: PendingLogs,
@@ -31,11 +31,11 @@ impl Dispatcher {
     pub(super) async fn run(
         mut self,
         resumed: Vec<ReadyJob>,
-        mut letters: mpsc::Receiver<Message>,
+        mut mailbox: mpsc::Receiver<Message>,
         mut committed: mpsc::UnboundedReceiver<Commit>,
     ) {
         for job in resumed {
-            self.take_in(job).await;
+            self.add_job(job).await;
         }
         loop {
             let wake = self.scheduler.next_deadline();
@@ -52,7 +52,7 @@ impl Dispatcher {
                         self.step(event).await;
                     }
                 }
-                message = letters.recv() => match message {
+                message = mailbox.recv() => match message {
                     Some(message) => self.read(message).await,
                     None => break,
                 },
@@ -84,9 +84,9 @@ impl Dispatcher {
                 drained.push(*session);
             }
             if let Effect::Contributed { job, .. } = &effect {
-                self.shell.note_progress(*job, &self.scheduler);
+                self.effects.note_progress(*job, &self.scheduler);
             }
-            self.shell.perform(effect).await;
+            self.effects.perform(effect).await;
         }
         drained
     }
@@ -95,7 +95,7 @@ impl Dispatcher {
         match message {
             Message::Submit(job, reply) => {
                 let id = job.outline.job;
-                self.take_in(*job).await;
+                self.add_job(*job).await;
                 if let Some(view) = self.scheduler.job(id) {
                     let _ = reply.send(view);
                 }
@@ -104,20 +104,20 @@ impl Dispatcher {
                 let _ = reply.send(self.live_job(job));
             }
             Message::Watch(job, reply) => {
-                let _ = reply.send(self.shell.watch(job));
+                let _ = reply.send(self.effects.watch(job));
             }
             Message::Events(job, after, limit, reply) => {
-                let _ = reply.send(self.shell.events(job, after, limit));
+                let _ = reply.send(self.effects.events(job, after, limit));
             }
             Message::Shards(job, reply) => {
-                let _ = reply.send(self.shell.shards(job, &self.scheduler));
+                let _ = reply.send(self.effects.shards(job, &self.scheduler));
             }
             Message::Control(job, command, reply) => {
                 self.step(Event::Control { job, command }).await;
                 let _ = reply.send(self.scheduler.last_seq(job));
             }
             Message::CancelAll(owner, reply) => {
-                let jobs = self.shell.jobs(owner.as_deref());
+                let jobs = self.effects.jobs(owner.as_deref());
                 for job in jobs.iter().copied() {
                     let command = Command::Cancel;
                     self.step(Event::Control { job, command }).await;
@@ -125,22 +125,22 @@ impl Dispatcher {
                 let _ = reply.send(jobs);
             }
             Message::Forget(ended, reply) => {
-                self.shell.forget(&ended);
+                self.effects.forget(&ended);
                 let _ = reply.send(());
             }
-            Message::DropEvents(job) => self.shell.drop_events(job),
+            Message::DropEvents(job) => self.effects.drop_events(job),
             Message::Capacity(reply) => {
                 let _ = reply.send(self.scheduler.capacity());
             }
             Message::Workers(reply) => {
-                let _ = reply.send(self.shell.worker_rows(&self.scheduler.workers()));
+                let _ = reply.send(self.effects.worker_rows(&self.scheduler.workers()));
             }
             Message::ClusterSnapshot(reply) => {
-                let _ = reply.send(self.shell.look(&self.scheduler));
+                let _ = reply.send(self.effects.snapshot(&self.scheduler));
             }
             Message::Content(hash, session, reply) => {
                 let may_see = |job| self.scheduler.was_given(session, job);
-                let _ = reply.send(self.shell.content(hash, may_see));
+                let _ = reply.send(self.effects.content(hash, may_see));
             }
             Message::WorksOn(session, jobs, reply) => {
                 let was_given = |job: &JobId| self.scheduler.was_given(session, *job);
@@ -150,28 +150,28 @@ impl Dispatcher {
                 let _ = reply.send(self.scheduler.holds(session, job));
             }
             Message::CheckpointAccess(request, reply) => {
-                let _ = reply.send(self.shell.checkpoint_access(request, &self.scheduler));
+                let _ = reply.send(self.effects.checkpoint_access(request, &self.scheduler));
             }
             Message::RefreshLongShards(stored, reply) => {
-                let _ = reply.send(self.shell.refresh_long_shards(&stored, &self.scheduler));
+                let _ = reply.send(self.effects.refresh_long_shards(&stored, &self.scheduler));
             }
-            Message::RemoteProgress(node, jobs) => self.shell.note_remote_progress(node, jobs),
+            Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
             Message::TakeLogs(reply) => {
                 let logs = self.logs.take();
-                self.shell.count_logs(&logs);
+                self.effects.count_logs(&logs);
                 let _ = reply.send(logs);
             }
             Message::DataLeft(reply) => {
                 let _ = reply.send(self.scheduler.data_left());
             }
             Message::Unfollowed(time, reply) => {
-                let _ = reply.send(self.shell.unfollowed(time));
+                let _ = reply.send(self.effects.unfollowed(time));
             }
             Message::SessionOf(worker, reply) => {
                 let _ = reply.send(self.scheduler.session_of(&worker));
             }
-            Message::Dismiss(whom, reply) => {
-                let _ = reply.send(self.dismiss(&whom).await);
+            Message::Dismiss(target, reply) => {
+                let _ = reply.send(self.dismiss(&target).await);
             }
             Message::Drain(session, reply) => {
                 self.step(Event::WorkerDraining { session }).await;
@@ -180,29 +180,29 @@ impl Dispatcher {
             Message::Reputation(reply) => {
                 let _ = reply.send(self.scheduler.take_reputation());
             }
-            Message::LetGo(session, since) => {
-                if !self.shell.keeps_socket(session, since) {
+            Message::ReleaseSession(session, since) => {
+                if !self.effects.keeps_socket(session, since) {
                     self.step(Event::WorkerLeft { session }).await;
                 }
             }
-            Message::Learn(learnt) => self.scheduler.remember(*learnt),
+            Message::Learn(reputation) => self.scheduler.remember(*reputation),
             Message::Pardon(profile, reply) => {
                 self.step(Event::DevicePardoned { profile }).await;
                 let _ = reply.send(());
             }
-            Message::Join(join, _room) => self.join(*join).await,
+            Message::Join(join, _permit) => self.join(*join).await,
             Message::Report {
                 session,
                 connection,
                 report,
                 ..
             } => {
-                if self.shell.hear(session, connection) {
+                if self.effects.mark_seen(session, connection) {
                     if let Report::Device(device) = &report {
-                        self.shell.note_device(session, device);
+                        self.effects.note_device(session, device);
                     }
                     if let Report::Slots(slots) = &report {
-                        self.shell.note_slots(session, *slots);
+                        self.effects.note_slots(session, *slots);
                     }
                     self.logs.add_report(&self.scheduler, session, &report);
                     self.step(report.into_event(session)).await;
@@ -213,37 +213,37 @@ impl Dispatcher {
                 connection,
                 is_silent,
             } => {
-                if self.shell.detach(session, connection) {
+                if self.effects.detach(session, connection) {
                     if is_silent {
-                        self.note_dozing(session).await;
+                        self.mark_suspended(session).await;
                     }
                     self.step(Event::WorkerDetached { session }).await;
                 }
             }
-            Message::Hear(news, seen, reply) => {
-                let _ = reply.send(self.hear(*news, seen).await);
+            Message::Changes(changes, seen, reply) => {
+                let _ = reply.send(self.apply_changes(*changes, seen).await);
             }
-            Message::Adopt(job) => self.take_in(*job).await,
+            Message::Adopt(job) => self.add_job(*job).await,
             Message::End(job, over) => self.step(job_over(job, over)).await,
             Message::RoundTrip {
                 session,
                 connection,
                 ms,
-            } => self.shell.note_round_trip(session, connection, ms),
+            } => self.effects.note_round_trip(session, connection, ms),
             Message::Leave => {
-                for session in self.shell.leave() {
+                for session in self.effects.leave() {
                     self.step(Event::WorkerDraining { session }).await;
                 }
             }
-            Message::DismissAll => self.shell.dismiss_all(),
-            Message::ResultsFull(no_room) => self.step(Event::ResultsFull(no_room)).await,
+            Message::DismissAll => self.effects.dismiss_all(),
+            Message::ResultsFull(exceeded) => self.step(Event::ResultsFull(exceeded)).await,
         }
     }
 
-    async fn hear(&mut self, news: ChangeFeed, seen: Millis) -> Unsettled {
-        let workers = news.others.iter().map(|node| node.figures.workers);
-        self.shell.note_others(workers.sum(), news.ended);
-        for (job, elsewhere) in news.changed {
+    async fn apply_changes(&mut self, changes: ChangeFeed, seen: Millis) -> Unsettled {
+        let workers = changes.others.iter().map(|node| node.figures.workers);
+        self.effects.note_others(workers.sum(), changes.ended);
+        for (job, elsewhere) in changes.changed {
             let elsewhere = Box::new(elsewhere);
             let event = Event::JobChange {
                 job,
@@ -252,14 +252,14 @@ impl Dispatcher {
             };
             self.step(event).await;
         }
-        let is_known = |job: &JobId| self.shell.submitted(*job).is_some();
-        let unfinished: BTreeSet<JobId> = news.unfinished.iter().map(|(job, _)| *job).collect();
-        let unknown = news
+        let is_known = |job: &JobId| self.effects.submitted(*job).is_some();
+        let unfinished: BTreeSet<JobId> = changes.unfinished.iter().map(|(job, _)| *job).collect();
+        let unknown = changes
             .unfinished
             .into_iter()
             .filter(|(job, is_own)| !is_own && !is_known(job));
-        let mut gone = self.shell.jobs(None);
-        gone.retain(|job| !news.others.is_empty() && !unfinished.contains(job));
+        let mut gone = self.effects.jobs(None);
+        gone.retain(|job| !changes.others.is_empty() && !unfinished.contains(job));
         Unsettled {
             unknown: unknown.map(|(job, _)| job).collect(),
             gone,
@@ -267,30 +267,30 @@ impl Dispatcher {
     }
 
     /// Adds a job unless it is already loaded, as it can be if the change feed reported it first.
-    async fn take_in(&mut self, job: ReadyJob) {
-        if self.shell.submitted(job.outline.job).is_some() {
+    async fn add_job(&mut self, job: ReadyJob) {
+        if self.effects.submitted(job.outline.job).is_some() {
             return;
         }
-        let outline = self.shell.add_job(job);
+        let outline = self.effects.add_job(job);
         self.step(Event::JobReady(Box::new(outline))).await;
     }
 
     fn live_job(&self, job: JobId) -> Option<LiveJob> {
-        let (spec, owner) = self.shell.submitted(job)?;
+        let (spec, owner) = self.effects.submitted(job)?;
         Some(LiveJob {
             spec,
             owner,
             view: self.scheduler.job(job)?,
-            has_workers: self.shell.has_workers(),
-            workers: self.shell.contributors(job),
-            done_shards: self.shell.done_shards(job),
+            has_workers: self.effects.has_workers(),
+            workers: self.effects.contributors(job),
+            done_shards: self.effects.done_shards(job),
         })
     }
 
     /// Ends sessions, and returns how many were connected.
-    async fn dismiss(&mut self, whom: &Dismissed) -> u64 {
+    async fn dismiss(&mut self, target: &Dismissed) -> u64 {
         let mut connected = 0;
-        for (session, was_connected) in self.shell.dismiss(whom) {
+        for (session, was_connected) in self.effects.dismiss(target) {
             connected += u64::from(was_connected);
             self.step(Event::WorkerLeft { session }).await;
         }
@@ -298,21 +298,21 @@ impl Dispatcher {
     }
 
     async fn join(&mut self, join: Join) {
-        if let Some(reason) = self.shell.objection(&join) {
+        if let Some(reason) = self.effects.rejection_reason(&join) {
             join.outbox.dismiss(reason);
             return;
         }
         let session = join.session;
-        if self.shell.is_draining(session) {
+        if self.effects.is_draining(session) {
             let nothing = Join { credit: 0, ..join };
-            self.let_in(nothing).await;
+            self.admit(nothing).await;
             self.step(Event::WorkerDraining { session }).await;
         } else {
-            self.let_in(join).await;
+            self.admit(join).await;
         }
     }
 
-    async fn let_in(&mut self, join: Join) {
+    async fn admit(&mut self, join: Join) {
         let (session, is_hidden) = (join.session, join.device.is_hidden());
         let event = if join.resumes {
             Event::WorkerResumed {
@@ -332,15 +332,15 @@ impl Dispatcher {
                 credit: join.credit,
             }
         };
-        self.shell.attach(join);
+        self.effects.attach(join);
         self.step(event).await;
         if is_hidden {
-            self.note_dozing(session).await;
+            self.mark_suspended(session).await;
         }
     }
 
     /// Marks a worker as suspended, so that losing it is not blamed on its shards.
-    async fn note_dozing(&mut self, session: SessionId) {
+    async fn mark_suspended(&mut self, session: SessionId) {
         let is_suspended = true;
         let event = Event::WorkerSuspended {
             session,

@@ -74,7 +74,7 @@ pub(super) struct EffectRunner {
     sessions: Sessions,
     stats: Stats,
     event_log: EventLog,
-    tallies: EndedShardStats,
+    ended_shard_stats: EndedShardStats,
     checkpoints: CheckpointIndex,
     /// Workers connected to other nodes.
     workers_elsewhere: u64,
@@ -92,7 +92,7 @@ impl EffectRunner {
             sessions: Sessions::default(),
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
-            tallies: EndedShardStats::default(),
+            ended_shard_stats: EndedShardStats::default(),
             checkpoints: CheckpointIndex::default(),
             workers_elsewhere: 0,
             parts,
@@ -114,7 +114,7 @@ impl EffectRunner {
     }
 
     pub(super) fn forget(&mut self, ended: &StoredJob) {
-        self.tallies.forget(ended.job);
+        self.ended_shard_stats.forget(ended.job);
         if let Some(outcome) = &ended.outcome {
             let plan = ended.spec.plan();
             let completed = ended.progress.completed;
@@ -148,16 +148,18 @@ impl EffectRunner {
     /// Returns a job's shard progress and statistics.
     pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
         let running = self.jobs.get(job);
-        let tally = running.and_then(|running| running.tally.as_ref());
-        match tally.and_then(|tally| tally.running(job, scheduler, self.parts.clock.wall())) {
+        let shard_stats = running.and_then(|running| running.shard_stats.as_ref());
+        match shard_stats
+            .and_then(|shard_stats| shard_stats.running(job, scheduler, self.parts.clock.wall()))
+        {
             Some(shards) => ShardsSnapshot::Running(Box::new(shards)),
-            None => ShardsSnapshot::Ended(self.tallies.view(job).map(Box::new)),
+            None => ShardsSnapshot::Ended(self.ended_shard_stats.view(job).map(Box::new)),
         }
     }
 
     /// Returns how many workers have contributed to a running sharded job.
     pub(super) fn contributors(&self, job: JobId) -> Option<u64> {
-        Some(self.jobs.get(job)?.tally.as_ref()?.worker_count())
+        Some(self.jobs.get(job)?.shard_stats.as_ref()?.worker_count())
     }
 
     /// Samples a job's progress history, if a sample is due. Called when results were stored.
@@ -166,11 +168,14 @@ impl EffectRunner {
         let Some(running) = self.jobs.get_mut(job) else {
             return;
         };
-        let tally = running.tally.as_mut().filter(|it| it.wants_sample(now));
-        if let Some((tally, view)) = tally.zip(scheduler.job(job)) {
+        let shard_stats = running
+            .shard_stats
+            .as_mut()
+            .filter(|it| it.wants_sample(now));
+        if let Some((shard_stats, view)) = shard_stats.zip(scheduler.job(job)) {
             let completed = view.progress.completed;
             let sample = Sample::of(running.spec.reducer(), &view.reducer_state, completed);
-            tally.note(now, sample);
+            shard_stats.note(now, sample);
         }
     }
 
@@ -179,10 +184,10 @@ impl EffectRunner {
         let running = self.jobs.get_mut(delta.job);
         let running = running.filter(|_| delta.end.is_some());
         if let Some(running) = running
-            && let Some(tally) = &mut running.tally
+            && let Some(shard_stats) = &mut running.shard_stats
             && let Some(state) = &delta.reducer_state
         {
-            tally.note_end(running.spec.reducer(), state);
+            shard_stats.note_end(running.spec.reducer(), state);
         }
     }
 
@@ -220,7 +225,7 @@ impl EffectRunner {
             .rows(views, self.parts.clock.mono(), is_draining)
     }
 
-    pub(super) fn look(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
+    pub(super) fn snapshot(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
         let now = self.now();
         let live = Live {
             scheduler,
@@ -229,7 +234,7 @@ impl EffectRunner {
             admin_actions: &self.parts.admin_actions,
             has_workers: self.has_workers(),
         };
-        self.stats.look(live, now)
+        self.stats.snapshot(live, now)
     }
 
     fn now(&self) -> Moment {
@@ -270,11 +275,11 @@ impl EffectRunner {
 
     /// Returns the reason to reject an admitted worker: this node is draining, or an admin action came after its
     /// admission.
-    pub(super) fn objection(&self, join: &Join) -> Option<ByeReason> {
+    pub(super) fn rejection_reason(&self, join: &Join) -> Option<ByeReason> {
         if self.sessions.is_leaving() {
             return Some(ByeReason::ShuttingDown);
         }
-        let whom = if self.parts.admin_actions.is_banned(join.secret) {
+        let target = if self.parts.admin_actions.is_banned(join.secret) {
             Dismissed::Profile(join.secret)
         } else if self.parts.admin_actions.is_revoked(&join.invite) {
             Dismissed::Invite(join.invite.clone())
@@ -283,20 +288,20 @@ impl EffectRunner {
         } else {
             return None;
         };
-        Some(whom.reason())
+        Some(target.reason())
     }
 
     pub(super) fn is_draining(&self, session: SessionId) -> bool {
         self.parts.admin_actions.about(session) == Some(SessionAction::Drain)
     }
 
-    pub(super) fn dismiss(&self, whom: &Dismissed) -> Vec<(SessionId, bool)> {
-        self.sessions.dismiss(whom)
+    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(SessionId, bool)> {
+        self.sessions.dismiss(target)
     }
 
-    pub(super) fn hear(&mut self, session: SessionId, connection: u64) -> bool {
+    pub(super) fn mark_seen(&mut self, session: SessionId, connection: u64) -> bool {
         self.sessions
-            .hear(session, connection, self.parts.clock.mono())
+            .mark_seen(session, connection, self.parts.clock.mono())
     }
 
     /// Whether a session has a connection. One that has been silent this long is told to reconnect.
@@ -304,8 +309,8 @@ impl EffectRunner {
         let Some(outbox) = self.sessions.outbox(session) else {
             return false;
         };
-        let heard = self.sessions.last_seen(session).unwrap_or_default();
-        if Duration::from_millis(self.parts.clock.mono().since(heard)) >= silence {
+        let seen_at = self.sessions.last_seen(session).unwrap_or_default();
+        if Duration::from_millis(self.parts.clock.mono().since(seen_at)) >= silence {
             outbox.dismiss(ByeReason::ShuttingDown);
         }
         true
@@ -437,9 +442,9 @@ impl EffectRunner {
             self.stats.activity.add(contribution.completed, now.mono);
             job.contributed(&contribution.worker);
         }
-        if let Some(tally) = &mut job.tally {
+        if let Some(shard_stats) = &mut job.shard_stats {
             let slots = |worker: &WorkerId| self.stats.workers.slots(worker);
-            tally.add(contributions, &results, now.mono, slots);
+            shard_stats.add(contributions, &results, now.mono, slots);
         }
         if let Some(events) = &mut job.events {
             self.event_log
@@ -455,14 +460,18 @@ impl EffectRunner {
         if let Some(events) = &mut job.events {
             self.event_log.ended(events, now.wall, ending);
         }
-        if let Some(tally) = job.tally.take() {
-            let noted = self.parts.store.note_workers(id, tally.worker_count());
+        if let Some(shard_stats) = job.shard_stats.take() {
+            let noted = self
+                .parts
+                .store
+                .note_workers(id, shard_stats.worker_count());
             tokio::spawn(async move {
                 if let Err(error) = noted.await {
                     tracing::debug!(job.id = %id, "cannot store a job's contributors: {error}");
                 }
             });
-            self.tallies.add(id, tally, completed, now.wall);
+            self.ended_shard_stats
+                .add(id, shard_stats, completed, now.wall);
         }
         let Brief {
             name,

@@ -248,11 +248,11 @@ impl LoggedEvents {
     }
 
     /// Returns the job's failed shard count before the given event of this entry.
-    pub(crate) fn failed_before(&self, place: u64) -> u64 {
+    pub(crate) fn failed_before(&self, index: u64) -> u64 {
         match &self.event {
             JobEvent::Shards(shards) => {
-                let place = usize::try_from(place).unwrap_or(usize::MAX);
-                let earlier = shards.results.get(..place).unwrap_or(&shards.results);
+                let index = usize::try_from(index).unwrap_or(usize::MAX);
+                let earlier = shards.results.get(..index).unwrap_or(&shards.results);
                 shards.before.1 + failures(earlier)
             }
             JobEvent::Started | JobEvent::Switched { .. } | JobEvent::Ended(_) => 0,

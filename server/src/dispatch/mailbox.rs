@@ -52,7 +52,7 @@ pub(super) enum Message {
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(SessionId, oneshot::Sender<()>),
     Reputation(oneshot::Sender<Reputation>),
-    LetGo(SessionId, Duration),
+    ReleaseSession(SessionId, Duration),
     Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),
     Join(Box<Join>, OwnedSemaphorePermit),
@@ -60,7 +60,7 @@ pub(super) enum Message {
         session: SessionId,
         connection: u64,
         report: Report,
-        _room: OwnedSemaphorePermit,
+        _permit: OwnedSemaphorePermit,
     },
     Closed {
         session: SessionId,
@@ -69,7 +69,7 @@ pub(super) enum Message {
         is_silent: bool,
     },
     /// Other nodes' changes, and the time of the poll.
-    Hear(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
+    Changes(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
     /// A job that was submitted to another node.
     Adopt(Box<ReadyJob>),
     /// A job whose end another node has stored.

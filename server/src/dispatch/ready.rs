@@ -26,14 +26,14 @@ pub(crate) struct ReadyJob {
     /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
     /// The job's share of the quota for unfinished jobs, held while it is in memory.
-    pub(super) room: Option<OwnedSemaphorePermit>,
+    pub(super) permit: Option<OwnedSemaphorePermit>,
 }
 
 impl ReadyJob {
     /// Attaches the permit that counts the job against the quota for unfinished jobs.
-    pub(super) fn with_permit(self, room: OwnedSemaphorePermit) -> Self {
+    pub(super) fn with_permit(self, permit: OwnedSemaphorePermit) -> Self {
         Self {
-            room: Some(room),
+            permit: Some(permit),
             ..self
         }
     }
@@ -59,7 +59,7 @@ impl ReadyJob {
             owner: job.owner,
             created_at: job.created_at,
             updated_at: job.created_at,
-            room: None,
+            permit: None,
         }
     }
 
@@ -94,7 +94,7 @@ impl ReadyJob {
             owner: stored.owner,
             created_at: stored.created_at,
             updated_at: stored.updated_at,
-            room: None,
+            permit: None,
         }
     }
 

@@ -50,7 +50,7 @@ pub(super) struct RunningJob {
     /// `None` for a job that is not sharded, and so has no events.
     pub(super) events: Option<EventNumbers>,
     /// Shard statistics; `None` if the job is not sharded, or too many jobs have statistics.
-    pub(super) tally: Option<Box<ShardStats>>,
+    pub(super) shard_stats: Option<Box<ShardStats>>,
     pub(super) progress: ReportedProgress,
     /// The peak checkpoint bytes charged to the key's quota so far.
     pub(super) checkpoint_bytes: u64,
@@ -58,7 +58,7 @@ pub(super) struct RunningJob {
     watchers: Watchers,
     /// The last time that the job was seen to have a watcher.
     followed_at: Instant,
-    _room: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl RunningJobs {
@@ -84,7 +84,8 @@ impl RunningJobs {
         job.outline.environment = Environment(environment_id(id, task.session()));
         job.outline.files = task.file_list().map(|it| Environment(file_list_id(it)));
         let completed = &job.outline.completed;
-        let tally = ShardStats::of(job.outline.plan, completed, job.created_at, self.jobs.len());
+        let shard_stats =
+            ShardStats::of(job.outline.plan, completed, job.created_at, self.jobs.len());
         let running = RunningJob {
             spec: Arc::new(job.spec),
             owner: job.owner.into(),
@@ -94,13 +95,13 @@ impl RunningJobs {
             updated_at: job.updated_at,
             last_worker: None,
             events: EventNumbers::of(&job.outline),
-            tally: tally.map(Box::new),
+            shard_stats: shard_stats.map(Box::new),
             progress: ReportedProgress::default(),
             checkpoint_bytes: 0,
             log_bytes: 0,
             watchers: Watchers::default(),
             followed_at: Instant::now(),
-            _room: job.room,
+            _permit: job.permit,
         };
         self.jobs.insert(job.outline.job, running);
         job.outline
@@ -155,10 +156,10 @@ impl RunningJobs {
 
     /// Returns the items of each job in a leaf that has any, with the job's index in the leaf.
     pub(super) fn slices(&self, jobs: &[LeafJob]) -> Vec<(usize, Slice)> {
-        let slice = |(place, job): (usize, &LeafJob)| {
+        let slice = |(index, job): (usize, &LeafJob)| {
             let items = Arc::clone(self.get(job.job)?.items.as_ref()?);
             let shards = job.shards.iter().map(|(shard, _)| *shard);
-            Some((place, Slice::new(items, shards.collect())))
+            Some((index, Slice::new(items, shards.collect())))
         };
         jobs.iter().enumerate().filter_map(slice).collect()
     }

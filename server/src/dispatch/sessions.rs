@@ -89,7 +89,7 @@ impl Sessions {
     }
 
     /// Marks the session as seen. Returns false if this connection has been replaced.
-    pub(super) fn hear(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
+    pub(super) fn mark_seen(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
         let own = self.known.get_mut(&session).filter(|session| {
             session
                 .socket
@@ -112,7 +112,7 @@ impl Sessions {
 
     /// Detaches a closed connection from its session. Returns false if the connection had been replaced.
     pub(super) fn detach(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
-        let is_own = self.hear(session, connection, now);
+        let is_own = self.mark_seen(session, connection, now);
         if is_own && let Some(session) = self.known.get_mut(&session) {
             session.socket = None;
         }
@@ -128,8 +128,8 @@ impl Sessions {
     }
 
     /// Closes connections immediately. Returns the sessions, and whether each was connected.
-    pub(super) fn dismiss(&self, whom: &Dismissed) -> Vec<(SessionId, bool)> {
-        let is_meant = |id: &SessionId, session: &Session| match whom {
+    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(SessionId, bool)> {
+        let is_meant = |id: &SessionId, session: &Session| match target {
             Dismissed::Session(meant) => id == meant,
             Dismissed::Invite(jti) => session.invite == *jti,
             Dismissed::Profile(secret) => session.secret == *secret,
@@ -138,7 +138,7 @@ impl Sessions {
         meant
             .map(|(id, session)| {
                 if let Some(socket) = &session.socket {
-                    socket.outbox.dismiss(whom.reason());
+                    socket.outbox.dismiss(target.reason());
                 }
                 (*id, session.socket.is_some())
             })

@@ -52,7 +52,7 @@ pub(super) struct ShardStats {
     workers: Vec<ShardWorker>,
     /// Parallel to `workers`.
     presences: Vec<Presence>,
-    places: BTreeMap<WorkerId, u16>,
+    numbers: BTreeMap<WorkerId, u16>,
     errors: Errors,
     run_times: Vec<u64>,
     history: History,
@@ -78,7 +78,7 @@ impl ShardStats {
             cells: Cells::new(total, completed),
             workers: Vec::new(),
             presences: Vec::new(),
-            places: BTreeMap::new(),
+            numbers: BTreeMap::new(),
             errors: Errors::default(),
             run_times: Vec::new(),
             history: History::since(created_at),
@@ -97,14 +97,14 @@ impl ShardStats {
     ) {
         let mut results = results.iter();
         for own in contributions {
-            let place = self.place_of(own);
+            let number = self.add_to_row(own);
             let completed = usize::try_from(own.completed).unwrap_or(usize::MAX);
             let mut longest_ms = 0;
             for (shard, result) in results.by_ref().take(completed) {
                 let run_ms = result.duration_us / 1_000;
                 longest_ms = run_ms.max(longest_ms);
                 let has_failed = !result.has_returned();
-                self.cells.add(shard.0, run_ms, has_failed, place);
+                self.cells.add(shard.0, run_ms, has_failed, number);
                 let doublings = (u64::BITS - run_ms.leading_zeros()) as usize;
                 let doublings = doublings.min(RUN_TIMES - 1);
                 if self.run_times.len() <= doublings {
@@ -115,7 +115,7 @@ impl ShardStats {
                     self.errors.add(shard.0, result, &own.worker);
                 }
             }
-            let at = usize::from(place).wrapping_sub(1);
+            let at = usize::from(number).wrapping_sub(1);
             if let Some((row, presence)) = self.workers.get_mut(at).zip(self.presences.get_mut(at))
                 && completed > 0
             {
@@ -138,9 +138,9 @@ impl ShardStats {
     }
 
     /// Adds a contribution to its worker's row, and returns the row's 1-based number, or 0 if the list is full.
-    fn place_of(&mut self, own: &Contribution) -> u16 {
-        let place = match self.places.get(&own.worker) {
-            Some(place) => *place,
+    fn add_to_row(&mut self, own: &Contribution) -> u16 {
+        let number = match self.numbers.get(&own.worker) {
+            Some(number) => *number,
             None if self.workers.len() < MAX_WORKERS => {
                 self.workers.push(ShardWorker {
                     worker_id: own.worker.clone(),
@@ -151,19 +151,19 @@ impl ShardStats {
                     slot_ms: 0,
                 });
                 self.presences.push(Presence::default());
-                let place = u16::try_from(self.workers.len()).unwrap_or_default();
-                self.places.insert(own.worker.clone(), place);
-                place
+                let number = u16::try_from(self.workers.len()).unwrap_or_default();
+                self.numbers.insert(own.worker.clone(), number);
+                number
             }
             None => return 0,
         };
-        if let Some(row) = self.workers.get_mut(usize::from(place) - 1) {
+        if let Some(row) = self.workers.get_mut(usize::from(number) - 1) {
             row.completed += own.completed;
             row.failed += own.failed;
             row.units = row.units.saturating_add(own.units);
             row.run_ms = row.run_ms.saturating_add(own.run_us / 1_000);
         }
-        place
+        number
     }
 
     /// Whether a progress sample is due.
@@ -246,15 +246,15 @@ impl EndedShardStats {
     pub(super) fn add(
         &mut self,
         job: JobId,
-        mut tally: Box<ShardStats>,
+        mut stats: Box<ShardStats>,
         completed: u64,
         now: UnixMillis,
     ) {
-        if let Some(end) = tally.end.take() {
-            tally.note(now, end.with(completed));
+        if let Some(end) = stats.end.take() {
+            stats.note(now, end.with(completed));
         }
         self.forget(job);
-        self.0.push_back((job, tally));
+        self.0.push_back((job, stats));
         if self.0.len() > MAX_ENDED {
             self.0.pop_front();
         }
@@ -266,7 +266,7 @@ impl EndedShardStats {
 
     pub(super) fn view(&self, job: JobId) -> Option<ShardTally> {
         let found = self.0.iter().find(|(id, _)| *id == job);
-        found.map(|(_, tally)| tally.view())
+        found.map(|(_, stats)| stats.view())
     }
 }
 
@@ -278,7 +278,7 @@ mod tests {
 
     use super::*;
 
-    fn tally(shards: u64) -> ShardStats {
+    fn stats(shards: u64) -> ShardStats {
         let plan = Plan::Sharded(Sharding::new(shards, 1).unwrap());
         ShardStats::of(plan, &RangeSetBlaze::new(), UnixMillis(0), 0).unwrap()
     }
@@ -293,11 +293,11 @@ mod tests {
     }
 
     fn add<const N: usize>(
-        tally: &mut ShardStats,
+        stats: &mut ShardStats,
         contributions: &[Contribution],
         results: [(ShardIndex, ShardResult); N],
     ) {
-        tally.add(contributions, &results.into(), Millis(9_000), |_| 1);
+        stats.add(contributions, &results.into(), Millis(9_000), |_| 1);
     }
 
     fn by(worker: &str, completed: u64) -> Contribution {
@@ -312,10 +312,10 @@ mod tests {
 
     #[test]
     fn results_are_attributed_to_their_workers() {
-        let mut tally = tally(10);
+        let mut stats = stats(10);
         let results = [0, 1, 5].map(|shard| (ShardIndex(shard), returned(3)));
-        add(&mut tally, &[by("a", 2), by("b", 1)], results);
-        let view = tally.view();
+        add(&mut stats, &[by("a", 2), by("b", 1)], results);
+        let view = stats.view();
         assert_eq!(view.map.done, [1, 1, 0, 0, 0, 1]);
         assert_eq!(view.map.worker, [1, 1, 0, 0, 0, 2]);
         let rows = view.workers.iter();
@@ -340,7 +340,7 @@ mod tests {
         let job = |number: usize| JobId::from_random([number as u8; 16]);
         let mut ended = EndedShardStats::default();
         for number in 0..=MAX_ENDED {
-            ended.add(job(number), Box::new(tally(9)), 9, UnixMillis(1));
+            ended.add(job(number), Box::new(stats(9)), 9, UnixMillis(1));
         }
         assert!(ended.view(job(0)).is_none() && ended.view(job(1)).is_some());
         ended.forget(job(1));
@@ -349,10 +349,10 @@ mod tests {
 
     #[test]
     fn shard_map_stays_small_for_a_billion_shards() {
-        let mut tally = tally(1_000_000_000);
+        let mut stats = stats(1_000_000_000);
         let last = [(ShardIndex(999_999_999), returned(0))];
-        add(&mut tally, &[by("a", 1)], last);
-        let map = tally.view().map;
+        add(&mut stats, &[by("a", 1)], last);
+        let map = stats.view().map;
         assert!(map.done.len() <= 4_096 && map.worker.is_empty());
         assert_eq!(map.done.last(), Some(&1));
     }

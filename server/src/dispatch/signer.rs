@@ -95,8 +95,8 @@ impl BatchHeuristic {
         let is_large = |(_, item): &(Outbox, Item)| item.of_large().is_some();
         while batch.len() < wanted && batch.iter().all(is_large) && Instant::now() < until {
             std::thread::sleep(PAUSE);
-            let room = QUEUE - batch.len();
-            batch.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
+            let free = QUEUE - batch.len();
+            batch.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(free));
         }
         self.recent
             .extend(batch.iter().filter_map(|(_, item)| item.of_large()));
@@ -119,13 +119,13 @@ impl Signer {
             .name("signer".into())
             .spawn(move || {
                 let mut batch = Vec::with_capacity(QUEUE);
-                let mut company = BatchHeuristic::default();
+                let mut heuristic = BatchHeuristic::default();
                 while waiting.blocking_recv_many(&mut batch, QUEUE) > 0 {
-                    company.wait_for(&mut batch, &mut waiting);
+                    heuristic.wait_for(&mut batch, &mut waiting);
                     let batch = std::mem::take(&mut batch).into_iter();
-                    let stocked =
-                        batch.filter_map(|(to, item)| Some((to, stocked(item, &slices)?)));
-                    send_signed(&key, stocked.collect());
+                    let with_items =
+                        batch.filter_map(|(to, item)| Some((to, with_items(item, &slices)?)));
+                    send_signed(&key, with_items.collect());
                 }
             })
             .expect("a thread can be started");
@@ -155,11 +155,11 @@ impl Signer {
 
 /// Reads an assignment's items and attaches them. Returns `None` if they cannot be read: the worker never receives
 /// these shards, and they are reassigned when its lease ends.
-fn stocked(item: Item, slices: &Slices) -> Option<Item> {
+fn with_items(item: Item, slices: &Slices) -> Option<Item> {
     let Item::Assign(mut assignment) = item else {
         return Some(item);
     };
-    for (place, slice) in std::mem::take(&mut assignment.items) {
+    for (index, slice) in std::mem::take(&mut assignment.items) {
         let text = match slice.read() {
             Ok(text) => text,
             Err(error) => {
@@ -169,7 +169,7 @@ fn stocked(item: Item, slices: &Slices) -> Option<Item> {
         };
         let hash = Digest32::of(text.as_bytes());
         if let Leaf::Assign(leaf) = &mut assignment.leaf
-            && let Some(Task::Program(task)) = leaf.jobs.get_mut(place).map(|job| &mut job.task)
+            && let Some(Task::Program(task)) = leaf.jobs.get_mut(index).map(|job| &mut job.task)
         {
             task.items = Some(hash);
         }

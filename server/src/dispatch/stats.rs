@@ -28,7 +28,7 @@ use activity::RecentActivity;
 use jobs::JobStats;
 use workers::WorkerStats;
 
-pub(crate) use workers::merit;
+pub(crate) use workers::contribution_rank;
 
 /// Cache lifetime of a snapshot, in milliseconds.
 const SNAPSHOT_TTL_MS: u64 = 250;
@@ -61,7 +61,7 @@ pub(super) struct Stats {
     pub(super) activity: RecentActivity,
     /// Retention of finished jobs, in milliseconds; `None` keeps them forever.
     retention_ms: Option<u64>,
-    look: Option<(Millis, Arc<ClusterSnapshot>)>,
+    snapshot: Option<(Millis, Arc<ClusterSnapshot>)>,
 }
 
 impl Stats {
@@ -71,27 +71,27 @@ impl Stats {
             workers: WorkerStats::default(),
             jobs: JobStats::load(ended),
             activity: RecentActivity::default(),
-            look: None,
+            snapshot: None,
         }
     }
 
     /// Returns a snapshot of the cluster, at most a quarter of a second old.
-    pub(super) fn look(&mut self, live: Live<'_>, at: Moment) -> Arc<ClusterSnapshot> {
-        if let Some((seen, look)) = &self.look
+    pub(super) fn snapshot(&mut self, live: Live<'_>, at: Moment) -> Arc<ClusterSnapshot> {
+        if let Some((seen, snapshot)) = &self.snapshot
             && at.mono.since(*seen) < SNAPSHOT_TTL_MS
         {
-            return Arc::clone(look);
+            return Arc::clone(snapshot);
         }
         self.forget_removed(at.running);
         let views = live.scheduler.workers();
         let last_seen = |view: &WorkerView| live.sessions.last_seen(view.session);
         let standing = |view: &WorkerView| {
-            let order = live.admin_actions.about(view.session);
+            let action = live.admin_actions.about(view.session);
             live.sessions
-                .standing(view, order == Some(SessionAction::Drain))
+                .standing(view, action == Some(SessionAction::Drain))
         };
         let now = IsoTime(at.wall);
-        let look = Arc::new(ClusterSnapshot {
+        let snapshot = Arc::new(ClusterSnapshot {
             cluster: ClusterMetrics {
                 now,
                 workers: self.workers.report(&views, last_seen, standing, at),
@@ -100,8 +100,8 @@ impl Stats {
             },
             uncommitted_bytes: live.scheduler.uncommitted_bytes() as u64,
         });
-        self.look = Some((at.mono, Arc::clone(&look)));
-        look
+        self.snapshot = Some((at.mono, Arc::clone(&snapshot)));
+        snapshot
     }
 
     fn runtime(&self, live: Live<'_>, views: &[WorkerView], now: IsoTime) -> RuntimeMetrics {

@@ -42,14 +42,14 @@ fn add() -> JobSpec {
 
 #[tokio::test(start_paused = true)]
 async fn full_mailbox_rejects_a_job_before_it_is_stored() {
-    let (letters, mut mailbox) = mpsc::channel(1);
-    let dispatch = Dispatch::new(letters, uncongested());
-    let place = dispatch.reserve(&add()).await.unwrap();
-    let refused = dispatch.reserve(&add()).await;
-    assert_eq!(refused.unwrap_err(), Overloaded::Mailbox);
+    let (sender, mut mailbox) = mpsc::channel(1);
+    let dispatch = Dispatch::new(sender, uncongested());
+    let permit = dispatch.reserve(&add()).await.unwrap();
+    let error = dispatch.reserve(&add()).await;
+    assert_eq!(error.unwrap_err(), Overloaded::Mailbox);
     assert_eq!(dispatch.workers().await.unwrap_err(), Overloaded::Mailbox);
-    drop(place);
-    let place = dispatch.reserve(&add()).await.unwrap();
+    drop(permit);
+    let permit = dispatch.reserve(&add()).await.unwrap();
     let job = ReadyJob::submitted(
         NewJob {
             owner: String::new(),
@@ -62,7 +62,7 @@ async fn full_mailbox_rejects_a_job_before_it_is_stored() {
         },
         false,
     );
-    let submitted = tokio::spawn(place.submit(job));
+    let submitted = tokio::spawn(permit.submit(job));
     assert!(matches!(mailbox.recv().await, Some(Message::Submit(..))));
     assert!(
         submitted.await.unwrap().is_none(),
@@ -72,8 +72,8 @@ async fn full_mailbox_rejects_a_job_before_it_is_stored() {
 
 #[tokio::test(start_paused = true)]
 async fn query_waits_for_mailbox_capacity() {
-    let (letters, mut mailbox) = mpsc::channel(1);
-    let dispatch = Dispatch::new(letters, uncongested());
+    let (sender, mut mailbox) = mpsc::channel(1);
+    let dispatch = Dispatch::new(sender, uncongested());
     let report = dispatch.report(SessionId::from_bytes([1; 16]), 1, Report::Credit(1), 10);
     report.await.unwrap();
     let (workers, ()) = tokio::join!(dispatch.workers(), async {
@@ -88,8 +88,8 @@ async fn query_waits_for_mailbox_capacity() {
 
 #[tokio::test(start_paused = true)]
 async fn report_times_out_on_a_full_mailbox() {
-    let (letters, _mailbox) = mpsc::channel(1);
-    let dispatch = Dispatch::new(letters, uncongested());
+    let (sender, _mailbox) = mpsc::channel(1);
+    let dispatch = Dispatch::new(sender, uncongested());
     let session = SessionId::from_bytes([1; 16]);
     let report = |bytes| dispatch.report(session, 1, Report::Credit(1), bytes);
     report(10).await.unwrap();
@@ -104,9 +104,9 @@ async fn report_times_out_on_a_full_mailbox() {
 
 #[tokio::test(start_paused = true)]
 async fn database_backlog_blocks_only_result_reports() {
-    let (letters, mut mailbox) = mpsc::channel(4);
+    let (sender, mut mailbox) = mpsc::channel(4);
     let (congestion, backlog) = watch::channel(CONGESTED);
-    let dispatch = Dispatch::new(letters, backlog);
+    let dispatch = Dispatch::new(sender, backlog);
     let session = SessionId::from_bytes([1; 16]);
     let report = |report| dispatch.report(session, 1, report, 10);
     report(Report::Credit(1)).await.unwrap();
@@ -125,8 +125,8 @@ async fn database_backlog_blocks_only_result_reports() {
 
 #[tokio::test(start_paused = true)]
 async fn hello_counts_against_the_frame_budget() {
-    let (letters, mut mailbox) = mpsc::channel(2);
-    let dispatch = Dispatch::new(letters, uncongested());
+    let (sender, mut mailbox) = mpsc::channel(2);
+    let dispatch = Dispatch::new(sender, uncongested());
     let (outbox, _outgoing) = outbox();
     let join = |number| Join::of_test_worker(number, outbox.clone());
     let whole = MAX_MAILBOX_KIB * 1024;
@@ -138,15 +138,15 @@ async fn hello_counts_against_the_frame_budget() {
 
 #[tokio::test]
 async fn database_backlog_allows_cancel_but_not_pause_or_resume() {
-    let (letters, mut mailbox) = mpsc::channel(4);
+    let (sender, mut mailbox) = mpsc::channel(4);
     let (_congestion, backlog) = watch::channel(CONGESTED);
-    let dispatch = Dispatch::new(letters, backlog);
+    let dispatch = Dispatch::new(sender, backlog);
     let job = JobId::from_random([1; 16]);
     for command in [Command::Pause, Command::Resume] {
         assert_eq!(dispatch.control(job, command).await, Err(Overloaded::Store));
     }
     assert!(mailbox.try_recv().is_err());
-    let (ordered, ()) = tokio::join!(dispatch.control(job, Command::Cancel), async {
+    let (outcome, ()) = tokio::join!(dispatch.control(job, Command::Cancel), async {
         let message = mailbox.recv().await;
         assert!(matches!(
             message,
@@ -154,7 +154,7 @@ async fn database_backlog_allows_cancel_but_not_pause_or_resume() {
         ));
     });
     assert_eq!(
-        ordered,
+        outcome,
         Err(Overloaded::Mailbox),
         "the dispatcher did not reply"
     );
@@ -162,18 +162,18 @@ async fn database_backlog_allows_cancel_but_not_pause_or_resume() {
 
 #[tokio::test]
 async fn job_quota_is_limited_and_freed_on_drop() {
-    let (letters, _mailbox) = mpsc::channel(MAX_JOBS_KIB);
-    let dispatch = Dispatch::new(letters, uncongested());
-    let mut places = Vec::new();
-    let refused = loop {
+    let (sender, _mailbox) = mpsc::channel(MAX_JOBS_KIB);
+    let dispatch = Dispatch::new(sender, uncongested());
+    let mut permits = Vec::new();
+    let error = loop {
         match dispatch.reserve(&add()).await {
-            Ok(place) => places.push(place),
-            Err(refused) => break refused,
+            Ok(permit) => permits.push(permit),
+            Err(error) => break error,
         }
     };
-    assert_eq!(refused, Overloaded::Jobs);
-    assert_eq!(places.len(), MAX_JOBS_KIB / JOB_KIB);
-    places.pop();
+    assert_eq!(error, Overloaded::Jobs);
+    assert_eq!(permits.len(), MAX_JOBS_KIB / JOB_KIB);
+    permits.pop();
     assert!(dispatch.reserve(&add()).await.is_ok());
 }
 
@@ -181,13 +181,13 @@ struct Fixture {
     dispatch: Dispatch,
     admin_actions: Arc<AdminActions>,
     store: Arc<dyn Store>,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 async fn fixture() -> Fixture {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let store: Arc<dyn Store> =
-        Arc::new(SqliteStore::open(folder.path(), None, store::nobody()).unwrap());
+        Arc::new(SqliteStore::open(directory.path(), None, store::nobody()).unwrap());
     let clock = Clock::start();
     let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await.unwrap());
     let secrets = secrets::generate();
@@ -199,7 +199,7 @@ async fn fixture() -> Fixture {
         max_item_bytes: 0,
     };
     let storage = BlobStore::open(
-        folder.path(),
+        directory.path(),
         settings.into(),
         Arc::clone(&store),
         clock,
@@ -229,7 +229,7 @@ async fn fixture() -> Fixture {
         dispatch,
         admin_actions,
         store,
-        _folder: folder,
+        _directory: directory,
     }
 }
 
@@ -255,7 +255,7 @@ async fn admin_action_between_admission_and_join_applies() {
         dispatch,
         admin_actions,
         store,
-        _folder,
+        _directory,
     } = fixture().await;
     let (outboxes, mut outgoing): (Vec<_>, Vec<_>) = (1..=4).map(|_| outbox()).unzip();
     let joins: Vec<_> = (1..=4)
@@ -271,7 +271,7 @@ async fn admin_action_between_admission_and_join_applies() {
     store.admit_worker(third.clone()).await.unwrap();
 
     let ended = admin_actions
-        .order(joins[0].session, SessionAction::End)
+        .apply(joins[0].session, SessionAction::End)
         .await;
     assert_eq!(ended, Ok(()));
     assert_eq!(admin_actions.revoke("invite-2").await, Ok(true));

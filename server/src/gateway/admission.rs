@@ -16,7 +16,7 @@ use crate::auth::session_token::SessionClaims;
 use crate::cluster::rpc::RpcRequest;
 
 /// Attempts to generate a fresh worker id; one fails only if the id is taken.
-const MAX_DRAWS: usize = 8;
+const MAX_ID_ATTEMPTS: usize = 8;
 const NAME_LETTERS: &[u8] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 const NAME_LENGTH: usize = 6;
 
@@ -66,7 +66,7 @@ impl Allowed {
     }
 
     /// Returns the invite that the requested worker id counts against.
-    fn invite_of_wish(&self) -> Option<EntryInvite> {
+    fn invite_for_requested_id(&self) -> Option<EntryInvite> {
         match self.by {
             CredentialKind::Invite => Some(self.invite.clone()),
             CredentialKind::Token { .. } => None,
@@ -122,7 +122,7 @@ impl Gateway {
         }
         let prolonged = self
             .admin_actions
-            .order(session, SessionAction::Drain)
+            .apply(session, SessionAction::Drain)
             .await;
         prolonged.map_err(|error| store_failed(&error))
     }
@@ -135,20 +135,20 @@ impl Gateway {
         allowed: &Allowed,
         connection: u64,
     ) -> Result<Named, ByeReason> {
-        let session = allowed.resume().unwrap_or_else(draw_session);
+        let session = allowed.resume().unwrap_or_else(random_session_id);
         let entry = Entry {
             worker: hello.worker.clone(),
             secret: hello.secret.digest(),
-            invite: allowed.invite_of_wish(),
+            invite: allowed.invite_for_requested_id(),
         };
         // Another tab of the same browser may be using the id on another node.
         let is_further_tab = allowed.is_bound_to_id() && allowed.resume().is_none();
-        let question = RpcRequest::IsTaken(entry.worker.clone());
-        let wish = match is_further_tab && self.node_client.ask(&question).await.contains(&true) {
-            true => self.refusal(&entry).await?.unwrap_or(NameOutcome::Live),
+        let request = RpcRequest::IsTaken(entry.worker.clone());
+        let outcome = match is_further_tab && self.node_client.ask(&request).await.contains(&true) {
+            true => self.check_id(&entry).await?.unwrap_or(NameOutcome::Live),
             false => self.claim(entry.clone(), session, connection).await?,
         };
-        let is_live = match wish {
+        let is_live = match outcome {
             NameOutcome::Granted(named) => return Ok(named),
             NameOutcome::UsedUp => return Err(used_up()),
             NameOutcome::Foreign if allowed.is_bound_to_id() => {
@@ -172,7 +172,7 @@ impl Gateway {
 
     /// Takes over a worker id that is in use. Its current session ends when the new one begins.
     fn take_over(&self, worker: WorkerId, connection: u64) -> Named {
-        let session = draw_session();
+        let session = random_session_id();
         let claim = self.presence.take_over(&worker, session, connection);
         Named {
             worker,
@@ -188,7 +188,7 @@ impl Gateway {
                     .invites
                     .check_anywhere(token, self.clock.wall())
                     .await
-                    .map_err(|refusal| ByeReason::Unauthorized(refusal.reason().into()))?;
+                    .map_err(|error| ByeReason::Unauthorized(error.reason().into()))?;
                 Ok(Allowed {
                     invite: EntryInvite {
                         jti: claims.jti,
@@ -239,8 +239,8 @@ impl Gateway {
     ) -> Result<NameOutcome, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         let outlook = outlook.map_err(|error| store_failed(&error))?;
-        if let Some(refused) = NameOutcome::refused(outlook) {
-            return Ok(refused);
+        if let Some(rejection) = NameOutcome::rejection(outlook) {
+            return Ok(rejection);
         }
         let worker = entry.worker.clone();
         let Some(claim) = self.presence.claim(&worker, session, connection).await else {
@@ -249,8 +249,8 @@ impl Gateway {
         if outlook == Admission::Open {
             let admitted = self.store.admit_worker(entry).await;
             let admitted = admitted.map_err(|error| store_failed(&error))?;
-            if let Some(refused) = NameOutcome::refused(admitted) {
-                return Ok(refused);
+            if let Some(rejection) = NameOutcome::rejection(admitted) {
+                return Ok(rejection);
             }
         }
         Ok(NameOutcome::Granted(Named {
@@ -261,10 +261,10 @@ impl Gateway {
     }
 
     /// Returns the reason why the database would reject this worker id, whether or not it is in use.
-    async fn refusal(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
+    async fn check_id(&self, entry: &Entry) -> Result<Option<NameOutcome>, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
         outlook
-            .map(NameOutcome::refused)
+            .map(NameOutcome::rejection)
             .map_err(|error| store_failed(&error))
     }
 
@@ -274,12 +274,12 @@ impl Gateway {
         entry: &Entry,
         connection: u64,
     ) -> Result<Option<Named>, ByeReason> {
-        for _ in 0..MAX_DRAWS {
+        for _ in 0..MAX_ID_ATTEMPTS {
             let entry = Entry {
-                worker: draw_name(),
+                worker: random_worker_id(),
                 ..entry.clone()
             };
-            match self.claim(entry, draw_session(), connection).await? {
+            match self.claim(entry, random_session_id(), connection).await? {
                 NameOutcome::Granted(named) => return Ok(Some(named)),
                 NameOutcome::UsedUp => return Ok(None),
                 NameOutcome::Foreign | NameOutcome::Live => {}
@@ -308,7 +308,7 @@ enum NameOutcome {
 }
 
 impl NameOutcome {
-    const fn refused(admission: Admission) -> Option<Self> {
+    const fn rejection(admission: Admission) -> Option<Self> {
         match admission {
             Admission::Noted | Admission::Open => None,
             Admission::Foreign => Some(Self::Foreign),
@@ -327,16 +327,16 @@ fn store_failed(error: &StoreError) -> ByeReason {
     ByeReason::Full
 }
 
-fn draw_name() -> WorkerId {
+fn random_worker_id() -> WorkerId {
     let letters = (0..NAME_LENGTH).map(|_| {
-        let place = random::below(NAME_LETTERS.len() as u64) as usize;
-        char::from(NAME_LETTERS[place])
+        let index = random::below(NAME_LETTERS.len() as u64) as usize;
+        char::from(NAME_LETTERS[index])
     });
     let name = format!("worker-{}", letters.collect::<String>());
     name.parse()
         .expect("letters, digits and a dash are allowed")
 }
 
-fn draw_session() -> SessionId {
+fn random_session_id() -> SessionId {
     SessionId::from_bytes(random::bytes())
 }

@@ -6,7 +6,7 @@ use shared::limits::{
 };
 use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
 
-use super::results::make_harmless;
+use super::results::sanitise;
 use crate::gateway::missing_features;
 
 /// A protocol violation by a worker.
@@ -32,7 +32,7 @@ pub(super) fn message(
             self::batches(batches)?;
             for row in batches.iter_mut().flat_map(|batch| &mut batch.rows) {
                 missing_features::explain(&mut row.result, is_secure);
-                make_harmless(row, max_result_bytes);
+                sanitise(row, max_result_bytes);
             }
             Ok(())
         }

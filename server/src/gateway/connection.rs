@@ -233,8 +233,8 @@ impl Connection {
     }
 
     async fn send(&mut self, message: Message) -> Result<(), End> {
-        let patience = self.gateway.settings.ping_timeout;
-        match timeout(patience, self.socket.send(message)).await {
+        let limit = self.gateway.settings.ping_timeout;
+        match timeout(limit, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(End::Gone),
             Err(_) => Err(End::Bye(ByeReason::TooSlow)),
@@ -258,7 +258,7 @@ impl Connection {
         let report = match message {
             ToServer::Hello(_) => return Err(Violation.into()),
             ToServer::Sync { challenge } => {
-                self.tell_time(challenge).await;
+                self.send_time(challenge).await;
                 return self.renew_token(me).await;
             }
             ToServer::Tickets(tickets) => return self.prove(me, tickets, bytes).await,
@@ -311,7 +311,7 @@ impl Connection {
         taken.await.map_err(|_| End::Bye(ByeReason::Full))
     }
 
-    async fn tell_time(&mut self, challenge: Nonce) {
+    async fn send_time(&mut self, challenge: Nonce) {
         let leaf = Leaf::Time(TimeLeaf {
             challenge,
             now: self.gateway.clock.signing(),
@@ -356,7 +356,7 @@ impl Connection {
         &mut self,
         message: Option<Result<Message, axum::Error>>,
     ) -> Result<Option<ToServer>, End> {
-        self.heartbeat.hear();
+        self.heartbeat.mark_seen();
         let bytes = message_bytes(message.as_ref());
         if !self.pace.allows(bytes, Instant::now()) {
             return Err(End::Bye(ByeReason::Full));

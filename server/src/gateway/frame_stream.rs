@@ -27,7 +27,7 @@ pub(super) struct Peer {
     pub(super) frames: mpsc::Sender<Message>,
     pub(super) is_welcome: Arc<AtomicBool>,
     /// A single permit, held by the request that is delivering frames.
-    pub(super) turn: Arc<Semaphore>,
+    pub(super) sender_lock: Arc<Semaphore>,
 }
 
 /// Keeps a stream registered while its response is open.
@@ -66,7 +66,7 @@ impl Streams {
         let peer = Peer {
             frames,
             is_welcome: Arc::clone(&is_welcome),
-            turn: Arc::new(Semaphore::new(1)),
+            sender_lock: Arc::new(Semaphore::new(1)),
         };
         let mut open = self.lock();
         if open.len() >= MAX_OPEN {

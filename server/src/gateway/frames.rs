@@ -70,7 +70,7 @@ pub(crate) async fn receive(
 ) -> Result<StatusCode, ApiError> {
     let peer = name.ok().and_then(|Path(name)| gateway.streams.find(&name));
     let peer = peer.ok_or(ApiError::NotFound)?;
-    let _turn = peer.turn.try_acquire().map_err(|_| {
+    let _permit = peer.sender_lock.try_acquire().map_err(|_| {
         ApiError::Conflict(
             "Another request is already sending frames on this stream; send one request at a time.",
         )

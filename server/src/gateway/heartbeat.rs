@@ -10,9 +10,9 @@ pub(super) struct Heartbeat {
     /// Time between pings.
     interval: Duration,
     /// Timeout for the pong.
-    patience: Duration,
+    pong_timeout: Duration,
     is_pinged: bool,
-    was_heard: bool,
+    has_received: bool,
 }
 
 /// The action to take when [`Heartbeat::due`] is called.
@@ -27,12 +27,12 @@ pub(super) enum Beat {
 }
 
 impl Heartbeat {
-    pub(super) const fn new(interval: Duration, patience: Duration) -> Self {
+    pub(super) const fn new(interval: Duration, pong_timeout: Duration) -> Self {
         Self {
             interval,
-            patience,
+            pong_timeout,
             is_pinged: false,
-            was_heard: false,
+            has_received: false,
         }
     }
 
@@ -43,22 +43,22 @@ impl Heartbeat {
     }
 
     /// Records that something was received.
-    pub(super) const fn hear(&mut self) {
-        self.was_heard = true;
+    pub(super) const fn mark_seen(&mut self) {
+        self.has_received = true;
     }
 
     /// Advances the heartbeat when its timer fires.
     pub(super) const fn due(&mut self) -> Beat {
-        match (self.is_pinged, self.was_heard) {
+        match (self.is_pinged, self.has_received) {
             (true, false) => Beat::Dead,
             (true, true) => {
                 self.is_pinged = false;
-                Beat::Rest(self.interval.saturating_sub(self.patience))
+                Beat::Rest(self.interval.saturating_sub(self.pong_timeout))
             }
             (false, _) => {
                 self.is_pinged = true;
-                self.was_heard = false;
-                Beat::Ping(self.patience)
+                self.has_received = false;
+                Beat::Ping(self.pong_timeout)
             }
         }
     }
@@ -76,7 +76,7 @@ mod tests {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         for _ in 0..3 {
             assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
-            heartbeat.hear();
+            heartbeat.mark_seen();
             assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - TIMEOUT));
         }
     }
@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn traffic_before_a_ping_is_not_a_pong() {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
-        heartbeat.hear();
+        heartbeat.mark_seen();
         assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
         assert_eq!(heartbeat.due(), Beat::Dead);
     }

@@ -56,18 +56,18 @@ impl Presence {
         session: SessionId,
         connection: u64,
     ) -> Option<Claim> {
-        self.patiently(|| self.try_claim(worker, session, connection))
+        self.retry_on_release(|| self.try_claim(worker, session, connection))
             .await
     }
 
     /// Returns whether a connection holds this id, and still does after `RELOAD_WAIT`.
     pub(crate) async fn is_taken(&self, worker: &WorkerId) -> bool {
         let is_free = || (!self.shared.lock().contains_key(worker)).then_some(());
-        self.patiently(is_free).await.is_none()
+        self.retry_on_release(is_free).await.is_none()
     }
 
     /// Retries `attempt` whenever an id is released, for up to `RELOAD_WAIT`.
-    async fn patiently<T>(&self, attempt: impl Fn() -> Option<T>) -> Option<T> {
+    async fn retry_on_release<T>(&self, attempt: impl Fn() -> Option<T>) -> Option<T> {
         let done = async {
             loop {
                 let freed = self.shared.freed.notified();

@@ -12,7 +12,7 @@ use super::well_formed::make_well_formed;
 use crate::limits::sockets::{MAX_NOTES, MAX_TYPE_CHARS};
 
 /// Checks one row in place. `max_bytes` is `CUSTOM_JOB_MAX_RESULT_BYTES`.
-pub(super) fn make_harmless(row: &mut ResultRow, max_bytes: usize) {
+pub(super) fn sanitise(row: &mut ResultRow, max_bytes: usize) {
     let result = &mut row.result;
     // A failed result keeps no value: reducers would fold it in, but verification never checks it.
     if !result.has_returned() {
@@ -31,15 +31,15 @@ pub(super) fn make_harmless(row: &mut ResultRow, max_bytes: usize) {
                 .take_if(|it| **it == ResultDetails::default());
         }
     }
-    if let Some(fault) = fault(result, max_bytes) {
-        *result = ShardResult::failed(ResultStatus::ExecutorFailed, result.duration_us, fault);
+    if let Some(violation) = violation(result, max_bytes) {
+        *result = ShardResult::failed(ResultStatus::ExecutorFailed, result.duration_us, violation);
     }
     if let Some(value) = &mut result.value {
         make_well_formed(value);
     }
 }
 
-fn fault(result: &ShardResult, max_bytes: usize) -> Option<String> {
+fn violation(result: &ShardResult, max_bytes: usize) -> Option<String> {
     if text_bytes(result) > max_bytes {
         return Some(format!("the result is larger than {max_bytes} bytes"));
     }
@@ -109,7 +109,7 @@ mod tests {
 
     fn message_of(value: &str) -> Option<String> {
         let mut row = returned(value);
-        make_harmless(&mut row, 1024);
+        sanitise(&mut row, 1024);
         match row.result.status {
             ResultStatus::Returned => {
                 assert_eq!(row, returned(value), "a good result is not touched");
@@ -139,7 +139,7 @@ mod tests {
     fn a_failure_has_no_value() {
         let mut row = returned(r#"{"hits":1e12}"#);
         row.result.status = ResultStatus::Threw;
-        make_harmless(&mut row, 1024);
+        sanitise(&mut row, 1024);
         assert_eq!(
             (row.result.status, row.result.value),
             (ResultStatus::Threw, None)
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn extreme_nesting_is_rejected_without_stack_overflow() {
         let mut row = returned(&"[".repeat(1_000_000));
-        make_harmless(&mut row, 2_000_000);
+        sanitise(&mut row, 2_000_000);
         assert_eq!(row.result.status, ResultStatus::ExecutorFailed);
     }
 
@@ -178,7 +178,7 @@ mod tests {
                 .collect(),
             ..ResultDetails::default()
         }));
-        make_harmless(&mut row, 1_000_000);
+        sanitise(&mut row, 1_000_000);
         let details = row.result.details.unwrap();
         assert_eq!(details.logs.len(), MAX_LOG_LINES);
         assert_eq!(details.logs[0], "[log] 5");
@@ -192,7 +192,7 @@ mod tests {
             logs: vec!["x".repeat(280), "x".repeat(281)],
             ..ResultDetails::default()
         }));
-        make_harmless(&mut row, 1_000_000);
+        sanitise(&mut row, 1_000_000);
         let logs = row.result.details.unwrap().logs;
         assert_eq!(logs, ["x".repeat(280), "x".repeat(279) + "…"]);
     }
@@ -206,7 +206,7 @@ mod tests {
             return_type: Some("x".repeat(1_000_000)),
             ..ResultDetails::default()
         }));
-        make_harmless(&mut row, 1_000_000);
+        sanitise(&mut row, 1_000_000);
         let details = row.result.details.unwrap();
         assert!(details.logs.capacity() < 2 * MAX_LOG_LINES);
         assert!(details.notes.capacity() < 2 * MAX_NOTES);

@@ -107,18 +107,18 @@ pub(crate) async fn serve(
     }
     let cut = CancellationToken::new();
     let _cut_when_dropped = cut.clone().drop_guard();
-    let room = Arc::new(Semaphore::new(rules.max_connections));
+    let permits = Arc::new(Semaphore::new(rules.max_connections));
     let per_address = KeyedSemaphore::new(rules.max_per_address);
-    let edge = Arc::new(Listener::new(router, rules, stop.clone(), cut));
+    let listener = Arc::new(Listener::new(router, rules, stop.clone(), cut));
     let tasks = TaskTracker::new();
     let accepting = async {
         loop {
-            let permit = Arc::clone(&room).acquire_owned().await;
+            let permit = Arc::clone(&permits).acquire_owned().await;
             let permit = permit.expect("the semaphore is never closed");
             let (socket, peer) = accept(&listeners).await;
-            match edge.admit(peer.ip(), &per_address) {
-                Some(place) => {
-                    tasks.spawn(Arc::clone(&edge).attend(socket, peer, place, permit));
+            match listener.admit(peer.ip(), &per_address) {
+                Some(address_permit) => {
+                    tasks.spawn(Arc::clone(&listener).attend(socket, peer, address_permit, permit));
                 }
                 None => tracing::debug!(%peer, "connection limit reached for an address"),
             }
@@ -135,16 +135,16 @@ pub(crate) async fn serve(
 
 /// Accepts the next connection, retrying after errors.
 async fn accept(listeners: &[TcpListener]) -> (TcpStream, SocketAddr) {
-    let mut is_told = false;
+    let mut is_logged = false;
     loop {
         let any = select_all(listeners.iter().map(|it| Box::pin(it.accept())));
         match any.await.0 {
             Ok(accepted) => return accepted,
-            Err(error) if is_of_one_connection(&error) => {}
+            Err(error) if is_peer_error(&error) => {}
             Err(error) => {
-                if !is_told {
+                if !is_logged {
                     tracing::warn!(%error, "cannot accept connections at the moment");
-                    is_told = true;
+                    is_logged = true;
                 }
                 tokio::time::sleep(PAUSE).await;
             }
@@ -153,7 +153,7 @@ async fn accept(listeners: &[TcpListener]) -> (TcpStream, SocketAddr) {
 }
 
 /// Returns whether an accept error only means that one peer gave up, so that no backoff is needed.
-fn is_of_one_connection(error: &Error) -> bool {
+fn is_peer_error(error: &Error) -> bool {
     matches!(
         error.kind(),
         ErrorKind::ConnectionAborted | ErrorKind::ConnectionReset | ErrorKind::ConnectionRefused
@@ -184,7 +184,7 @@ impl Listener {
             rules,
             stop,
             cut,
-            rephrase: Arc::new(move |head| unreadable::answer(head, &hsts, &base_path)),
+            rephrase: Arc::new(move |head| unreadable::response(head, &hsts, &base_path)),
         }
     }
 
@@ -221,9 +221,9 @@ impl Listener {
             return;
         }
         // Limits apply below TLS, where no buffer hides a stalled peer.
-        let intake = ReadBudget::default();
+        let read_budget = ReadBudget::default();
         let (reader, writer) = socket.into_split();
-        let socket = tokio::io::join(intake.clone().reader(reader), writer);
+        let socket = tokio::io::join(read_budget.clone().reader(reader), writer);
         let socket = TimedIo::new(socket, permit);
         match self
             .rules
@@ -231,8 +231,8 @@ impl Listener {
             .as_ref()
             .filter(|_| tls::is_handshake(first[0]))
         {
-            Some(tls) => Box::pin(self.serve_tls(tls, socket, peer, intake)).await,
-            None => Box::pin(self.serve(socket, peer, intake, false)).await,
+            Some(tls) => Box::pin(self.serve_tls(tls, socket, peer, read_budget)).await,
+            None => Box::pin(self.serve(socket, peer, read_budget, false)).await,
         }
     }
 
@@ -241,31 +241,42 @@ impl Listener {
         tls: &Acceptor,
         socket: impl Socket,
         peer: SocketAddr,
-        intake: ReadBudget,
+        read_budget: ReadBudget,
     ) {
         let handshake = tokio::time::timeout(self.rules.head_timeout, tls.accept(socket));
         match self.stop.run_until_cancelled(handshake).await {
-            Some(Ok(Ok(Some(socket)))) => self.serve(socket, peer, intake, true).await,
+            Some(Ok(Ok(Some(socket)))) => self.serve(socket, peer, read_budget, true).await,
             Some(Ok(Err(error))) => tracing::debug!(%peer, %error, "TLS handshake failed"),
             Some(Err(_)) => tracing::debug!(%peer, "TLS handshake timed out"),
             Some(Ok(Ok(None))) | None => {}
         }
     }
 
-    async fn serve(&self, socket: impl Socket, peer: SocketAddr, intake: ReadBudget, is_tls: bool) {
-        let turns = PendingRequests::default();
-        let answer = |request: HttpRequest<Incoming>| {
-            let turn = turns.begin();
-            let request = self.noted(request.map(Body::new), peer.ip(), intake.clone(), is_tls);
+    async fn serve(
+        &self,
+        socket: impl Socket,
+        peer: SocketAddr,
+        read_budget: ReadBudget,
+        is_tls: bool,
+    ) {
+        let pending = PendingRequests::default();
+        let handle = |request: HttpRequest<Incoming>| {
+            let guard = pending.begin();
+            let request = self.noted(
+                request.map(Body::new),
+                peer.ip(),
+                read_budget.clone(),
+                is_tls,
+            );
             let response = self.router.clone().oneshot(request);
-            async move { response.await.map(|response| in_turn(response, turn)) }
+            async move { response.await.map(|response| with_guard(response, guard)) }
         };
-        let socket = ErrorRewriter::new(socket, turns.clone(), Arc::clone(&self.rephrase));
+        let socket = ErrorRewriter::new(socket, pending.clone(), Arc::clone(&self.rephrase));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(self.rules.head_timeout)
             .max_buf_size(MAX_HEAD_BYTES)
-            .serve_connection(TokioIo::new(socket), service_fn(answer))
+            .serve_connection(TokioIo::new(socket), service_fn(handle))
             .with_upgrades();
         tokio::pin!(connection);
         let served = tokio::select! {
@@ -289,7 +300,7 @@ impl Listener {
         &self,
         mut request: Request,
         peer: IpAddr,
-        intake: ReadBudget,
+        read_budget: ReadBudget,
         is_tls: bool,
     ) -> Request {
         let caller = Caller {
@@ -297,18 +308,18 @@ impl Listener {
             ..Caller::of(peer, request.headers(), &self.rules.trust)
         };
         request.extensions_mut().insert(caller);
-        request.extensions_mut().insert(intake);
+        request.extensions_mut().insert(read_budget);
         let request = middleware::normalise(request, &self.rules.base_path);
         proxy::with_prefix(request, caller, &self.rules.base_path)
     }
 }
 
 /// Holds the request guard until the response's last byte, or forever after a protocol upgrade.
-fn in_turn(response: Response, turn: PendingRequest) -> axum::http::Response<ResponseBody> {
+fn with_guard(response: Response, guard: PendingRequest) -> axum::http::Response<ResponseBody> {
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        return response.map(|body| ResponseBody::new(body, turn.handed_over()));
+        return response.map(|body| ResponseBody::new(body, guard.handed_over()));
     }
-    response.map(|body| ResponseBody::new(body, turn))
+    response.map(|body| ResponseBody::new(body, guard))
 }
 
 /// Sets `TCP_NODELAY`, and TCP keep-alive to detect dead peers.
@@ -328,14 +339,14 @@ mod tests {
     #[test]
     fn per_address_limit_exempts_proxies_and_loopback() {
         let trust = ProxyTrust::parse("10.0.0.0/8").expect("a network");
-        let edge = Listener::new(
+        let listener = Listener::new(
             Router::new(),
             Rules::new(trust, String::new(), Hsts::Auto, None),
             CancellationToken::new(),
             CancellationToken::new(),
         );
         let per_address = KeyedSemaphore::new(2);
-        let admit = |peer: &str| edge.admit(peer.parse().unwrap(), &per_address);
+        let admit = |peer: &str| listener.admit(peer.parse().unwrap(), &per_address);
         let held = [admit("192.0.2.1"), admit("::ffff:192.0.2.1")];
         assert!(held.iter().all(Option::is_some));
         assert!(admit("192.0.2.1").is_none());

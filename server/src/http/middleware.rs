@@ -39,9 +39,9 @@ fn normal_path(path: &str, base_path: &str) -> String {
     match named {
         Some(prefix) => {
             let rest = &normal[prefix.len()..];
-            let (name, order) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+            let (name, suffix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
             let name = &path[prefix.len()..][..name.len()];
-            format!("{prefix}{name}{order}")
+            format!("{prefix}{name}{suffix}")
         }
         None => normal,
     }

@@ -27,7 +27,7 @@ use settings::PageSettings;
 /// Placeholder for the base path.
 const BASE_MARK: &str = "/__BASE__/";
 /// Placeholder for the server's name, before its address on the worker page.
-const ASKER_MARK: &str = "__ASKER__";
+const SERVER_NAME_MARK: &str = "__ASKER__";
 /// Placeholder for the reason why an invite link is invalid.
 const REFUSAL_MARK: &str = "data-refusal=\"\"";
 /// Placeholder for server-generated content.
@@ -127,9 +127,9 @@ pub(crate) async fn asset(
     let is_compressed = compressed.is_some();
     let file = compressed.or_else(|| pages.files.get(&name));
     let mut response = cacheable(&headers, file.ok_or(ApiError::NotFound)?);
-    let answer = response.headers_mut();
-    answer.insert(header::CONTENT_TYPE, media_type(extension));
-    answer.insert(
+    let response_headers = response.headers_mut();
+    response_headers.insert(header::CONTENT_TYPE, media_type(extension));
+    response_headers.insert(
         header::CACHE_CONTROL,
         HeaderValue::from_static(match extension {
             // Bundle names have no content hash, because clients fetch them by name to test programs locally.
@@ -137,14 +137,14 @@ pub(crate) async fn asset(
             _ => "public, max-age=31536000, immutable, no-transform",
         }),
     );
-    answer.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
+    response_headers.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
     if is_compressed {
-        answer.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
+        response_headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
     }
     if extension == "js" {
         // A Web Worker, such as the worker's runtime, takes its policy from its script's response.
         let policy = csp::of_pages(&Authority::of(&headers, caller));
-        answer.insert(header::CONTENT_SECURITY_POLICY, policy);
+        response_headers.insert(header::CONTENT_SECURITY_POLICY, policy);
     }
     Ok(response)
 }
@@ -153,8 +153,8 @@ impl Pages {
     /// Opens the pages of a server under `base_path`, and logs a warning if there are none.
     pub(crate) fn new(settings: PageSettings, base_path: String) -> Self {
         let files = Files::new(settings.assets_dir);
-        if let Some(fault) = files.fault() {
-            tracing::warn!("{fault}");
+        if let Some(problem) = files.problem() {
+            tracing::warn!("{problem}");
         }
         Self {
             runtimes: bundles::runtimes(&files),
@@ -170,14 +170,14 @@ impl Pages {
         &self,
         caller: Caller,
         headers: &HeaderMap,
-        answer: Response,
+        response: Response,
         why: &str,
     ) -> Response {
         let Some(page) = self.html("worker.html") else {
-            return answer;
+            return response;
         };
         let html = String::from_utf8_lossy(&page.bytes);
-        let (mut head, _) = answer.into_parts();
+        let (mut head, _) = response.into_parts();
         head.headers.insert(header::CONTENT_TYPE, HTML);
         let policy = csp::of_pages(&Authority::of(headers, caller));
         head.headers.insert(header::CONTENT_SECURITY_POLICY, policy);
@@ -190,7 +190,8 @@ impl Pages {
         self.files.adapted(name, |bytes| {
             let base = format!("{}/", self.base_path);
             let html = String::from_utf8_lossy(&bytes).replace(BASE_MARK, &base);
-            html.replace(ASKER_MARK, &asker(&self.server_name)).into()
+            html.replace(SERVER_NAME_MARK, &name_prefix(&self.server_name))
+                .into()
         })
     }
 
@@ -220,19 +221,19 @@ impl Pages {
             page = Bytes::from(html).into();
         }
         let mut response = cacheable(headers, page);
-        let answer = response.headers_mut();
-        answer.insert(header::CONTENT_TYPE, HTML);
-        answer.insert(
+        let response_headers = response.headers_mut();
+        response_headers.insert(header::CONTENT_TYPE, HTML);
+        response_headers.insert(
             header::CACHE_CONTROL,
             HeaderValue::from_static("no-cache, no-transform"),
         );
-        answer.insert(header::CONTENT_SECURITY_POLICY, policy);
+        response_headers.insert(header::CONTENT_SECURITY_POLICY, policy);
         response
     }
 }
 
 /// Returns the HTML-escaped "NAME at " that precedes the server's address, or nothing without a name.
-fn asker(name: &str) -> String {
+fn name_prefix(name: &str) -> String {
     if name.is_empty() {
         return String::new();
     }

@@ -69,9 +69,9 @@ pub(crate) enum ApiError {
     /// The storage quota is reached.
     Exhausted(Exhausted),
     /// A request with the same `Idempotency-Key` is in progress.
-    UnderWay,
+    InProgress,
     /// The `Idempotency-Key` was used for a different request.
-    OtherRequest,
+    IdempotencyKeyReused,
     /// No such named key.
     UnknownKey,
     UnknownInvite,
@@ -189,11 +189,11 @@ impl ApiError {
                 "Unauthorized monitor",
                 "Unauthorized metrics token; the operator sets it as METRICS_TOKEN.".into(),
             ),
-            Self::UnauthorizedInvite(refusal) => (
+            Self::UnauthorizedInvite(error) => (
                 StatusCode::UNAUTHORIZED,
                 "urn:cluster:problem:unauthorized-invite",
                 "Unauthorized invite",
-                format!("Unauthorized worker invite: {}", refusal.reason()),
+                format!("Unauthorized worker invite: {}", error.reason()),
             ),
             Self::UnauthorizedWorker => (
                 StatusCode::UNAUTHORIZED,
@@ -264,13 +264,13 @@ impl ApiError {
                 "Insufficient storage",
                 why.to_string(),
             ),
-            Self::UnderWay => (
+            Self::InProgress => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:under-way",
                 "Request in progress",
                 "A request with this Idempotency-Key is still in progress; retry in a moment.".into(),
             ),
-            Self::OtherRequest => (
+            Self::IdempotencyKeyReused => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "urn:cluster:problem:other-request",
                 "Idempotency key reused",
@@ -403,7 +403,7 @@ impl ApiError {
         }
         let is_passing = matches!(
             self,
-            Self::UnderWay | Self::TooManySockets | Self::Overloaded(_) | Self::Store(_)
+            Self::InProgress | Self::TooManySockets | Self::Overloaded(_) | Self::Store(_)
         );
         is_passing.then_some(SHORT_PAUSE)
     }

@@ -57,7 +57,7 @@ impl ReadBudget {
     pub(crate) const fn reader<R>(self, inner: R) -> MeteredReader<R> {
         MeteredReader {
             inner,
-            intake: self,
+            read_budget: self,
         }
     }
 
@@ -97,7 +97,7 @@ impl Meter {
 #[derive(Debug)]
 pub(crate) struct MeteredReader<R> {
     inner: R,
-    intake: ReadBudget,
+    read_budget: ReadBudget,
 }
 
 impl<R: AsyncRead + Unpin> AsyncRead for MeteredReader<R> {
@@ -107,12 +107,12 @@ impl<R: AsyncRead + Unpin> AsyncRead for MeteredReader<R> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<Result<()>> {
-        if !self.intake.allows_more() {
+        if !self.read_budget.allows_more() {
             return Poll::Ready(Err(Error::from(ErrorKind::QuotaExceeded)));
         }
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.inner).poll_read(context, buffer))?;
-        self.intake.took(buffer.filled().len() - before);
+        self.read_budget.took(buffer.filled().len() - before);
         Poll::Ready(Ok(()))
     }
 }
@@ -127,8 +127,8 @@ mod tests {
     const BUFFER: usize = 1024;
 
     /// Returns how many bytes the budget lets through from an endless reader.
-    async fn readable(intake: &ReadBudget) -> usize {
-        let mut reader = intake.clone().reader(tokio::io::repeat(0));
+    async fn readable(read_budget: &ReadBudget) -> usize {
+        let mut reader = read_budget.clone().reader(tokio::io::repeat(0));
         let (mut total, mut buffer) = (0, [0; BUFFER]);
         loop {
             match reader.read(&mut buffer).await {
@@ -154,11 +154,11 @@ mod tests {
     #[tokio::test]
     async fn shared_budget_is_returned_on_release_or_drop() {
         let shared = SharedReadBudget::new(DRAW_BYTES as usize);
-        let intakes = [(); 3].map(|()| ReadBudget::default());
-        for intake in &intakes {
-            intake.meter(OWN, &shared);
+        let budgets = [(); 3].map(|()| ReadBudget::default());
+        for read_budget in &budgets {
+            read_budget.meter(OWN, &shared);
         }
-        let [first, second, third] = intakes;
+        let [first, second, third] = budgets;
         assert_eq!(readable(&first).await, (OWN + DRAW_BYTES) as usize);
         first.release();
         assert_eq!(readable(&second).await, (OWN + DRAW_BYTES) as usize);
@@ -168,11 +168,11 @@ mod tests {
 
     #[tokio::test]
     async fn released_connection_has_no_read_limit() {
-        let intake = ReadBudget::default();
-        intake.meter(1, &SharedReadBudget::new(0));
-        intake.release();
+        let read_budget = ReadBudget::default();
+        read_budget.meter(1, &SharedReadBudget::new(0));
+        read_budget.release();
         let mut buffer = vec![0; 1 << 20];
-        let mut reader = intake.reader(tokio::io::repeat(0));
+        let mut reader = read_budget.reader(tokio::io::repeat(0));
         assert!(reader.read_exact(&mut buffer).await.is_ok());
     }
 }

@@ -53,9 +53,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn requests_queue_per_key_and_slow_ones_release_permits() {
-        let (turns, began) = (RequestQueues::default(), Instant::now());
+        let (queues, began) = (RequestQueues::default(), Instant::now());
         let take = |key: &str| {
-            turns.take(Claim {
+            queues.take(Claim {
                 key: key.into(),
                 has_rivals: true,
             })
@@ -70,6 +70,6 @@ mod tests {
         assert_eq!(began.elapsed(), Duration::ZERO);
         take("ada").await;
         assert_eq!(began.elapsed(), MAX_PERMIT_TIME);
-        assert!(turns.take(Claim::default()).await.is_none());
+        assert!(queues.take(Claim::default()).await.is_none());
     }
 }

@@ -55,7 +55,7 @@ pub(crate) struct Exceeded {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counted {
     pub limit: RateLimit,
-    pub standing: RateLimitState,
+    pub state: RateLimitState,
     /// The request exceeded the limit.
     pub is_over: bool,
 }
@@ -86,13 +86,13 @@ impl Limits {
     /// Counts a request for a path; `None` for one that has no limit.
     pub(crate) fn count(&self, address: IpAddr, path: &str) -> Option<Counted> {
         let windows = self.of_path(path)?;
-        let (standing, is_over) = match counted(address) {
+        let (state, is_over) = match counted(address) {
             Some(block) => windows.count(block, Instant::now()),
             None => (windows.fresh(), false),
         };
         Some(Counted {
             limit: windows.limit(),
-            standing,
+            state,
             is_over,
         })
     }

@@ -37,7 +37,7 @@ pub(crate) struct SocketLimits {
     greeting: KeyedSemaphore<AddressBlock>,
     greeting_nearby: KeyedSemaphore<Neighbourhood>,
     all_greeting: Arc<Semaphore>,
-    shared_intake: SharedReadBudget,
+    shared_budget: SharedReadBudget,
     joined: KeyedSemaphore<AddressBlock>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct SocketLimits {
 #[derive(Debug)]
 pub(crate) struct Greeting {
     address: IpAddr,
-    intake: ReadBudget,
+    read_budget: ReadBudget,
     _address_permit: Permit<AddressBlock>,
     _nearby_permit: Permit<Neighbourhood>,
     _permit: OwnedSemaphorePermit,
@@ -63,32 +63,36 @@ impl SocketLimits {
             greeting: KeyedSemaphore::new(max_greeting_per_address),
             greeting_nearby: KeyedSemaphore::new(max_greeting_per_address.max(MAX_GREETING_NEARBY)),
             all_greeting: Arc::new(Semaphore::new(MAX_GREETING)),
-            shared_intake: SharedReadBudget::new(SHARED_BYTES),
+            shared_budget: SharedReadBudget::new(SHARED_BYTES),
             joined: KeyedSemaphore::new(MAX_JOINED_PER_ADDRESS),
         }
     }
 
     /// Takes a permit for a new connection; `None` at the limit. Its reads are metered until it joins.
-    pub(crate) fn enter(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
+    pub(crate) fn enter(&self, address: IpAddr, read_budget: ReadBudget) -> Option<Greeting> {
         let permit = Arc::clone(&self.all_greeting).try_acquire_owned().ok()?;
         let block = AddressBlock::of(address);
-        let place = self.greeting.try_acquire(block)?;
+        let address_permit = self.greeting.try_acquire(block)?;
         let nearby_permit = self.greeting_nearby.try_acquire(block.neighbourhood())?;
-        intake.meter(OWN_BYTES, &self.shared_intake);
+        read_budget.meter(OWN_BYTES, &self.shared_budget);
         Some(Greeting {
             address,
-            intake,
-            _address_permit: place,
+            read_budget,
+            _address_permit: address_permit,
             _nearby_permit: nearby_permit,
             _permit: permit,
         })
     }
 
     /// Like [`SocketLimits::enter`], but waits for a permit; `None` on timeout.
-    pub(crate) async fn enter_soon(&self, address: IpAddr, intake: ReadBudget) -> Option<Greeting> {
+    pub(crate) async fn enter_soon(
+        &self,
+        address: IpAddr,
+        read_budget: ReadBudget,
+    ) -> Option<Greeting> {
         let deadline = Instant::now() + LONGEST_WAIT;
         loop {
-            let socket_permit = self.enter(address, intake.clone());
+            let socket_permit = self.enter(address, read_budget.clone());
             if socket_permit.is_some() || Instant::now() >= deadline {
                 return socket_permit;
             }
@@ -107,13 +111,15 @@ impl SocketLimits {
     /// Takes a joined permit for a connection that has sent a valid hello; `None` at the limit.
     pub(crate) fn join(&self, greeting: &Greeting) -> Option<Joined> {
         let address = greeting.address;
-        let place = if address.is_loopback() {
+        let address_permit = if address.is_loopback() {
             None
         } else {
             Some(self.joined.try_acquire(AddressBlock::of(address))?)
         };
-        greeting.intake.release();
-        Some(Joined { _permit: place })
+        greeting.read_budget.release();
+        Some(Joined {
+            _permit: address_permit,
+        })
     }
 }
 

@@ -13,7 +13,7 @@ const MAX_LISTS: usize = 32;
 /// Quotas for event streams.
 #[derive(Debug, Clone)]
 pub(crate) struct Streams {
-    room: Arc<FairQuota>,
+    quota: Arc<FairQuota>,
     lists: Arc<FairQuota>,
     are_closed: Arc<AtomicBool>,
 }
@@ -21,7 +21,7 @@ pub(crate) struct Streams {
 impl Default for Streams {
     fn default() -> Self {
         Self {
-            room: Arc::new(FairQuota::new(MAX_STREAMS)),
+            quota: Arc::new(FairQuota::new(MAX_STREAMS)),
             lists: Arc::new(FairQuota::new(MAX_LISTS)),
             are_closed: Arc::default(),
         }
@@ -34,7 +34,7 @@ impl Streams {
         if self.are_closed() {
             return Err(QuotaError::All);
         }
-        self.room.take(claim, 1)
+        self.quota.take(claim, 1)
     }
 
     /// Takes a permit for one cluster metrics feed.

@@ -227,15 +227,15 @@ mod tests {
     fn address_is_limited_until_its_window_ends() {
         let (windows, start) = (windows(2), Instant::now());
         let at = |sec| start + Duration::from_secs(sec);
-        let standing = |remaining, sec| RateLimitState {
+        let state = |remaining, sec| RateLimitState {
             remaining,
             reset: Duration::from_secs(sec),
         };
-        assert_eq!(windows.count(block(1), at(0)), (standing(1, 60), false));
-        assert_eq!(windows.count(block(1), at(10)), (standing(0, 50), false));
-        assert_eq!(windows.count(block(1), at(59)), (standing(0, 1), true));
-        assert_eq!(windows.count(block(2), at(59)), (standing(1, 60), false));
-        assert_eq!(windows.count(block(1), at(60)), (standing(1, 60), false));
+        assert_eq!(windows.count(block(1), at(0)), (state(1, 60), false));
+        assert_eq!(windows.count(block(1), at(10)), (state(0, 50), false));
+        assert_eq!(windows.count(block(1), at(59)), (state(0, 1), true));
+        assert_eq!(windows.count(block(2), at(59)), (state(1, 60), false));
+        assert_eq!(windows.count(block(1), at(60)), (state(1, 60), false));
     }
 
     #[test]

@@ -206,16 +206,16 @@ mod tests {
     fn dependencies_are_resolved_and_missing_ones_named() {
         assert_eq!(resolve(&["pandas"], vec![]).unwrap(), "numpy pandas");
         assert_eq!(resolve(&["numpy_module"], vec![]).unwrap(), "numpy");
-        let refusal = resolve(&["broken"], vec![]).unwrap_err();
+        let error = resolve(&["broken"], vec![]).unwrap_err();
         let words = "no package 'gone', which 'broken' needs; it has broken, numpy";
-        assert!(refusal.contains(words), "{refusal}");
+        assert!(error.contains(words), "{error}");
         let ours = || metadata("ours", &[("core", false), ("numpy", false)]);
         assert_eq!(
             resolve(&["ours"], vec![ours(), metadata("core", &[])]).unwrap(),
             "numpy"
         );
-        let refusal = resolve(&[], vec![ours()]).unwrap_err();
-        assert!(refusal.contains("'core', which 'ours' needs"), "{refusal}");
+        let error = resolve(&[], vec![ours()]).unwrap_err();
+        assert!(error.contains("'core', which 'ours' needs"), "{error}");
     }
 
     #[test]
@@ -236,8 +236,8 @@ mod tests {
             ),
             ("", "is not a requirement"),
         ] {
-            let refusal = resolve(&[asked], vec![metadata("ours", &[])]).unwrap_err();
-            assert!(refusal.contains(words), "{refusal}");
+            let error = resolve(&[asked], vec![metadata("ours", &[])]).unwrap_err();
+            assert!(error.contains(words), "{error}");
         }
     }
 }

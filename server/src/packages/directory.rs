@@ -103,8 +103,8 @@ fn read(path: PathBuf) -> Option<Arc<Wheel>> {
             };
             Some(Arc::new(Wheel { metadata, source }))
         }
-        Err(fault) => {
-            tracing::warn!(path = %path.display(), "ignoring a file that {fault}");
+        Err(reason) => {
+            tracing::warn!(path = %path.display(), "ignoring a file that {reason}");
             None
         }
     }

@@ -75,7 +75,7 @@ fn read(file: File) -> io::Result<Metadata> {
         entry.take(MAX_METADATA).read_to_string(&mut text)?;
         io::Result::Ok(text)
     };
-    let mut wheel = understood(&text(".dist-info/METADATA")?, &text(".dist-info/WHEEL")?);
+    let mut wheel = parse_metadata(&text(".dist-info/METADATA")?, &text(".dist-info/WHEEL")?);
     let members = archive.file_names().filter_map(Result::ok);
     let imports: BTreeSet<String> = members
         .filter_map(|it| module_of(&it).map(str::to_owned))
@@ -89,7 +89,7 @@ fn read(file: File) -> io::Result<Metadata> {
 }
 
 /// Parses the `METADATA` and `WHEEL` files, which consist of e-mail style headers and an optional body.
-fn understood(metadata: &str, wheel: &str) -> Metadata {
+fn parse_metadata(metadata: &str, wheel: &str) -> Metadata {
     let values = |text: &str, name: &str| -> Vec<String> {
         let head = text.lines().take_while(|line| !line.is_empty());
         // An indented line continues the field above it, such as a licence text.
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     fn fits(tag: &str) -> bool {
-        understood("Name: a\n", &format!("Tag: {tag}\n")).fits()
+        parse_metadata("Name: a\n", &format!("Tag: {tag}\n")).fits()
     }
 
     #[test]
@@ -206,7 +206,7 @@ mod tests {
         let metadata = "Name: pandas\r\nLicense: BSD 3-Clause License\r\n        \r\n         Name: a quoted one\r\n\
                         Requires-Dist: numpy>=1.26.0\r\nRequires-Dist:python-dateutil\r\n\r\nRequires-Dist: body\r\n";
         let needs = [("numpy".into(), false), ("python-dateutil".into(), false)];
-        assert_eq!(understood(metadata, "").needs, needs);
+        assert_eq!(parse_metadata(metadata, "").needs, needs);
     }
 
     #[test]
@@ -232,7 +232,7 @@ mod tests {
                         Requires-Dist: Some_Thing>=2,<3\nRequires-Dist: other [a] ; python_version > '3.8'\n\
                         Requires-Dist: old ; python_version < '3.8'\n\
                         Requires-Dist: docs ; extra == 'doc'\n\nRequires-Dist: text of the body\n";
-        let read = understood(metadata, "");
+        let read = parse_metadata(metadata, "");
         assert_eq!((&*read.name, &*read.version), ("zope-interface-x", "1.2"));
         assert_eq!(
             read.needs,

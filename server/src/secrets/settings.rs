@@ -2,7 +2,7 @@
 
 use crate::secrets::previous_key::PreviousKey;
 use crate::settings::{
-    Reader, Secret, Setting, any_secret, optional, secret, settings, shown_secret, text,
+    Reader, Secret, Setting, any_secret, header_secret, optional, secret, settings, text,
 };
 
 settings! {
@@ -13,7 +13,7 @@ settings! {
     /// `production` makes the four secrets mandatory; otherwise missing ones are generated and stored in DATA_DIR.
     NODE_ENV = "development", text("a name", is_production) => is_production: bool;
     /// API key for clients, with full access.
-    CLIENT_API_KEY = "", secret("a key of at least 16 bytes of printable ASCII", shown_secret) => client_api_key: Option<Secret>;
+    CLIENT_API_KEY = "", secret("a key of at least 16 bytes of printable ASCII", header_secret) => client_api_key: Option<Secret>;
     /// Rotated keys that are still accepted, each with its expiry: `key:KEY@2027-01-31T12:00:00.000Z`, or their digests
     /// as `cluster-server deploy` writes them.
     CLIENT_API_KEY_PREVIOUS = "", secret("a list of DIGESTS@TIME, separated by commas", PreviousKey::parse_list) => previous_client_keys: Vec<PreviousKey>;
@@ -60,8 +60,8 @@ impl SecretSettings {
 /// Whether either key of a pair is set. Reports an error if only one is.
 fn is_pair_given(reader: &mut Reader<'_>, private: &Setting, public: &Setting) -> bool {
     match (reader.is_given(private), reader.is_given(public)) {
-        (true, false) => reader.fault(public, together_with(private)),
-        (false, true) => reader.fault(private, together_with(public)),
+        (true, false) => reader.reject(public, together_with(private)),
+        (false, true) => reader.reject(private, together_with(public)),
         (true, true) => {}
         (false, false) => return false,
     }
@@ -76,7 +76,7 @@ fn require(reader: &mut Reader<'_>, settings: &[&Setting]) {
     let advice = "set when NODE_ENV is production (`cluster-server gen-secrets` makes one)";
     for setting in settings {
         if !reader.is_given(setting) {
-            reader.fault(setting, advice.into());
+            reader.reject(setting, advice.into());
         }
     }
 }

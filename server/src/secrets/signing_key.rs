@@ -123,14 +123,14 @@ mod tests {
     fn mismatched_or_malformed_keys_are_rejected() {
         let (private, public) = generate_pair();
         let (_, other) = generate_pair();
-        let refusal = |private: &str, public: &str| {
+        let error_message = |private: &str, public: &str| {
             SigningKey::from_base64(private, public)
                 .unwrap_err()
                 .to_string()
         };
-        assert!(refusal(&private, &other).contains("does not match"));
-        assert!(refusal("AAAA", &public).starts_with("JOB_SIGNING_PRIVATE_KEY_B64"));
-        assert!(refusal(&private, "AAAA").starts_with("JOB_SIGNING_PUBLIC_KEY_B64"));
-        assert!(!refusal("AAAA", &public).contains("AAAA"));
+        assert!(error_message(&private, &other).contains("does not match"));
+        assert!(error_message("AAAA", &public).starts_with("JOB_SIGNING_PRIVATE_KEY_B64"));
+        assert!(error_message(&private, "AAAA").starts_with("JOB_SIGNING_PUBLIC_KEY_B64"));
+        assert!(!error_message("AAAA", &public).contains("AAAA"));
     }
 }

@@ -93,9 +93,9 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
         gone: Vec::new(),
         beaten: None,
     };
-    let looks = async {
+    let polls = async {
         loop {
-            if let Err(error) = follower.look().await {
+            if let Err(error) = follower.poll().await {
                 tracing::debug!(%error, "cannot poll for other nodes' changes");
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -104,7 +104,7 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
     // Message handling starts first, because the first heartbeat makes other nodes expect responses.
     tokio::join!(
         super::rpc_handler::handle_messages(app.clone()),
-        looks,
+        polls,
         sync_storage(&app)
     );
 }
@@ -143,22 +143,25 @@ struct Follower {
 }
 
 impl Follower {
-    async fn look(&mut self) -> Result<(), StoreError> {
+    async fn poll(&mut self) -> Result<(), StoreError> {
         if self.beaten.is_none_or(|at| at.elapsed() >= BEAT_INTERVAL) {
             self.beaten = Some(Instant::now());
             self.beat().await?;
         }
         let seen = self.app.clock.mono();
-        let news = self.app.store.news(self.mark).await?;
-        self.app.node_client.note(news.others.clone());
+        let changes = self.app.store.news(self.mark).await?;
+        self.app.node_client.note(changes.others.clone());
         let failed = self.app.limits.take_failed();
         self.app.node_client.broadcast_failures(failed).await;
-        if news.is_draining {
+        if changes.is_draining {
             self.leave.cancel();
         }
-        let (mark, numbers) = (news.mark, [news.admin_actions, news.keys, news.invites]);
+        let (mark, numbers) = (
+            changes.mark,
+            [changes.admin_actions, changes.keys, changes.invites],
+        );
         self.bring_up_to_date(numbers).await?;
-        let Ok(unsettled) = self.app.dispatch.hear(news, seen).await else {
+        let Ok(unsettled) = self.app.dispatch.apply_changes(changes, seen).await else {
             return Ok(());
         };
         self.settle(unsettled).await?;
@@ -188,11 +191,11 @@ impl Follower {
         let [admin_actions, keys, invites] =
             [0, 1, 2].map(|subject| known[subject] != Some(numbers[subject]));
         if admin_actions {
-            let news = app.admin_actions.reload().await?;
-            for whom in news.dismissed {
-                let _ = app.dispatch.dismiss(whom).await;
+            let changes = app.admin_actions.reload().await?;
+            for target in changes.dismissed {
+                let _ = app.dispatch.dismiss(target).await;
             }
-            for session in news.draining {
+            for session in changes.draining {
                 let _ = app.dispatch.drain(session).await;
             }
         }

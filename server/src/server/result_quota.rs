@@ -7,15 +7,15 @@ use scheduler::QuotaExceeded;
 use crate::app::App;
 
 /// Polling interval. The results that arrive meanwhile take far less than the disk space that is kept free.
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tells the dispatcher whenever the storage quota is reached or freed, so that jobs wait or resume.
 pub(crate) async fn watch(app: App) {
-    let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
-    let mut told = QuotaExceeded::NOBODY;
+    let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
+    let mut reported = QuotaExceeded::NOBODY;
     loop {
         match app.storage.lack_of_room(&claim).await {
-            Ok(lack) if lack != told => {
+            Ok(lack) if lack != reported => {
                 if lack == QuotaExceeded::Total {
                     tracing::warn!(
                         "storage quota reached (STORAGE_MAX_BYTES); jobs that store results wait until space is freed"
@@ -25,12 +25,12 @@ pub(crate) async fn watch(app: App) {
                         "a key has reached its share of the storage quota; its jobs that store results wait until space is freed"
                     );
                 }
-                app.dispatch.tell_results_full(lack.clone()).await;
-                told = lack;
+                app.dispatch.set_quota_exceeded(lack.clone()).await;
+                reported = lack;
             }
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "cannot read the size of stored results"),
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

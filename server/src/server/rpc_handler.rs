@@ -7,7 +7,7 @@ use store::nodes::{MessageCursor, NodeId};
 
 use crate::api::{checkpoints, contents, jobs, metrics, result_files, workers};
 use crate::app::App;
-use crate::cluster::rpc::{Message, RpcRequest, written};
+use crate::cluster::rpc::{Message, RpcRequest, to_json};
 use crate::http::problem::ApiError;
 
 /// Polling interval for messages if no notification arrives.
@@ -19,7 +19,7 @@ const HANDOVER: Duration = Duration::from_secs(1);
 /// Handles incoming messages until dropped.
 pub(crate) async fn handle_messages(app: App) {
     let doorbell = app.store.doorbell();
-    let mut answering = tokio::task::JoinSet::new();
+    let mut handlers = tokio::task::JoinSet::new();
     let mut mark = MessageCursor::default();
     loop {
         if let Ok((next, messages)) = app.store.messages(mark.clone()).await {
@@ -27,26 +27,26 @@ pub(crate) async fn handle_messages(app: App) {
             for envelope in messages {
                 // Skip unreadable messages, which a newer version may have written.
                 if let Ok(message) = serde_json::from_slice(&envelope.body) {
-                    answering.spawn(read(app.clone(), envelope.from, message));
+                    handlers.spawn(handle_message(app.clone(), envelope.from, message));
                 }
             }
         }
-        while answering.try_join_next().is_some() {}
+        while handlers.try_join_next().is_some() {}
         let _ = tokio::time::timeout(POLL_INTERVAL, doorbell.notified()).await;
     }
 }
 
-async fn read(app: App, from: NodeId, message: Message) {
+async fn handle_message(app: App, from: NodeId, message: Message) {
     match message {
-        Message::RpcRequest(number, question) => {
-            let answer = match serde_json::from_str(question.get()) {
-                Ok(question) => answer(&app, question).await.ok(),
+        Message::RpcRequest(number, request) => {
+            let response = match serde_json::from_str(request.get()) {
+                Ok(request) => handle_request(&app, request).await.ok(),
                 Err(_) => None,
             };
-            app.node_client.respond(from, number, answer).await;
+            app.node_client.respond(from, number, response).await;
         }
-        Message::Answer(number, answer) => app.node_client.deliver(number, answer),
-        Message::ReputationUpdate(learnt) => app.dispatch.learn(learnt.into()).await,
+        Message::Response(number, response) => app.node_client.deliver(number, response),
+        Message::ReputationUpdate(reputation) => app.dispatch.learn(reputation.into()).await,
         Message::Failed(failed) => app.limits.count_failed(&failed),
         Message::Progress(jobs) => app.dispatch.note_progress(from, jobs).await,
         Message::Stored => app.node_client.note_stored(),
@@ -54,31 +54,31 @@ async fn read(app: App, from: NodeId, message: Message) {
         Message::Arrived(session) => {
             for _ in 0..2 {
                 tokio::time::sleep(HANDOVER).await;
-                app.dispatch.let_go(session, HANDOVER).await;
+                app.dispatch.release_session(session, HANDOVER).await;
             }
         }
     }
 }
 
-async fn answer(app: &App, question: RpcRequest) -> Result<Box<RawValue>, ApiError> {
-    Ok(match question {
-        RpcRequest::Workers => written(&workers::here(app).await?),
+async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>, ApiError> {
+    Ok(match request {
+        RpcRequest::Workers => to_json(&workers::here(app).await?),
         RpcRequest::Cluster(limit) => {
-            let look = app.dispatch.look().await?;
-            let mut cluster = metrics::beginning(&look.cluster, limit);
+            let snapshot = app.dispatch.snapshot().await?;
+            let mut cluster = metrics::truncated(&snapshot.cluster, limit);
             cluster.runtime.jobs.clear();
-            written(&cluster)
+            to_json(&cluster)
         }
-        RpcRequest::Shards(job) => written(&jobs::shards::here(app, job).await?),
-        RpcRequest::Session(worker) => written(&workers::locate_worker(app, &worker).await?),
-        RpcRequest::IsTaken(worker) => written(&app.gateway.presence.is_taken(&worker).await),
+        RpcRequest::Shards(job) => to_json(&jobs::shards::here(app, job).await?),
+        RpcRequest::Session(worker) => to_json(&workers::locate_worker(app, &worker).await?),
+        RpcRequest::IsTaken(worker) => to_json(&app.gateway.presence.is_taken(&worker).await),
         RpcRequest::MayUpload(session, job) => {
-            written(&result_files::may_upload(app, session, job).await?)
+            to_json(&result_files::may_upload(app, session, job).await?)
         }
-        RpcRequest::Checkpoint(request) => written(&checkpoints::grant_here(app, request).await?),
+        RpcRequest::Checkpoint(request) => to_json(&checkpoints::grant_here(app, request).await?),
         RpcRequest::Unfollowed => {
-            written(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
+            to_json(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
         }
-        RpcRequest::Content(session, hash) => written(&contents::here(app, session, hash).await?),
+        RpcRequest::Content(session, hash) => to_json(&contents::here(app, session, hash).await?),
     })
 }

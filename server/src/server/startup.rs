@@ -229,7 +229,7 @@ impl Server {
             ),
             log_writes: Default::default(),
             checkpoint_memory: Arc::new(Semaphore::new(CHECKPOINT_MEMORY_BYTES)),
-            under_way: Default::default(),
+            requests_in_progress: Default::default(),
             invites,
             listener: address,
             https: config.tls.is_on().then(|| HttpsSite {

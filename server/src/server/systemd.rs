@@ -10,13 +10,13 @@ use crate::dispatch::Dispatch;
 
 /// Notifies systemd that connections are accepted.
 pub(crate) fn ready() {
-    tell(&[NotifyState::Ready]);
+    notify(&[NotifyState::Ready]);
 }
 
 /// Notifies systemd of the shutdown and its maximum duration, because an operator may allow more than the unit does.
 pub(crate) fn stopping(most: Duration) {
     let most = u32::try_from(most.as_micros()).unwrap_or(u32::MAX);
-    tell(&[NotifyState::Stopping, NotifyState::ExtendTimeoutUsec(most)]);
+    notify(&[NotifyState::Stopping, NotifyState::ExtendTimeoutUsec(most)]);
 }
 
 /// Pings the watchdog (`WatchdogSec`) as long as the dispatcher responds. An unwritable database is no reason to
@@ -29,7 +29,7 @@ pub(crate) async fn ping_watchdog(dispatch: Dispatch) {
     loop {
         beats.tick().await;
         if dispatch.capacity().await.is_ok() {
-            tell(&[NotifyState::Watchdog]);
+            notify(&[NotifyState::Watchdog]);
         }
     }
 }
@@ -40,6 +40,6 @@ fn pace(limit: Duration) -> Duration {
 }
 
 /// Sends a notification. Errors are ignored, because they only mean that systemd is not listening.
-fn tell(what: &[NotifyState<'_>]) {
+fn notify(what: &[NotifyState<'_>]) {
     let _ = sd_notify::notify(what);
 }

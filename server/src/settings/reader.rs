@@ -95,7 +95,7 @@ impl<'g> Reader<'g> {
         if let Some(text) = self.given.get(setting) {
             match accepts.parse(text) {
                 Some(value) => return value,
-                None => self.fault(setting, setting.expected()),
+                None => self.reject(setting, setting.expected()),
             }
         }
         let default = accepts.parse(setting.default);
@@ -108,7 +108,7 @@ impl<'g> Reader<'g> {
     }
 
     /// Records that a setting's value is invalid.
-    pub(crate) fn fault(&mut self, setting: &Setting, expected: String) {
+    pub(crate) fn reject(&mut self, setting: &Setting, expected: String) {
         let value = match self.given.get(setting) {
             None => "not set".into(),
             Some(_) if setting.is_secret() => "[redacted]".into(),

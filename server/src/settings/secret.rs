@@ -31,7 +31,7 @@ pub(crate) fn any_secret(text: &str) -> Option<Option<Secret>> {
 }
 
 /// Like [`any_secret`], but only printable ASCII, for a secret that is sent in a header.
-pub(crate) fn shown_secret(text: &str) -> Option<Option<Secret>> {
+pub(crate) fn header_secret(text: &str) -> Option<Option<Secret>> {
     let is_printable = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
     any_secret(text).filter(|_| is_printable)
 }

@@ -166,8 +166,8 @@ fn name_of(variant: &impl Debug) -> String {
     let text = format!("{variant:?}");
     let word = text.split(|c: char| !c.is_ascii_alphanumeric()).next();
     let mut name = String::new();
-    for (place, letter) in word.unwrap_or_default().char_indices() {
-        if letter.is_ascii_uppercase() && place > 0 {
+    for (index, letter) in word.unwrap_or_default().char_indices() {
+        if letter.is_ascii_uppercase() && index > 0 {
             name.push('_');
         }
         name.push(letter.to_ascii_lowercase());

@@ -62,8 +62,8 @@ impl TlsSettings {
     pub(crate) fn check(&self, reader: &mut Reader<'_>) {
         let (chain, key) = (&TLS_CERT_FILE.setting, &TLS_KEY_FILE.setting);
         match (&self.cert_file, &self.key_file) {
-            (Some(_), None) => reader.fault(key, format!("set together with {}", chain.name)),
-            (None, Some(_)) => reader.fault(chain, format!("set together with {}", key.name)),
+            (Some(_), None) => reader.reject(key, format!("set together with {}", chain.name)),
+            (None, Some(_)) => reader.reject(chain, format!("set together with {}", key.name)),
             (Some(_), Some(_)) => {
                 let expected = "unset with TLS_CERT_FILE: use either certificate files or ACME";
                 for acme in [
@@ -72,18 +72,18 @@ impl TlsSettings {
                     ACME_CA_FILE.setting,
                 ] {
                     if reader.is_given(&acme) {
-                        reader.fault(&acme, expected.into());
+                        reader.reject(&acme, expected.into());
                     }
                 }
             }
             (None, None) if self.is_on() => {
                 if !self.email.as_deref().is_none_or(is_email) {
-                    reader.fault(&ACME_EMAIL.setting, ACME_EMAIL.setting.expected());
+                    reader.reject(&ACME_EMAIL.setting, ACME_EMAIL.setting.expected());
                 }
                 let url = self.directory_url.parse::<Uri>();
                 if !url.is_ok_and(|url| url.scheme_str() == Some("https")) {
                     let setting = &ACME_DIRECTORY_URL.setting;
-                    reader.fault(setting, setting.expected());
+                    reader.reject(setting, setting.expected());
                 }
             }
             (None, None) => {}

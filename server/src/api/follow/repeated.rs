@@ -16,15 +16,15 @@ const BYTES_PER_MS: u64 = 100;
 /// A source that polls on a timer until the server stops.
 #[derive(Debug)]
 pub(crate) struct Repeated<L> {
-    look: L,
+    poll: L,
     streams: Streams,
     due: Instant,
 }
 
 impl<L> Repeated<L> {
-    pub(crate) fn new(streams: &Streams, look: L) -> Self {
+    pub(crate) fn new(streams: &Streams, poll: L) -> Self {
         Self {
-            look,
+            poll,
             streams: streams.clone(),
             due: Instant::now(),
         }
@@ -36,9 +36,9 @@ where
     L: Fn() -> F + Send + 'static,
     F: Future<Output = Result<Snapshot, ApiError>> + Send,
 {
-    async fn look(&mut self) -> Result<Snapshot, ApiError> {
-        let looked = (self.look)();
-        let seen = looked.await?;
+    async fn poll(&mut self) -> Result<Snapshot, ApiError> {
+        let polled = (self.poll)();
+        let seen = polled.await?;
         let long = Duration::from_millis(seen.bytes() as u64 / BYTES_PER_MS);
         self.due = Instant::now() + PACE + long;
         Ok(seen)

@@ -44,7 +44,7 @@ enum Wanted {
 
 impl ListQuery {
     fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
-        let refused = |text: &str| ApiError::BadRequest(text.into());
+        let bad_request = |text: &str| ApiError::BadRequest(text.into());
         let status = match query.get("status").map(String::as_str) {
             None | Some("") => None,
             Some("queued") => Some(Wanted::Status(JobStatus::Queued)),
@@ -55,7 +55,7 @@ impl ListQuery {
             Some("cancelled") => Some(Wanted::Control(ControlState::Cancelled)),
             Some("unfinished") => Some(Wanted::Unfinished),
             Some(_) => {
-                return Err(refused(
+                return Err(bad_request(
                     "status must be one of: queued, running, done, failed, paused, cancelled, unfinished.",
                 ));
             }
@@ -65,7 +65,7 @@ impl ListQuery {
             Some(text) => {
                 let limit = text.parse().ok().filter(|limit| *limit > 0);
                 let limit: usize =
-                    limit.ok_or_else(|| refused("limit must be a positive integer."))?;
+                    limit.ok_or_else(|| bad_request("limit must be a positive integer."))?;
                 limit.min(LIMITS.1)
             }
         };
@@ -74,9 +74,9 @@ impl ListQuery {
             status,
             text: query.get("q").map(|text| text.trim().to_lowercase()),
             limit,
-            after: after
-                .transpose()
-                .map_err(|_| refused("after must be the 'next' value of a previous response."))?,
+            after: after.transpose().map_err(|_| {
+                bad_request("after must be the 'next' value of a previous response.")
+            })?,
         })
     }
 
@@ -99,15 +99,15 @@ pub(crate) async fn list(
     _: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<JobList>, ApiError> {
-    let question = ListQuery::read(&query)?;
-    let (mut jobs, mut after, mut looked_at) = (Vec::new(), question.after, 0);
+    let params = ListQuery::read(&query)?;
+    let (mut jobs, mut after, mut looked_at) = (Vec::new(), params.after, 0);
     loop {
-        let most = question.limit.min(READ_AT_ONCE);
+        let most = params.limit.min(READ_AT_ONCE);
         let page = app.store.jobs(after, most).await?;
         let is_last = page.len() < most;
         looked_at += page.len();
         for stored in page {
-            if jobs.len() == question.limit {
+            if jobs.len() == params.limit {
                 return Ok(Json(JobList {
                     jobs,
                     next: after.map(|job| job.to_string()),
@@ -116,7 +116,7 @@ pub(crate) async fn list(
             after = Some(stored.job);
             let state = shown(&app, &stored).await?;
             let name = stored.spec.program().map_or("", |program| &program.name);
-            if question.wants(&state, name) {
+            if params.wants(&state, name) {
                 jobs.push(state);
             }
         }
@@ -191,7 +191,7 @@ pub(crate) async fn retry(
             "This job holds function calls from a client program; run that program again instead.",
         ));
     }
-    let claim = app.client_keys.claim_to_make(stored.owner.clone());
+    let claim = app.client_keys.claim_to_submit(stored.owner.clone());
     let permit = app.dispatch.for_key(claim).reserve(&stored.spec).await?;
     run_to_completion(async move {
         let reopened = match app.store.reopen_job(job).await? {

@@ -20,7 +20,7 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
         return None;
     }
     match app.jobs.checking {
-        Checking::Require if !app.invites.are_for_anybody() => None,
+        Checking::Require if !app.invites.are_unlimited() => None,
         Checking::Require if program.run.random == RandomMode::System => Some(RANDOM),
         Checking::Require => {
             program.redundancy = Redundancy {
@@ -30,8 +30,8 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
             Some(CHECKED)
         }
         Checking::Recommend => {
-            let says_so = body.get("redundancy").is_some_and(|value| !value.is_null());
-            (!says_so && app.invites.let_in_strangers()).then_some(ADVICE)
+            let is_explicit = body.get("redundancy").is_some_and(|value| !value.is_null());
+            (!is_explicit && app.invites.admit_public_workers()).then_some(ADVICE)
         }
         Checking::Off => None,
     }
@@ -39,6 +39,6 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
 
 /// Returns the note for the owner of a script, whose results cannot be verified.
 pub(super) fn of_script(app: &App) -> Option<&'static str> {
-    let is_required = app.jobs.checking == Checking::Require && app.invites.are_for_anybody();
+    let is_required = app.jobs.checking == Checking::Require && app.invites.are_unlimited();
     is_required.then_some(SCRIPT)
 }

@@ -17,7 +17,7 @@ use store::{Store, StoreError};
 use crate::api::stream_permit::StreamPermit;
 
 /// Insertion point of the rows. It cannot occur inside a string, where quotes are escaped.
-const PLACE: &str = r#""aggregate":[]"#;
+const ROWS_MARK: &str = r#""aggregate":[]"#;
 
 /// The rows of a job, read page by page.
 pub(super) struct Rows {
@@ -27,15 +27,15 @@ pub(super) struct Rows {
 }
 
 /// Responds with the state, streaming the rows into its empty result.
-pub(super) fn respond(state: &JobState, rows: Rows, room: StreamPermit) -> Response {
+pub(super) fn respond(state: &JobState, rows: Rows, permit: StreamPermit) -> Response {
     let text = serde_json::to_string(state).expect("a state has no unserialisable part");
-    let Some((before, after)) = text.split_once(PLACE) else {
+    let Some((before, after)) = text.split_once(ROWS_MARK) else {
         return ([(header::CONTENT_TYPE, JSON)], text).into_response();
     };
-    let before = format!("{before}{}", PLACE.trim_end_matches(']'));
+    let before = format!("{before}{}", ROWS_MARK.trim_end_matches(']'));
     let after = format!("]{after}");
     let body = once(before).chain(rows.into_json()).chain(once(after));
-    ([(header::CONTENT_TYPE, JSON)], room.body(body)).into_response()
+    ([(header::CONTENT_TYPE, JSON)], permit.body(body)).into_response()
 }
 
 const JSON: &str = "application/json";
@@ -46,8 +46,8 @@ fn once(text: String) -> impl Stream<Item = Result<Bytes, StoreError>> {
 
 /// Inserts a list of rows into a job's empty result.
 pub(super) fn filled(result: &RawValue, list: &str) -> Box<RawValue> {
-    let filled = PLACE.replace("[]", list);
-    let text = result.get().replacen(PLACE, &filled, 1);
+    let filled = ROWS_MARK.replace("[]", list);
+    let text = result.get().replacen(ROWS_MARK, &filled, 1);
     RawValue::from_string(text).expect("replacing one JSON list with another keeps the JSON valid")
 }
 
@@ -85,8 +85,8 @@ impl Rows {
 
     fn page_json(&self, page: &[(ShardIndex, ShardResult)], is_first: bool) -> Vec<u8> {
         let mut text = Vec::new();
-        for (place, (_, result)) in page.iter().enumerate() {
-            if place > 0 || !is_first {
+        for (index, (_, result)) in page.iter().enumerate() {
+            if index > 0 || !is_first {
                 text.push(b',');
             }
             let envelope = RunEnvelope::new(result, &self.run.args, self.run.timeout_ms);

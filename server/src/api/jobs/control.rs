@@ -43,7 +43,7 @@ pub(crate) async fn cancel(
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Json<Controlled>, ApiError> {
     let state = known(&app, &client, job).await?;
-    order(&app, &state, Command::Cancel, ControlState::Cancelled).await
+    send_command(&app, &state, Command::Cancel, ControlState::Cancelled).await
 }
 
 /// `POST /api/jobs/stop-all`
@@ -72,7 +72,7 @@ async fn switch(
     if !state.is_sharded() {
         return Err(ApiError::Control("not_sharded"));
     }
-    order(app, &state, command, goal).await
+    send_command(app, &state, command, goal).await
 }
 
 async fn known(
@@ -93,7 +93,7 @@ async fn known(
     }
 }
 
-async fn order(
+async fn send_command(
     app: &App,
     state: &JobState,
     command: Command,

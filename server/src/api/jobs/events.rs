@@ -102,13 +102,13 @@ pub(crate) async fn events(
         None => state::of_stored(&stored, Detail::WithoutResult),
     };
     let page = remembered.unwrap_or_else(|| forgotten(&stored));
-    let teller = EventRenderer {
+    let renderer = EventRenderer {
         stored: &stored,
         run,
         sharding,
         collected: collected_by(&app, &stored, run, &page).await?,
     };
-    let (events, has_more) = teller.tell(&page, after, limit);
+    let (events, has_more) = renderer.render(&page, after, limit);
     Ok(Json(Events {
         job_id: job.to_string(),
         status: state.status,
@@ -178,18 +178,23 @@ struct EventRenderer<'a> {
 
 impl EventRenderer<'_> {
     /// Renders the events after `after`, and returns whether there are more.
-    fn tell(&self, page: &EventPage, after: u64, limit: usize) -> (Vec<Map<String, Value>>, bool) {
+    fn render(
+        &self,
+        page: &EventPage,
+        after: u64,
+        limit: usize,
+    ) -> (Vec<Map<String, Value>>, bool) {
         let from = page.first_seq.max(after.saturating_add(1));
         let mut events = Vec::new();
         let mut bytes = 0;
         for entry in &page.entries {
             let first = from.saturating_sub(entry.seq).min(entry.count());
             let mut failed = entry.failed_before(first);
-            for place in first..entry.count() {
+            for offset in first..entry.count() {
                 if events.len() == limit || (bytes > MAX_PAGE_BYTES && !events.is_empty()) {
                     return (events, true);
                 }
-                let (event, size) = self.event(entry, place, &mut failed);
+                let (event, size) = self.event(entry, offset, &mut failed);
                 bytes += size;
                 events.push(event);
             }
@@ -203,17 +208,17 @@ impl EventRenderer<'_> {
     fn event(
         &self,
         entry: &LoggedEvents,
-        place: u64,
+        offset: u64,
         failed: &mut u64,
     ) -> (Map<String, Value>, usize) {
         let mut event = Map::new();
-        event.insert("seq".into(), (entry.seq + place).into());
+        event.insert("seq".into(), (entry.seq + offset).into());
         event.insert("ts".into(), iso(entry.at));
         let job = self.stored.job.to_string();
         let total = self.sharding.total_shards();
         let (body, result) = match &entry.event {
             JobEvent::Started => (self.started(), None),
-            JobEvent::Shards(shards) => self.shard(shards, place, failed),
+            JobEvent::Shards(shards) => self.shard(shards, offset, failed),
             JobEvent::Switched {
                 is_paused,
                 completed,
@@ -230,8 +235,8 @@ impl EventRenderer<'_> {
             }
             JobEvent::Ended(ending) => self.ended(*ending),
         };
-        if let Value::Object(members) = body {
-            event.extend(members);
+        if let Value::Object(fields) = body {
+            event.extend(fields);
         }
         let mut size = 512;
         if let Some(result) = result {
@@ -254,10 +259,10 @@ impl EventRenderer<'_> {
     fn shard(
         &self,
         shards: &CompletedShards,
-        place: u64,
+        offset: u64,
         failed: &mut u64,
     ) -> (Value, Option<Box<RawValue>>) {
-        let here = usize::try_from(place).unwrap_or(usize::MAX);
+        let here = usize::try_from(offset).unwrap_or(usize::MAX);
         let Some((index, result)) = shards.results.get(here) else {
             return (Value::Null, None);
         };
@@ -265,9 +270,9 @@ impl EventRenderer<'_> {
         let job = self.stored.job;
         let mut body = json!({
             "type": "shard_done", "parentJobId": job.to_string(),
-            "childJobId": shard_name(job, *index).to_string(), "workerId": worker_of(shards, place),
+            "childJobId": shard_name(job, *index).to_string(), "workerId": worker_of(shards, offset),
             "shardIndex": index.0, "totalShards": self.sharding.total_shards(),
-            "completedShards": shards.before.0 + place + 1,
+            "completedShards": shards.before.0 + offset + 1,
             "failedShards": *failed,
         });
         if !result.has_returned() {
@@ -320,11 +325,11 @@ impl EventRenderer<'_> {
     }
 }
 
-fn worker_of(shards: &CompletedShards, place: u64) -> Option<&str> {
+fn worker_of(shards: &CompletedShards, offset: u64) -> Option<&str> {
     let mut end = 0;
     let own = shards.by.iter().find(|(_, count)| {
         end += count;
-        place < end
+        offset < end
     });
     own.map(|(worker, _)| worker.as_str())
 }

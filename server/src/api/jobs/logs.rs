@@ -62,7 +62,7 @@ pub(crate) async fn logs(
 /// Stores the lines that the dispatcher has collected. If that fails they are lost, which no result depends on.
 pub(crate) async fn store_pending(app: &App) {
     // A reader must also see the lines that another caller is storing.
-    let _turn = app.log_writes.lock().await;
+    let _guard = app.log_writes.lock().await;
     if let Ok(logs) = app.dispatch.take_logs().await
         && !logs.is_empty()
         && let Err(error) = app.store.append_logs(logs).await

@@ -34,13 +34,13 @@ pub(in crate::api) fn note(body: &Value) -> Option<String> {
     let fields = [(body.as_object(), OF_JOB), (shards, OF_SHARDS)];
     let sentences: Vec<String> = fields
         .into_iter()
-        .filter_map(|(given, known)| Some(slips(given?, known)))
+        .filter_map(|(given, known)| Some(misspellings(given?, known)))
         .flatten()
         .collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
-fn slips(given: &Map<String, Value>, known: &'static [&'static str]) -> Vec<String> {
+fn misspellings(given: &Map<String, Value>, known: &'static [&'static str]) -> Vec<String> {
     let plain = |name: &str| name.replace(['_', '-'], "").to_ascii_uppercase();
     let names: Vec<String> = known.iter().map(|name| plain(name)).collect();
     let unknown = given.keys().filter(|name| !known.contains(&name.as_str()));
@@ -48,8 +48,8 @@ fn slips(given: &Map<String, Value>, known: &'static [&'static str]) -> Vec<Stri
         .take(MOST)
         .filter_map(|name| {
             let meant = probably_meant(&plain(name), names.iter().map(String::as_str))?;
-            let place = names.iter().position(|name| name == meant)?;
-            let meant = known[place];
+            let index = names.iter().position(|name| name == meant)?;
+            let meant = known[index];
             // A client that also sets the correct field needs no hint.
             (!given.contains_key(meant))
                 .then(|| format!("The field '{name}' was ignored; '{meant}' is probably meant."))

@@ -87,7 +87,7 @@ fn of_program(program: &Program) -> RunRequest {
 fn with_checks(request: RunRequest, asked: Redundancy) -> RunRequest {
     let (redundancy, quorum, check_rate) = match asked.rule {
         CheckRule::None => return request,
-        CheckRule::Quorum(answers) => (RedundancyName::Quorum, Some(answers), None),
+        CheckRule::Quorum(count) => (RedundancyName::Quorum, Some(count), None),
         CheckRule::Adaptive(of_ten_thousand) => {
             let rate = f64::from(of_ten_thousand) / 10_000.0;
             (RedundancyName::Adaptive, None, Some(rate))

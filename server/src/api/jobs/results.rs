@@ -83,22 +83,22 @@ impl Params {
             Some("parquet") => Format::Parquet,
             Some("zip") => Format::Zip,
             Some(_) => {
-                return Err(refused(&format!(
+                return Err(bad_request(&format!(
                     "format must be one of: {RESULT_FORMATS}."
                 )));
             }
         };
         let follow = flag(query, "follow")?;
         if follow && format != Format::Ndjson {
-            return Err(refused("Only format=ndjson can be followed."));
+            return Err(bad_request("Only format=ndjson can be followed."));
         }
         let (order, start) = match query.get("order").map(String::as_str) {
             None | Some("index") => (Order::Index, "from"),
             Some("done") => (Order::Done, "after"),
-            Some(_) => return Err(refused("order must be index or done.")),
+            Some(_) => return Err(bad_request("order must be index or done.")),
         };
         if order == Order::Done && format != Format::Ndjson {
-            return Err(refused("Only format=ndjson has order=done."));
+            return Err(bad_request("Only format=ndjson has order=done."));
         }
         Ok(Self {
             format,
@@ -111,7 +111,7 @@ impl Params {
                 raw_formulas: match query.get("formulas").map(String::as_str) {
                     None | Some("") => false,
                     Some("raw") => true,
-                    Some(_) => return Err(refused("formulas must be raw, or left out.")),
+                    Some(_) => return Err(bad_request("formulas must be raw, or left out.")),
                 },
             },
         })
@@ -122,11 +122,11 @@ pub(super) fn flag(query: &HashMap<String, String>, name: &str) -> Result<bool, 
     match query.get(name).map(String::as_str) {
         None | Some("" | "0" | "false") => Ok(false),
         Some("1" | "true") => Ok(true),
-        Some(_) => Err(refused(&format!("{name} must be 0 or 1."))),
+        Some(_) => Err(bad_request(&format!("{name} must be 0 or 1."))),
     }
 }
 
-fn refused(text: &str) -> ApiError {
+fn bad_request(text: &str) -> ApiError {
     ApiError::BadRequest(text.into())
 }
 
@@ -137,7 +137,7 @@ pub(super) fn number<N: FromStr>(
 ) -> Result<N, ApiError> {
     query.get(name).map_or(Ok(usual), |text| {
         let number = text.parse();
-        number.map_err(|_| refused(&format!("{name} must be a non-negative integer.")))
+        number.map_err(|_| bad_request(&format!("{name} must be a non-negative integer.")))
     })
 }
 
@@ -153,7 +153,7 @@ pub(crate) async fn results(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
     if !keeps_rows && stored.spec.reducer().is_some() {
-        return Err(refused(
+        return Err(bad_request(
             "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
     }

@@ -31,14 +31,14 @@ pub(crate) async fn shards(
         return Ok(Json(seen(&app, job).await?).into_response());
     }
     let looked_at = app.clone();
-    let look = move || {
+    let poll = move || {
         let app = looked_at.clone();
         async move {
             let shards = seen(&app, job).await?;
             Ok(Snapshot::whole(&shards, shards.ended_at.is_some()))
         }
     };
-    let source = Repeated::new(&app.streams, look);
+    let source = Repeated::new(&app.streams, poll);
     follow(&app, &client, Subject::Shards(job), async { Ok(source) }).await
 }
 

@@ -58,12 +58,12 @@ struct Changes {
 }
 
 impl Source for Changes {
-    async fn look(&mut self) -> Result<Snapshot, ApiError> {
+    async fn poll(&mut self) -> Result<Snapshot, ApiError> {
         self.has_changed = false;
         self.paced = Instant::now() + PACE;
         let state = lookup::progress(&self.app, self.job).await?;
         let is_final = state.status.is_final() || self.has_ended;
-        Ok(Snapshot::by_member(&state, is_final))
+        Ok(Snapshot::by_field(&state, is_final))
     }
 
     async fn wait(&mut self) -> bool {

@@ -64,23 +64,23 @@ async fn adjust(app: &App, spec: &mut JobSpec) -> Result<Option<String>, ApiErro
     Ok(downgrade(run, capacity).or_else(|| advice(run.sharding()?, capacity, app.jobs.fan_out())))
 }
 
-/// Stores a job and passes it to the dispatcher. `tell` builds the response from its id and status.
+/// Stores a job and passes it to the dispatcher. `respond` builds the response from its id and status.
 pub(super) async fn accept<T: Serialize + Send + 'static>(
     app: &App,
     origin: Origin,
     spec: JobSpec,
-    tell: impl Fn(JobId, JobStatus) -> T + Send + 'static,
+    respond: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
-    let claim = app.client_keys.claim_to_make(origin.client.owner());
+    let claim = app.client_keys.claim_to_submit(origin.client.owner());
     check_share(app, &claim.key).await?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     run_to_completion(async move {
         let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());
         let stored_status = JobStatus::unfinished(plan, false);
-        let answer = origin.answer(StatusCode::CREATED, &tell(id, stored_status));
+        let answer = origin.record(StatusCode::CREATED, &respond(id, stored_status));
         // A retry replays the stored response, so this one must report the same status rather than a later one.
-        let told_status = answer.as_ref().map(|_| stored_status);
+        let replayed_status = answer.as_ref().map(|_| stored_status);
         let is_shared = app.store.may_be_shared();
         let high_water = match is_shared {
             // Claim only enough shards for this node's slots, and leave the rest to other nodes.
@@ -103,8 +103,8 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         };
         app.store.insert_job(job.clone()).await?;
         let status = hand_over(&app, permit, ReadyJob::submitted(job, is_shared), plan).await;
-        let told = tell(id, told_status.unwrap_or(status));
-        Ok((StatusCode::CREATED, Json(told)))
+        let response = respond(id, replayed_status.unwrap_or(status));
+        Ok((StatusCode::CREATED, Json(response)))
     })
     .await
 }
@@ -113,7 +113,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
 async fn check_share(app: &App, key: &str) -> Result<(), ApiError> {
     let check = || app.storage.results.check_share(key);
     if check().is_err() {
-        let claim = |key: &str| app.client_keys.claim_to_make(key.to_owned());
+        let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
         app.storage.lack_of_room(claim).await?;
     }
     check().map_err(ApiError::Exhausted)

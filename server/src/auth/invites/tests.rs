@@ -142,7 +142,7 @@ async fn invalid_tokens_are_rejected_with_a_reason() {
     let (payload, signature) = parts(&good).unwrap();
     let other = serde_json::json!({"typ": "session", "jti": "x", "exp": NOW.0});
     let no_exp = serde_json::json!({"typ": TYPE, "jti": "x", "exp": "soon"});
-    for (token, refusal) in [
+    for (token, error) in [
         (String::new(), InviteError::Format),
         ("v1.short.x".into(), InviteError::Format),
         ("x".repeat(2049), InviteError::Format),
@@ -160,6 +160,6 @@ async fn invalid_tokens_are_rejected_with_a_reason() {
             InviteError::Closed(Closed::Expired),
         ),
     ] {
-        assert_eq!(invites.check(&token, NOW), Err(refusal), "{token}");
+        assert_eq!(invites.check(&token, NOW), Err(error), "{token}");
     }
 }

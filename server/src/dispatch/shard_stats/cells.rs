@@ -54,16 +54,16 @@ impl Cells {
         }
     }
 
-    fn place(&self, shard: u64) -> usize {
+    fn index(&self, shard: u64) -> usize {
         usize::try_from(shard / self.shards_per_cell).unwrap_or_default()
     }
 
     fn cell(&mut self, shard: u64) -> &mut Cell {
-        let place = self.place(shard);
-        if self.cells.len() <= place {
-            self.cells.resize(place + 1, Cell::default());
+        let index = self.index(shard);
+        if self.cells.len() <= index {
+            self.cells.resize(index + 1, Cell::default());
         }
-        &mut self.cells[place]
+        &mut self.cells[index]
     }
 
     pub(super) fn add(&mut self, shard: u64, run_ms: u64, has_failed: bool, worker: u16) {
@@ -73,11 +73,11 @@ impl Cells {
         cell.run_ms += run_ms as f32;
         cell.timed += 1;
         if self.shards_per_cell == 1 {
-            let place = self.place(shard);
-            if self.workers.len() <= place {
-                self.workers.resize(place + 1, 0);
+            let index = self.index(shard);
+            if self.workers.len() <= index {
+                self.workers.resize(index + 1, 0);
             }
-            self.workers[place] = worker;
+            self.workers[index] = worker;
         }
     }
 

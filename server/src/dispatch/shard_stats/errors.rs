@@ -84,11 +84,11 @@ mod tests {
             errors.add(shard, &result, &worker);
         }
         let (errors, others) = errors.view();
-        let told = errors
+        let expected = errors
             .iter()
             .map(|it| (it.message.as_str(), it.count, it.first_shard));
-        let told: Vec<_> = told.collect();
-        assert_eq!(told, [("no city 3", 2, 4), ("no luck", 1, 5)]);
+        let expected: Vec<_> = expected.collect();
+        assert_eq!(expected, [("no city 3", 2, 4), ("no luck", 1, 5)]);
         assert_eq!(others, 0);
     }
 }

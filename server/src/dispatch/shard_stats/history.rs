@@ -83,10 +83,10 @@ impl History {
             values: self.names.iter().map(value).collect(),
         });
         if self.points.len() > MAX_POINTS {
-            let mut place = 0;
+            let mut index = 0;
             self.points.retain(|_| {
-                place += 1;
-                place % 2 == 1
+                index += 1;
+                index % 2 == 1
             });
             self.every_ms *= 2;
         }

@@ -34,9 +34,9 @@ impl RecentActivity {
         let first = (last + 1).saturating_sub(SPANS);
         let mut completed = vec![0; usize::try_from(last + 1 - first).unwrap_or_default()];
         for (span, count) in &self.spans {
-            let place = span.checked_sub(first).map(usize::try_from);
-            if let Some(Ok(place)) = place
-                && let Some(cell) = completed.get_mut(place)
+            let index = span.checked_sub(first).map(usize::try_from);
+            if let Some(Ok(index)) = index
+                && let Some(cell) = completed.get_mut(index)
             {
                 *cell = *count;
             }

@@ -50,12 +50,12 @@ struct Worker {
 
 impl Default for WorkerStats {
     fn default() -> Self {
-        Self::with_room_for(MAX_WORKERS)
+        Self::with_limit(MAX_WORKERS)
     }
 }
 
 impl WorkerStats {
-    fn with_room_for(most: usize) -> Self {
+    fn with_limit(most: usize) -> Self {
         Self {
             most,
             workers: BTreeMap::new(),
@@ -176,14 +176,14 @@ impl WorkerStats {
             .iter()
             .map(|(id, row)| {
                 let view = views.get(id).copied();
-                let heard = view.and_then(&last_seen).unwrap_or(row.last_seen);
+                let seen_at = view.and_then(&last_seen).unwrap_or(row.last_seen);
                 WorkerMetrics {
                     standing: view.map(&standing).unwrap_or_default(),
-                    ..row.metrics(id, view, heard, at)
+                    ..row.metrics(id, view, seen_at, at)
                 }
             })
             .collect();
-        workers.sort_by_key(merit);
+        workers.sort_by_key(contribution_rank);
         WorkersMetrics {
             now: IsoTime(at.wall),
             own: None,
@@ -194,7 +194,7 @@ impl WorkerStats {
 }
 
 /// Sort key that puts the largest contributors first.
-pub(crate) const fn merit(row: &WorkerMetrics) -> Reverse<(u64, u64, u64)> {
+pub(crate) const fn contribution_rank(row: &WorkerMetrics) -> Reverse<(u64, u64, u64)> {
     let work = &row.work;
     Reverse((
         work.completed_shards,
@@ -250,12 +250,12 @@ impl Worker {
 
 /// Returns a device's CPU cores, capped at one per GiB of memory if that is known.
 fn resource_score(device: &DeviceFacts, slots: u16) -> f64 {
-    let processors = device
+    let cores = device
         .hardware_concurrency
         .map_or(f64::from(slots), f64::from);
     device
         .device_memory_gb
-        .map_or(processors, |memory| processors.min(memory))
+        .map_or(cores, |memory| cores.min(memory))
 }
 
 #[cfg(test)]
@@ -349,7 +349,7 @@ mod tests {
 
     #[test]
     fn only_offline_workers_are_evicted_oldest_first() {
-        let mut stats = WorkerStats::with_room_for(2);
+        let mut stats = WorkerStats::with_limit(2);
         for number in 1..=3 {
             connect(&mut stats, number, number);
         }
@@ -369,7 +369,7 @@ mod tests {
 
     #[test]
     fn totals_include_evicted_workers() {
-        let mut stats = WorkerStats::with_room_for(0);
+        let mut stats = WorkerStats::with_limit(0);
         connect(&mut stats, 1, 0);
         stats.contributed(RUN, sharded(), &did(1, 2, 0), at(1));
         stats.disconnected(&worker(1), at(2));
@@ -401,17 +401,17 @@ mod tests {
 
     #[test]
     fn resource_score_caps_cores_by_memory() {
-        let device = |processors, memory| DeviceFacts {
-            hardware_concurrency: processors,
+        let device = |cores, memory| DeviceFacts {
+            hardware_concurrency: cores,
             device_memory_gb: memory,
             ..DeviceFacts::default()
         };
-        for (processors, memory, score) in [
+        for (cores, memory, score) in [
             (Some(8), Some(4.0), 4.0),
             (Some(4), Some(8.0), 4.0),
             (None, None, 2.0),
         ] {
-            assert_eq!(resource_score(&device(processors, memory), 2), score);
+            assert_eq!(resource_score(&device(cores, memory), 2), score);
         }
     }
 }

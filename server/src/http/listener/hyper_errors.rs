@@ -80,12 +80,15 @@ impl Drop for PendingRequest {
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
-    _turn: PendingRequest,
+    _guard: PendingRequest,
 }
 
 impl ResponseBody {
-    pub(super) const fn new(body: Body, turn: PendingRequest) -> Self {
-        Self { body, _turn: turn }
+    pub(super) const fn new(body: Body, guard: PendingRequest) -> Self {
+        Self {
+            body,
+            _guard: guard,
+        }
     }
 }
 
@@ -115,7 +118,7 @@ pub(super) type Rephrase = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 /// A socket wrapper that replaces hyper's own responses.
 pub(super) struct ErrorRewriter<S> {
     socket: S,
-    turns: PendingRequests,
+    pending: PendingRequests,
     rephrase: Arc<Rephrase>,
     /// The unsent part of the replacement for hyper's response.
     unsent: Option<Bytes>,
@@ -124,10 +127,10 @@ pub(super) struct ErrorRewriter<S> {
 }
 
 impl<S: AsyncWrite + Unpin> ErrorRewriter<S> {
-    pub(super) fn new(socket: S, turns: PendingRequests, rephrase: Arc<Rephrase>) -> Self {
+    pub(super) fn new(socket: S, pending: PendingRequests, rephrase: Arc<Rephrase>) -> Self {
         Self {
             socket,
-            turns,
+            pending,
             rephrase,
             unsent: None,
             dropping: None,
@@ -177,7 +180,7 @@ impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for ErrorRewriter<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<Result<usize>> {
-        if self.turns.is_quiet() {
+        if self.pending.is_quiet() {
             self.replace(bytes);
             return Poll::Ready(Ok(bytes.len()));
         }
@@ -189,7 +192,7 @@ impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for ErrorRewriter<S> {
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<Result<usize>> {
-        if self.turns.is_quiet() {
+        if self.pending.is_quiet() {
             let head: Vec<u8> = parts.iter().flat_map(|part| part.iter().copied()).collect();
             self.replace(&head);
             return Poll::Ready(Ok(head.len()));
@@ -204,7 +207,7 @@ impl<S: AsyncWrite + AsyncRead + Unpin> AsyncWrite for ErrorRewriter<S> {
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<()>> {
         ready!(self.poll_unsent(context))?;
         ready!(Pin::new(&mut self.socket).poll_flush(context))?;
-        self.turns.flushed();
+        self.pending.flushed();
         Poll::Ready(Ok(()))
     }
 

@@ -36,7 +36,7 @@ fn host(text: &str) -> Option<String> {
 
 /// Whether a text is the target of a compiler, such as `x86_64-conda-linux-gnu`: conda sets `HOST` to it.
 pub(crate) fn is_compilers_target(text: &str) -> bool {
-    const PROCESSORS: [&str; 8] = [
+    const ARCHITECTURES: [&str; 8] = [
         "x86_64",
         "i686",
         "aarch64",
@@ -50,7 +50,7 @@ pub(crate) fn is_compilers_target(text: &str) -> bool {
     let is_system = |part: &str| part == "linux" || part.starts_with("darwin");
     parts
         .next()
-        .is_some_and(|first| PROCESSORS.contains(&first))
+        .is_some_and(|first| ARCHITECTURES.contains(&first))
         && parts.any(is_system)
 }
 

@@ -12,8 +12,8 @@ use crate::net::hsts::Hsts;
 const STATUS: std::ops::Range<usize> = 9..12;
 
 /// Builds the replacement for hyper's response, keeping its status and date.
-pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
-    let status = hypers
+pub(super) fn response(original: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
+    let status = original
         .get(STATUS)
         .and_then(|digits| StatusCode::from_bytes(digits).ok());
     let problem = match status {
@@ -23,18 +23,18 @@ pub(super) fn answer(hypers: &[u8], hsts: &Hsts, base_path: &str) -> Vec<u8> {
     };
     let problem = problem.problem();
     let body = serde_json::to_vec(&problem).expect("a problem is JSON");
-    let mut answer = status_line(problem.status).into_bytes();
-    answer.extend(date_line(hypers));
+    let mut response = status_line(problem.status).into_bytes();
+    response.extend(date_line(original));
     for (name, value) in &headers::of_unreadable(hsts, base_path) {
-        answer.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
+        response.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
     }
     let rest = format!(
         "content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
         body.len()
     );
-    answer.extend(rest.into_bytes());
-    answer.extend(body);
-    answer
+    response.extend(rest.into_bytes());
+    response.extend(body);
+    response
 }
 
 fn status_line(status: u16) -> String {
@@ -65,10 +65,10 @@ mod tests {
             ),
         ] {
             let date = "date: Thu, 01 Jan 2026 00:00:00 GMT\r\n";
-            let hypers = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n{date}\r\n");
-            let answer = answer(hypers.as_bytes(), &Hsts::Auto, "");
-            let answer = String::from_utf8(answer).unwrap();
-            let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+            let original = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n{date}\r\n");
+            let response = response(original.as_bytes(), &Hsts::Auto, "");
+            let response = String::from_utf8(response).unwrap();
+            let (head, body) = response.split_once("\r\n\r\n").unwrap();
             assert!(
                 head.starts_with(&format!("HTTP/1.1 {status}\r\n{date}")),
                 "{head}"

@@ -32,7 +32,7 @@ const READ_WHILE_RUNNING: Option<&str> = match cfg!(debug_assertions) {
 #[derive(Debug)]
 pub(super) struct Files {
     /// `ASSETS_DIR`, where a file may change at any time.
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
     /// Cache by name. Files read from a directory are validated by their modification time.
     ready: Mutex<HashMap<String, (Option<SystemTime>, File)>>,
 }
@@ -52,28 +52,28 @@ impl From<Bytes> for File {
 }
 
 impl Files {
-    pub(super) fn new(folder: Option<PathBuf>) -> Self {
+    pub(super) fn new(directory: Option<PathBuf>) -> Self {
         let ready = Mutex::default();
-        Self { folder, ready }
+        Self { directory, ready }
     }
 
     /// Returns an explanation if the pages are missing.
-    pub(super) fn fault(&self) -> Option<String> {
+    pub(super) fn problem(&self) -> Option<String> {
         const PROOF: &str = "client.html";
-        let (is_there, fault) = match &self.folder {
+        let (is_there, problem) = match &self.directory {
             None => (
                 Built::get(PROOF).is_some(),
                 "the pages are not built, and a development build does not embed them: run `cargo xtask wasm`".into(),
             ),
-            Some(folder) => (
-                folder.join(PROOF).is_file(),
+            Some(directory) => (
+                directory.join(PROOF).is_file(),
                 format!(
                     "ASSETS_DIR contains no pages: unset it, or run `cargo xtask wasm` and set it to the resulting dist/ instead of {}",
-                    folder.display()
+                    directory.display()
                 ),
             ),
         };
-        (!is_there).then_some(fault)
+        (!is_there).then_some(problem)
     }
 
     /// Looks up a file. If only its compressed form exists, it is decompressed for browsers that do not accept that
@@ -87,15 +87,18 @@ impl Files {
         if !is_plain(name) {
             return None;
         }
-        let folder = self.folder.as_deref().or(READ_WHILE_RUNNING.map(Path::new));
-        let path = folder.map(|folder| folder.join(name));
+        let directory = self
+            .directory
+            .as_deref()
+            .or(READ_WHILE_RUNNING.map(Path::new));
+        let path = directory.map(|directory| directory.join(name));
         let written = path
             .as_ref()
             .and_then(|it| it.metadata().ok()?.modified().ok());
         if let Some((_, file)) = self.ready().get(name).filter(|it| it.0 == written) {
             return Some(file.clone());
         }
-        if written.is_some() && !path.as_deref().is_some_and(is_spelt_so) {
+        if written.is_some() && !path.as_deref().is_some_and(matches_case) {
             return None;
         }
         let file = File::from(adapt(self.read(name).or_else(|| self.unpack(name))?));
@@ -104,9 +107,9 @@ impl Files {
     }
 
     fn read(&self, name: &str) -> Option<Bytes> {
-        let bytes = match &self.folder {
+        let bytes = match &self.directory {
             None => Built::get(name)?.data,
-            Some(folder) => Cow::Owned(std::fs::read(folder.join(name)).ok()?),
+            Some(directory) => Cow::Owned(std::fs::read(directory.join(name)).ok()?),
         };
         Some(Bytes::from_owner(bytes))
     }
@@ -125,8 +128,10 @@ impl Files {
 
 /// Returns whether a file name matches its directory entry exactly. A case-insensitive file system would otherwise let
 /// callers fill the cache with variants of one name.
-fn is_spelt_so(path: &Path) -> bool {
-    let listed = path.parent().and_then(|folder| folder.read_dir().ok());
+fn matches_case(path: &Path) -> bool {
+    let listed = path
+        .parent()
+        .and_then(|directory| directory.read_dir().ok());
     let mut entries = listed.into_iter().flatten().flatten();
     entries.any(|entry| path.file_name() == Some(&entry.file_name()))
 }
@@ -167,19 +172,19 @@ mod tests {
 
     #[test]
     fn directory_without_pages_is_reported() {
-        let folder = tempfile::tempdir().unwrap();
-        let pages = Files::new(Some(folder.path().into()));
-        assert!(pages.fault().unwrap().contains("contains no pages"));
-        std::fs::write(folder.path().join("client.html"), "").unwrap();
-        assert_eq!(pages.fault(), None);
+        let directory = tempfile::tempdir().unwrap();
+        let pages = Files::new(Some(directory.path().into()));
+        assert!(pages.problem().unwrap().contains("contains no pages"));
+        std::fs::write(directory.path().join("client.html"), "").unwrap();
+        assert_eq!(pages.problem(), None);
     }
 
     #[test]
     fn file_is_cached_until_modified() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let (files, path) = (
-            Files::new(Some(folder.path().into())),
-            folder.path().join("a.js"),
+            Files::new(Some(directory.path().into())),
+            directory.path().join("a.js"),
         );
         std::fs::write(&path, "first").unwrap();
         let written = std::fs::File::open(&path).unwrap();

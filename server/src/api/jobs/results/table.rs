@@ -187,8 +187,8 @@ impl Table {
 
     fn fill<'t>(&self, json: &'t str, whole: &str, cells: &mut [Cell<'t>]) {
         let mut set = |name: &str, value: &'t str| {
-            if let Some(place) = self.positions.get(name) {
-                cells[*place] = Cell::Json(value);
+            if let Some(column) = self.positions.get(name) {
+                cells[*column] = Cell::Json(value);
             }
         };
         match serde_json::from_str::<Fields<'t>>(json) {
