@@ -108,7 +108,7 @@ fn reword(schema: &mut Value) {
 fn reworded(text: &str) -> String {
     let text = text.split("\n\n").next().unwrap_or_default();
     let text = text.replace('\n', " ").replace("`None`", "null");
-    let text = text.replace(" (addition)", "").replace("[`", "`");
+    let text = text.replace("[`", "`");
     let mut parts = text.split("`]");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn descriptions_have_no_rustdoc_syntax() {
-        let comment = "At most [`MOST`](crate::MOST) in a\n[`Row`], or `None` (addition).\n\n```\nuse x;\n```";
+        let comment = "At most [`MOST`](crate::MOST) in a\n[`Row`], or `None`.\n\n```\nuse x;\n```";
         assert_eq!(reworded(comment), "At most `MOST` in a `Row`, or null.");
     }
 
