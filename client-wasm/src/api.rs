@@ -20,30 +20,29 @@ use call::{Body, fetch_text, parse_response, send};
 use crate::lazy::call_lazy;
 use crate::state::{JobAction, Key};
 
-/// Bytes of a job's answer that are read to show its result; of what is longer, only the beginning.
+/// Reading of a job's response stops after this many bytes, and only the beginning of its result is shown.
 const MAX_SHOWN_BYTES: usize = 4 * 1024 * 1024;
 
 pub(crate) async fn check_key(key: &Key) -> Result<(), CallError> {
     send(key.into(), "api/auth/check", None).await.map(|_| ())
 }
 
-/// What was submitted, as a request that can be sent again.
+/// Fetches the body with which the job was submitted.
 pub(crate) async fn job_request(key: &Key, id: JobId) -> Result<String, CallError> {
     fetch_text(key.into(), &format!("api/jobs/{id}/request"), None).await
 }
 
-/// What can be submitted.
+/// The kinds of job that the forms submit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Submission {
     #[default]
     Script,
-    /// An addition.
     Add,
-    /// A script for each item of a file.
+    /// A program that runs for each item of a dataset.
     Items,
 }
 
-/// Submits a job to the route `path`; its id, and what the server has to say about it.
+/// Posts a job to the route `path`. Returns its id and the server's note about its plan.
 pub(crate) async fn submit(
     key: &Key,
     path: &str,
@@ -62,7 +61,6 @@ pub(crate) async fn submit(
     ))
 }
 
-/// Tells the server what the owner of a job wants.
 pub(crate) async fn order(key: &Key, id: JobId, order: JobAction) -> Result<(), CallError> {
     let path = match order {
         JobAction::Pause => "pause",
@@ -75,18 +73,18 @@ pub(crate) async fn order(key: &Key, id: JobId, order: JobAction) -> Result<(), 
     send(key.into(), &path, Some(body)).await.map(|_| ())
 }
 
-/// The job's state without its result.
+/// Fetches the job's state without its result.
 pub(crate) async fn job(caller: Caller<'_>, id: JobId) -> Result<Members, CallError> {
     get(caller, &format!("api/jobs/{id}?result=none")).await
 }
 
-/// The job's state as it changes, as Server-Sent Events.
+/// Opens the job's stream of Server-Sent Events.
 pub(crate) async fn job_stream(caller: Caller<'_>, id: JobId) -> Result<Bytes, CallError> {
     let response = send(caller, &format!("api/jobs/{id}/stream"), None).await?;
     Bytes::of(&response).ok_or(CallError::InvalidResponse)
 }
 
-/// The job's state with its result, or the beginning of it where that is very long.
+/// Fetches the job's state with its result. The body is cut off soon after [`MAX_SHOWN_BYTES`].
 pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec<u8>, CallError> {
     let response = send(caller, &format!("api/jobs/{id}"), None).await?;
     let chunks = Bytes::of(&response).ok_or(CallError::InvalidResponse)?;
@@ -101,13 +99,13 @@ pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec
     Ok(bytes)
 }
 
-/// The whole of it, for a file; the browser holds it.
+/// Fetches the job's state with its whole result, as a blob to save.
 pub(crate) async fn job_file(key: &Key, id: JobId) -> Result<Blob, CallError> {
     let response = send(key.into(), &format!("api/jobs/{id}"), None).await?;
     read_blob(&response).await.ok_or(CallError::Unreachable)
 }
 
-/// The response's body, or `None` if the connection breaks. `pages/blobs.js` says why this is not `Response::blob`.
+/// Reads the response's body; `None` if the connection breaks. `pages/blobs.js` says why this is not `Response::blob`.
 pub(crate) async fn read_blob(response: &Response) -> Option<Blob> {
     let blob = call_lazy("readBlob", &[response.into()]).await?;
     Some(blob.unchecked_into())

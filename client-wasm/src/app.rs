@@ -21,7 +21,6 @@ use crate::store::Store;
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// The root component.
 #[component]
 pub(crate) fn App() -> impl IntoView {
     let store = Store::new();
@@ -36,7 +35,7 @@ pub(crate) fn App() -> impl IntoView {
     }
     set_interval(move || store.tick(), TICK);
     window_event_listener_untyped("hashchange", move |_| session::moved(store, typed));
-    // A script was told that the key is not accepted any more.
+    // The JavaScript views dispatch this event when the server rejects the key.
     window_event_listener_untyped("refused", move |event| {
         let why = event.unchecked_into::<CustomEvent>().detail().as_string();
         store.refuse(why.unwrap_or_default());

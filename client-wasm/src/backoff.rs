@@ -5,20 +5,20 @@ use std::time::Duration;
 const FIRST_MS: u64 = 500;
 const LONGEST_MS: u64 = 10_000;
 
-/// Failures in a row.
+/// Exponential backoff with jitter.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Backoff {
     failures: u32,
 }
 
 impl Backoff {
-    /// A call succeeded: the next failure is a first one.
+    /// Resets the delay.
     pub fn succeeded(&mut self) {
         self.failures = 0;
     }
 
-    /// How long to wait after one more failure: at least half, at most all, of a time that doubles
-    /// up to 10 s. `draw`, in 0..1, chooses, so that many pages do not come back all at once.
+    /// Counts a failure and returns the delay: 50 to 100 % of a ceiling that doubles up to 10 s. `random`, in 0..1,
+    /// adds jitter so that pages do not all retry at once.
     pub fn delay(&mut self, draw: f64) -> Duration {
         let longest = FIRST_MS
             .saturating_mul(1 << self.failures.min(16))

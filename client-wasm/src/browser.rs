@@ -10,20 +10,19 @@ use web_sys::{Blob, DragEvent, File, HtmlAnchorElement, HtmlElement, HtmlInputEl
 
 use crate::route::Route;
 
-/// How long the browser is given to begin saving a file before its bytes are let go.
+/// Time that the browser gets to start a download before the object URL is revoked.
 const SAVING: Duration = Duration::from_secs(60);
 
-/// This device's wall time.
 pub(crate) fn now() -> UnixMillis {
     UnixMillis(js_sys::Date::now() as u64)
 }
 
-/// A number in 0..1; not for secrets.
+/// Returns a random number in 0..1. It is not cryptographically secure.
 pub(crate) fn draw() -> f64 {
     js_sys::Math::random()
 }
 
-/// Ends after `duration`; later in a tab that is not in view.
+/// Waits for `duration`, or longer in a background tab, whose timers are throttled.
 pub(crate) async fn sleep(duration: Duration) {
     let ms = i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
     let timer = Promise::new(&mut |resolve, _| {
@@ -36,25 +35,24 @@ pub(crate) async fn sleep(duration: Duration) {
     let _ = JsFuture::from(timer).await;
 }
 
-/// Moves the keyboard to the element `id`, and scrolls no further than to show it. What it is folded
-/// into is unfolded.
+/// Focuses the element `id`, after opening the `<details>` around it.
 pub(crate) fn focus(id: &str) {
     if let Some(element) = html_element(id) {
         if let Ok(Some(fold)) = element.closest("details") {
-            // Only a name that no attribute can have is refused.
+            // This fails only for an invalid attribute name.
             let _ = fold.set_attribute("open", "");
         }
-        // An element that cannot take it leaves it where it was.
+        // If the element is not focusable, the focus stays where it was.
         let _ = element.focus();
     }
 }
 
-/// The file that was chosen in the field `id`.
+/// Returns the file selected in the file input `id`.
 pub(crate) fn chosen_file(id: &str) -> Option<File> {
     file_field(id)?.files()?.get(0)
 }
 
-/// Puts a file that was dropped elsewhere into the field `id`.
+/// Puts the files of a drop event into the file input `id`.
 pub(crate) fn take_dropped(event: &DragEvent, id: &str) {
     let files = event.data_transfer().and_then(|dropped| dropped.files());
     if let Some(field) = file_field(id).filter(|_| files.is_some()) {
@@ -62,8 +60,7 @@ pub(crate) fn take_dropped(event: &DragEvent, id: &str) {
     }
 }
 
-/// Empties the field `id`: browsers say nothing where the file is chosen that was chosen before, though it may
-/// have changed.
+/// Clears the file input `id`. Otherwise choosing the same file again fires no `change` event, even if it was edited.
 pub(crate) fn forget_file(id: &str) {
     if let Some(field) = file_field(id) {
         field.set_value("");
@@ -74,23 +71,19 @@ fn file_field(id: &str) -> Option<HtmlInputElement> {
     html_element(id)?.dyn_into().ok()
 }
 
-/// Whether the keyboard is in a field of one line.
+/// Whether the event's target is an `<input>` element.
 pub(crate) fn is_in_line(event: &web_sys::Event) -> bool {
     let target = event.target();
     target.is_some_and(|target| target.has_type::<HtmlInputElement>())
 }
 
-/// The title of the tab.
 pub(crate) fn set_title(title: &str) {
     if let Some(document) = document() {
         document.set_title(title);
     }
 }
 
-/// Saves `blob` as a file called `name`.
-///
-/// # Errors
-/// What the browser threw.
+/// Downloads `blob` as a file called `name`.
 pub(crate) fn save(blob: &Blob, name: &str) -> Result<(), JsValue> {
     let document = document().ok_or(JsValue::NULL)?;
     let url = Url::create_object_url_with_blob(blob)?;
@@ -100,23 +93,23 @@ pub(crate) fn save(blob: &Blob, name: &str) -> Result<(), JsValue> {
     link.click();
     wasm_bindgen_futures::spawn_local(async move {
         sleep(SAVING).await;
-        // What cannot be let go is let go with the page.
+        // If this fails, the URL is released when the page closes.
         let _ = Url::revoke_object_url(&url);
     });
     Ok(())
 }
 
-/// What stands behind the `#` of the address, with it.
+/// Returns the URL fragment, including the `#`.
 pub(crate) fn fragment() -> String {
     let location = web_sys::window().map(|window| window.location());
     let fragment = location.and_then(|location| location.hash().ok());
     fragment.unwrap_or_default()
 }
 
-/// Goes to a view: the browser tells of it as if a link had been followed.
+/// Navigates to a view, which fires `hashchange` as a link would.
 pub(crate) fn go(route: Route) {
     if let Some(window) = web_sys::window() {
-        // Only an address that is none is refused.
+        // This fails only for an invalid URL.
         let _ = window.location().set_hash(&route.to_string());
     }
 }
@@ -129,7 +122,7 @@ pub(crate) fn replace_address(route: Route) {
     }
 }
 
-/// The address of a view. The page's base makes a mere `#…` one of another page.
+/// Returns the URL of a view. It includes the path, because `<base>` would resolve a bare `#…` to another page.
 pub(crate) fn address(route: Route) -> String {
     let location = web_sys::window().map(|window| window.location());
     let path = location.as_ref().and_then(|it| it.pathname().ok());
@@ -138,7 +131,6 @@ pub(crate) fn address(route: Route) -> String {
     format!("{path}{query}#{route}")
 }
 
-/// As where a page begins.
 pub(crate) fn scroll_up() {
     if let Some(window) = web_sys::window() {
         window.scroll_to_with_x_and_y(0.0, 0.0);

@@ -10,19 +10,17 @@ use web_sys::Response;
 use crate::api::{self, CallError};
 use crate::browser;
 
-/// Saves what `answer` brings as `name`, or where the user says. False where the browser could not.
-///
-/// # Errors
-/// The server gave no answer to save.
+/// Saves the response's body as `name`, or to the file that the user picks. Returns `Ok(false)` if the browser failed
+/// to write it.
 pub(crate) async fn save(
     name: &str,
     answer: impl Future<Output = Result<Response, CallError>>,
 ) -> Result<bool, CallError> {
-    // Browsers ask only while a press is fresh.
+    // The file picker needs a recent click, so it opens before the request is sent.
     let chosen = match file_to_write(name) {
         Some(asked) => match JsFuture::from(asked).await {
             Ok(file) => Some(file),
-            // The user has thought better of it.
+            // The user cancelled the dialog.
             Err(_) => return Ok(true),
         },
         None => None,
@@ -35,7 +33,7 @@ pub(crate) async fn save(
     Ok(saved.is_ok())
 }
 
-/// Asks where to write; `None` where the browser has no such question.
+/// Opens the save dialog; `None` if the browser has no `showSaveFilePicker`.
 fn file_to_write(name: &str) -> Option<Promise> {
     let options = Object::new();
     Reflect::set(&options, &"suggestedName".into(), &name.into()).ok()?;

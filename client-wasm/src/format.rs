@@ -25,7 +25,7 @@ pub fn counted(number: u64, singular: &str) -> String {
     format!("{} {singular}{plural}", grouped(number))
 }
 
-/// How long something took: `850 ms`, `12.3 s`, `3 min 20 s`, `2 h 5 min`, `3 d 4 h`.
+/// Formats an elapsed time: `850 ms`, `12.3 s`, `3 min 20 s`, `2 h 5 min`, `3 d 4 h`.
 pub fn duration(ms: u64) -> String {
     match ms {
         0..SECOND => format!("{ms} ms"),
@@ -36,7 +36,7 @@ pub fn duration(ms: u64) -> String {
     }
 }
 
-/// How long something may take, no more exactly than anyone can know: `about 2 min`.
+/// Formats an estimated time, coarsely rounded: `about 2 min`.
 pub fn about(ms: u64) -> String {
     const SOON: u64 = 5 * SECOND;
     const SHORT: u64 = 55 * SECOND;
@@ -53,7 +53,7 @@ pub fn about(ms: u64) -> String {
     }
 }
 
-/// How much a time may be off that is `about` so long: ` ± 3 min`; nothing where that is less than it is rounded by.
+/// Formats the error margin of an estimate: ` ± 3 min`. It is empty if rounding by [`about`] hides it anyway.
 pub fn margin(ms: u64, uncertainty: f64) -> String {
     const LEAST: f64 = 0.1;
     let off_ms = (ms as f64 * uncertainty) as u64;
@@ -68,7 +68,7 @@ pub fn margin(ms: u64, uncertainty: f64) -> String {
     }
 }
 
-/// A time that runs down: `0:07`, `59:32`, `1:02:03`. The second that has begun counts.
+/// Formats a time as `0:07`, `59:32` or `1:02:03`, rounded up to the second.
 pub fn clock(ms: u64) -> String {
     let seconds = ms.div_ceil(SECOND);
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -79,7 +79,7 @@ pub fn clock(ms: u64) -> String {
     }
 }
 
-/// Shards in a second, a minute or an hour, whichever gives a number from 1 on.
+/// Formats a rate per second, minute or hour, whichever first gives at least 1.
 pub fn rate(per_second: f64) -> String {
     let (number, unit) = [(1.0, "s"), (60.0, "min"), (3_600.0, "h")]
         .map(|(seconds, unit)| (per_second * seconds, unit))
@@ -102,7 +102,7 @@ pub fn bytes(number: u64) -> String {
     }
 }
 
-/// A number of tenths as a decimal number.
+/// Formats 123 as `12.3`.
 fn tenths(tenths: u64) -> String {
     format!("{}.{}", tenths / 10, tenths % 10)
 }

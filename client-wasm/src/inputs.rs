@@ -13,9 +13,9 @@ use crate::table::Table;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Inputs {
     pub(crate) kind: RwSignal<Submission>,
-    /// The file that was chosen last, once it was sent.
+    /// The chosen file's dataset, once it is uploaded.
     pub(crate) table: RwSignal<Option<Arc<Table>>>,
-    /// What became of it until then.
+    /// The upload's progress or error, shown while there is no table.
     pub(crate) told: RwSignal<String>,
     /// Whether the forms have received the job that the address names for cloning.
     pub(crate) is_cloned: RwSignal<bool>,
@@ -25,7 +25,7 @@ pub(crate) struct Inputs {
 }
 
 impl Default for Inputs {
-    /// What was being written when the page was loaded anew, or else an example.
+    /// Restores the draft from before a reload, or else starts with the example.
     fn default() -> Self {
         let draft = storage::load_draft().unwrap_or_default();
         Self {
@@ -44,22 +44,21 @@ impl Inputs {
         self.fields[field as usize]
     }
 
-    /// All of it, which a view that reads it is told of.
+    /// Returns all fields, and subscribes the calling view to them.
     pub(crate) fn draft(self) -> Draft {
         Draft::of(|field| self.field(field).get())
     }
 
-    /// All of it, as it is at the moment.
+    /// Returns all fields without subscribing to them.
     pub(crate) fn peek(self) -> Draft {
         untrack(|| self.draft())
     }
 
-    /// Puts `request`, a body of `POST /api/jobs/run`, into the form that asks for it. The data set that it runs
-    /// over comes back.
+    /// Fills the matching form from a body of `POST /api/jobs/run`. Returns the dataset that it runs over, if any.
     pub(crate) fn load_request(self, request: &str) -> Option<Source> {
         let LoadedRequest { draft, source } = Draft::of_request(request)?;
         self.kind.set(if source.is_some() {
-            // What was chosen for another script is not what this one is for.
+            // The current file was chosen for another program.
             self.clear_input();
             Submission::Items
         } else {
@@ -70,7 +69,7 @@ impl Inputs {
         source.filter(|it| !it.dataset.is_empty())
     }
 
-    /// Forgets it.
+    /// Resets all forms to their defaults.
     pub(crate) fn forget(self) {
         self.kind.set(Submission::default());
         self.is_cloned.set(false);

@@ -6,28 +6,24 @@ use shared::time::UnixMillis;
 use crate::format;
 use crate::state::FollowedJob;
 
-/// Where nothing can be told.
 const UNKNOWN: &str = "–";
 const TOOK: &str = "Took";
 const LEFT: &str = "Time left";
 
-/// What is shown of a job besides its results.
 #[derive(Debug, Clone, PartialEq)]
 pub struct JobStats {
-    /// How far its shards are; `None` for a job without shards.
+    /// `None` for a job without shards.
     pub shards: Option<ShardCounts>,
     /// The finished part, from 0 to 1; `None` for a single run that reports no progress.
     pub done: Option<f64>,
-    /// Shards in a unit of time.
+    /// Shards per second, minute or hour.
     pub rate: String,
-    /// What `time` is.
     pub time_label: &'static str,
-    /// How long it will take, or has taken.
+    /// The remaining or elapsed time, as `time_label` says.
     pub time: String,
 }
 
 impl JobStats {
-    /// Those of `job` as of `now`.
     pub fn of(job: &FollowedJob, now: UnixMillis) -> Self {
         let shards = job.shards();
         let elapsed = job.elapsed_ms(now);
@@ -52,13 +48,13 @@ impl JobStats {
         }
     }
 
-    /// Whether nothing can be told of its time: the page came later, or knows nothing yet.
+    /// Whether the elapsed time is unknown, because the page did not see the job start or end.
     pub fn is_unseen(&self) -> bool {
         self.time_label != LEFT && self.time == UNKNOWN
     }
 }
 
-/// What the time of a job without shards is counted for.
+/// Returns the label for the elapsed time of an unfinished job without shards.
 fn going_for(job: &FollowedJob) -> &'static str {
     let state = job.state.as_ref();
     match state.map(|state| (state.status, state.waiting.is_some())) {

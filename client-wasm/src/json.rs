@@ -5,8 +5,8 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// `json`, which must be one value, with two spaces a level. At most about `limit` characters of
-/// it; the flag says whether that was less than all. O(limit).
+/// Indents one JSON value by two spaces per level, stopping after about `limit` bytes. Returns the text, and whether it
+/// was truncated. O(limit).
 pub fn pretty(json: &str, limit: usize) -> (String, bool) {
     let mut layout = Layout {
         out: String::new(),
@@ -77,7 +77,7 @@ impl Layout {
     }
 }
 
-/// The first `limit` characters of `text` in one line, with `…` where there are more.
+/// Returns the first `limit` characters of `text` on one line, with `…` if there are more.
 pub fn preview(text: &str, limit: usize) -> String {
     let mut characters = text.chars();
     let mut line: String = characters

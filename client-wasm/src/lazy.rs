@@ -4,13 +4,13 @@ use js_sys::{Array, Function, Promise, Reflect};
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 
-/// What the function `name` gives; `None` where it does not load, or fails.
+/// Calls the JavaScript function `name`; `None` if it fails to load, or throws.
 pub(crate) async fn call_lazy(name: &str, given: &[JsValue]) -> Option<JsValue> {
     let called = call(name, given).ok()?;
     JsFuture::from(called).await.ok()
 }
 
-/// Has the function `name` do something that the page can do without.
+/// Calls the JavaScript function `name` in the background, and ignores failure.
 pub(crate) fn spawn_lazy(name: &'static str, given: Vec<JsValue>) {
     spawn_local(async move {
         call_lazy(name, &given).await;

@@ -12,8 +12,8 @@ const NOT_RUN: u8 = 69;
 
 const NO_SANDBOX: &str = "The trial cannot run in this browser. You can still submit the job.";
 
-/// Runs what `request` asks for, a body of `POST /api/jobs/run`, for one item of its data, a JSON text, in a sandbox of
-/// this tab. The error says why it could not start.
+/// Runs the program of `request`, a body of `POST /api/jobs/run`, on one JSON item in this tab's sandbox. Fails if the
+/// run could not start.
 pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Result<RunEnvelope, String> {
     #[derive(Serialize)]
     struct Options<'a> {
@@ -30,19 +30,19 @@ pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Result<Run
     }
 }
 
-/// Why no device could even compile `code`, as far as this one can tell.
+/// Returns the syntax error in `code`, if this browser finds one.
 pub(crate) async fn compile_error(code: &str) -> Option<String> {
     let run = run("checkCode", &[code.into()]).await?;
     Some(run.error?.to_string())
 }
 
-/// The body of a job with what this device has computed of it, for others to be held to.
+/// Adds results computed in this tab to a job's body, as known results against which devices are checked.
 pub(crate) async fn with_known(body: String) -> String {
     let known = call_lazy("withKnown", &[body.as_str().into()]).await;
     known.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
-/// The body of a Python job, with the server's packages that its program imports.
+/// Adds the server's packages that a Python program imports to its job's body.
 pub(crate) async fn with_packages(body: String, key: &Key) -> String {
     let given = [body.as_str().into(), (&*key.0).into()];
     let completed = call_lazy("withPackages", &given).await;

@@ -5,30 +5,25 @@ use std::str::FromStr;
 
 use shared::ids::JobId;
 
-/// A view.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Route {
-    /// The cluster at a glance.
+    /// The cluster overview.
     #[default]
     Home,
-    /// The forms of a new job.
+    /// The forms for a new job.
     New,
-    /// The same, with what was submitted before.
+    /// The forms for a new job, filled in from this earlier one.
     Like(JobId),
-    /// All jobs.
     Jobs,
-    /// One of them.
     Job(JobId),
-    /// Who computes.
     Devices,
-    /// Making invites.
     Invites,
-    /// The invite made last, for a whole room.
+    /// The latest invite, shown large for an audience.
     Room,
 }
 
 impl Route {
-    /// Those that every view links to.
+    /// The routes in the navigation bar.
     pub const MAIN: [Self; 5] = [
         Self::Home,
         Self::New,
@@ -37,7 +32,7 @@ impl Route {
         Self::Invites,
     ];
 
-    /// That of an address; whatever is not known is Home. What follows a `?` is the view's own.
+    /// Parses a URL fragment; an unknown one is `Home`. A query after `?` is left to the view.
     pub fn of(fragment: &str) -> Self {
         let path = fragment.trim_start_matches('#');
         let path = path.split('?').next().unwrap_or_default();
@@ -54,7 +49,7 @@ impl Route {
         }
     }
 
-    /// As people call it.
+    /// Returns the view's title.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Home => "Home",
@@ -67,7 +62,7 @@ impl Route {
         }
     }
 
-    /// The one of [`Self::MAIN`] that leads to it.
+    /// Returns the entry of [`Self::MAIN`] that is highlighted for this route.
     pub const fn main(self) -> Self {
         match self {
             Self::Like(_) => Self::New,
@@ -79,7 +74,7 @@ impl Route {
 }
 
 impl fmt::Display for Route {
-    /// As it stands in an address, without the `#`.
+    /// Writes the URL fragment, without the `#`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Home => f.write_str("home"),

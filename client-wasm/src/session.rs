@@ -19,8 +19,7 @@ use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
 
-/// Checks a key that was typed, and signs in with it. A server that cannot be reached is told
-/// from a wrong key.
+/// Checks a key with the server and signs in with it, or shows why that failed.
 pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered: bool) {
     match api::check_key(&key).await {
         Ok(()) => {
@@ -46,7 +45,7 @@ pub(crate) fn sign_in_from_address(store: Store, typed: Inputs) -> bool {
     true
 }
 
-/// Checks the key that was kept over a reload. Only the server's word makes the page forget it.
+/// Signs in with the stored key, retrying with backoff. The key is discarded only if the server rejects it.
 pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     let mut backoff = Backoff::default();
     store.suspend();
@@ -83,7 +82,7 @@ pub(crate) fn moved(store: Store, typed: Inputs) {
     }
 }
 
-/// What a view needs besides being shown: its job is followed, its forms are filled, and the keyboard is there.
+/// Prepares the current view: starts following its job or fills its forms, then moves the focus.
 async fn arrive(store: Store, typed: Inputs) {
     let route = store.peek(|state| state.route);
     if let Route::Job(id) = route {
@@ -98,17 +97,17 @@ async fn arrive(store: Store, typed: Inputs) {
         }
         typed.is_cloned.set(true);
     }
-    // Once it is there.
+    // Yields, so that the view is rendered first.
     browser::sleep(Duration::ZERO).await;
     match route {
         Route::New | Route::Like(_) => browser::focus("new-job"),
         Route::Job(_) => browser::focus("job-title"),
-        // Scripts do it once they have drawn something.
+        // JavaScript views move the focus themselves after rendering.
         Route::Home | Route::Jobs | Route::Devices | Route::Invites | Route::Room => {}
     }
 }
 
-/// Follows a job, unless it is followed already: who had to sign in again was not told of it meanwhile.
+/// Follows a job unless it is already being followed. Signing in again ends the subscription, so it is renewed here.
 fn show(store: Store, id: JobId) {
     let is_known = store.peek(|state| state.job.as_ref().is_some_and(|job| job.id == id));
     if !is_known {
@@ -155,7 +154,7 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
     }
 }
 
-/// The server took a job: follows it, and brings it into view.
+/// Follows a job that the server has accepted, and navigates to it.
 pub(crate) fn job_submitted(store: Store, id: JobId, note: Option<String>) {
     let at = browser::now();
     store.apply(Event::JobSubmitted { id, note, at });
@@ -163,7 +162,7 @@ pub(crate) fn job_submitted(store: Store, id: JobId, note: Option<String>) {
     browser::go(Route::Job(id));
 }
 
-/// A job that had ended goes on.
+/// Follows a finished job again after a retry.
 pub(crate) fn job_resumed(store: Store, id: JobId) {
     store.apply(Event::JobReopened(id));
     follow(store, id);

@@ -26,24 +26,21 @@ impl fmt::Debug for Key {
 /// Everything that the views show.
 #[derive(Debug, Clone, Default)]
 pub struct State {
-    /// Who uses the page.
     pub access: Access,
-    /// The job that is followed.
     pub job: Option<FollowedJob>,
-    /// Which view is shown.
     pub route: Route,
-    /// Why what is shown may be out of date.
+    /// The error of a background request, which means that the views may be out of date.
     pub trouble: Option<String>,
 }
 
-/// Who uses the page.
+/// The sign-in state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Access {
-    /// Nobody yet; with the reason if a key was refused.
+    /// Signed out, with the error message if a sign-in failed.
     Out(Option<String>),
-    /// Somebody whose saved key, or the key in a link, is being checked.
+    /// A saved key, or the key in a link, is being checked.
     Returning,
-    /// Somebody whose key the server has accepted.
+    /// Signed in with a key that the server has accepted.
     In(Key),
 }
 
@@ -53,47 +50,38 @@ impl Default for Access {
     }
 }
 
-/// What happened.
 #[derive(Debug, Clone)]
 pub enum Event {
     /// A saved key, or the key in a link, is being checked.
     Returned,
-    /// The server accepted this key.
     SignedIn(Key),
-    /// The server refused a key, or refuses it from here on.
+    /// A sign-in failed, or the current key is no longer accepted.
     SignInRejected(String),
-    /// The user signed out.
     SignedOut,
-    /// The server took a job, which is followed from here on.
+    /// The server accepted a job, which is followed from now on.
     JobSubmitted {
-        /// The job.
         id: JobId,
-        /// What the server had to say about its plan.
+        /// The server's note about the job's plan.
         note: Option<String>,
-        /// When.
         at: UnixMillis,
     },
-    /// A job is to be shown that was submitted earlier.
+    /// The user opened a job that was submitted earlier.
     JobReopened(JobId),
-    /// The user goes to another view.
+    /// The user navigated to another view.
     Moved(Route),
-    /// Something came of a job.
+    /// An update of a job. It is ignored unless that job is being followed.
     Job {
-        /// Which.
         id: JobId,
-        /// When.
         at: UnixMillis,
-        /// What.
         event: JobEvent,
     },
-    /// A call failed that nobody asked for.
+    /// A background request failed.
     Troubled(String),
-    /// Such a call succeeded.
+    /// A background request succeeded.
     Recovered,
 }
 
 impl State {
-    /// Takes in what happened.
     pub fn apply(&mut self, event: Event) {
         match event {
             Event::Returned => self.access = Access::Returning,
@@ -125,7 +113,7 @@ impl State {
         }
     }
 
-    /// The key, once the server has accepted it.
+    /// Returns the key while the user is signed in.
     pub const fn key(&self) -> Option<&Key> {
         match &self.access {
             Access::In(key) => Some(key),
@@ -133,7 +121,7 @@ impl State {
         }
     }
 
-    /// What the job `id` is still to be asked for; `None` where it is not followed.
+    /// Returns what remains to be fetched for job `id`; `None` if nothing does, or another job is being followed.
     pub fn awaited(&self, id: JobId) -> Option<Awaited> {
         self.job.as_ref().filter(|job| job.id == id)?.awaited()
     }

@@ -6,38 +6,37 @@ use crate::form::Draft;
 use crate::state::Key;
 
 const KEY: &str = "cluster_client_token";
-/// The invite made last, which `pages/invite.js` keeps.
+/// The latest invite, which `pages/invite.js` stores.
 const INVITE: &str = "cluster_client_invite";
 const DRAFT: &str = "cluster_client_draft";
 
-/// The key that was kept, if the browser lets us keep any.
+/// Loads the tab's key, or else the one remembered on this device.
 pub(crate) fn load_key() -> Option<Key> {
     let remembered = || device_storage()?.get_item(KEY).ok().flatten();
     load(KEY).or_else(remembered).map(Key)
 }
 
-/// Keeps the key.
+/// Stores the key for this tab.
 pub(crate) fn save_key(key: &Key) {
     keep(KEY, &key.0);
 }
 
-/// Keeps the key for every tab, until somebody signs out.
+/// Stores the key for all tabs, until sign-out.
 pub(crate) fn remember_key(key: &Key) {
     let _ = device_storage().map(|storage| storage.set_item(KEY, &key.0));
 }
 
-/// Forgets the key, because it is not accepted (any more).
+/// Removes the key from both the tab's and the device's storage.
 pub(crate) fn forget_key() {
     remove(KEY);
     let _ = device_storage().map(|storage| storage.remove_item(KEY));
 }
 
-/// The script that was being written.
 pub(crate) fn load_draft() -> Option<Draft> {
     Draft::from_text(&load(DRAFT)?)
 }
 
-/// Keeps it; what every page starts with need not be kept.
+/// Stores the draft, or removes the stored one if it equals the default.
 pub(crate) fn save_draft(form: &Draft) {
     if *form == Draft::default() {
         remove(DRAFT);
@@ -46,7 +45,6 @@ pub(crate) fn save_draft(form: &Draft) {
     }
 }
 
-/// Forgets everything.
 pub(crate) fn forget_all() {
     forget_key();
     [INVITE, DRAFT].into_iter().for_each(remove);
@@ -56,7 +54,7 @@ fn load(name: &str) -> Option<String> {
     storage()?.get_item(name).ok().flatten()
 }
 
-// Storage may be full or blocked; then things last until the page is left.
+// If storage is full or blocked, the value is just lost on reload.
 fn keep(name: &str, value: &str) {
     let _ = storage().map(|storage| storage.set_item(name, value));
 }

@@ -9,7 +9,6 @@ use crate::state::{Event, Key, State};
 use crate::storage;
 use crate::subscription::Subscription;
 
-/// The state, as every view gets it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Store {
     state: RwSignal<State>,
@@ -30,8 +29,8 @@ impl Store {
         self.state.update(|state| state.apply(event));
     }
 
-    /// A part of the state; views that read it change only when it does. A function pointer, so
-    /// that parts of one type share their machine code.
+    /// Creates a memo of part of the state. `part` is a function pointer, so that selectors of one type share their
+    /// machine code.
     pub(crate) fn select<T>(self, part: fn(&State) -> T) -> Memo<T>
     where
         T: PartialEq + Send + Sync + 'static,
@@ -39,7 +38,7 @@ impl Store {
         Memo::new(move |_| self.state.with(part))
     }
 
-    /// As [`Self::select`], of what changes with time, too.
+    /// Like [`Self::select`], for values that also depend on the current time.
     pub(crate) fn select_at<T>(self, part: fn(&State, UnixMillis) -> T) -> Memo<T>
     where
         T: PartialEq + Send + Sync + 'static,
@@ -50,7 +49,7 @@ impl Store {
         })
     }
 
-    /// A part of the state as it is, for who does not want to hear of changes.
+    /// Reads the state without subscribing to it.
     pub(crate) fn peek<T>(self, part: impl FnOnce(&State) -> T) -> T {
         self.state.with_untracked(part)
     }
@@ -59,22 +58,22 @@ impl Store {
         self.peek(|state| state.key().cloned())
     }
 
-    /// It is another second.
+    /// Advances the clock of [`Self::select_at`]. Called once a second.
     pub(crate) fn tick(self) {
         self.now.set(browser::now());
     }
 
-    /// The job that is followed from here on; its forerunner is not any more.
+    /// Replaces the job subscription, which cancels the previous one.
     pub(crate) fn set_subscription(self, subscription: Subscription) {
         self.subscription.set_value(Some(subscription));
     }
 
-    /// Whether a job is followed, or was to its end.
+    /// Whether a job is being followed, or was followed to its end.
     pub(crate) fn is_subscribed(self) -> bool {
         self.subscription.with_value(Option::is_some)
     }
 
-    /// The key is not accepted (any more).
+    /// Discards a key that the server has rejected, and shows the sign-in form with the error.
     pub(crate) fn refuse(self, why: String) {
         storage::forget_key();
         self.reject(why);
@@ -86,7 +85,7 @@ impl Store {
         self.apply(Event::SignInRejected(why));
     }
 
-    /// Another key is being checked; nothing goes on with the current one.
+    /// Cancels the job subscription while a key is being checked.
     pub(crate) fn suspend(self) {
         self.subscription.set_value(None);
         self.apply(Event::Returned);
@@ -98,7 +97,7 @@ impl Store {
         self.apply(Event::SignedOut);
     }
 
-    /// What a call that the user asked for did not give: `None` where the user has to sign in first.
+    /// Returns the message for a failed request. If the key was rejected, shows the sign-in form and returns `None`.
     pub(crate) fn failed(self, error: CallError) -> Option<String> {
         match error {
             CallError::Unauthorized(why) => {

@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use web_sys::{AbortController, AbortSignal};
 
-/// Ends the following of a job when it is dropped.
+/// A guard that stops the tracking of a job when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Subscription(Rc<Control>);
 
 impl Subscription {
-    /// With what the follower holds of it.
+    /// Returns the guard, and the handle for the tracking task.
     pub(crate) fn new() -> (Self, Rc<Control>) {
         let control = Rc::new(Control {
             is_wanted: Cell::new(true),
@@ -27,7 +27,7 @@ impl Drop for Subscription {
     }
 }
 
-/// What ends calls early.
+/// The cancellation state that the guard shares with the tracking task.
 #[derive(Debug)]
 pub(crate) struct Control {
     is_wanted: Cell<bool>,
@@ -35,12 +35,11 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// Whether the job is still followed.
     pub(crate) fn is_wanted(&self) -> bool {
         self.is_wanted.get()
     }
 
-    /// What ends the call that is about to be made.
+    /// Returns the abort signal for the next request.
     pub(crate) fn begin_call(&self) -> Option<AbortSignal> {
         let controller = AbortController::new().ok()?;
         let signal = controller.signal();

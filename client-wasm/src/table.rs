@@ -8,32 +8,30 @@ use shared::api::{ColumnType, DataFormat, DatasetView};
 use crate::format;
 use crate::json;
 
-/// Items that are shown.
 const MAX_ROWS: usize = 5;
-/// Characters of a cell that are shown.
 const MAX_CELL_CHARS: usize = 80;
 
-/// A file that was sent, and the beginning of what is in it.
+/// An uploaded file and its first items.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
-    /// The data set.
+    /// The dataset's id.
     pub id: String,
-    /// What the file is called.
+    /// The file's name.
     pub name: String,
-    /// How much is in it, and how it was read.
+    /// A sentence with the number of items and the detected format.
     pub summary: String,
     /// Name and kind of each column.
     pub columns: Vec<(String, &'static str)>,
     /// The cells of the first items.
     pub rows: Vec<Vec<String>>,
-    /// The first item as JSON; `None` where there is none.
+    /// The first item as JSON; `None` if the dataset is empty.
     pub first: Option<String>,
-    /// What its owner should know.
+    /// The server's notes on how it parsed the file.
     pub notes: Vec<String>,
 }
 
 impl Table {
-    /// That of `view`, which the file called `name` has become.
+    /// Builds the preview of a dataset that was uploaded from the file `name`.
     pub fn of(view: DatasetView, name: &str) -> Self {
         let names: Vec<&str> = match name.ends_with('/') {
             true => vec!["name"],
@@ -115,7 +113,7 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
     columns.iter().map(cell).collect()
 }
 
-/// A text without its quotes, an empty cell as nothing, and all else as it is.
+/// Formats a cell: a string without quotes, null as empty, and anything else as JSON.
 fn shown(value: &RawValue) -> String {
     let text = match value.get() {
         "null" => String::new(),

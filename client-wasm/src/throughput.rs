@@ -4,14 +4,14 @@ use std::collections::VecDeque;
 
 use shared::time::UnixMillis;
 
-/// Progress older than this many milliseconds says little about the speed.
+/// Samples older than this are dropped.
 const WINDOW_MS: u64 = 20_000;
-/// Shards that the window reaches back over at least, however long they take.
+/// The window spans at least this many shards, however long they take.
 const LEAST_SHARDS: u64 = 4;
-/// No figure is given before this much time, in milliseconds, has been watched.
+/// Minimum observation time before there is an estimate.
 const LEAST_WATCHED_MS: u64 = 1_000;
 
-/// Progress as it was seen, oldest first.
+/// A sliding window of progress samples, oldest first.
 #[derive(Debug, Clone, Default)]
 pub struct Throughput {
     seen: VecDeque<Sample>,
@@ -23,19 +23,18 @@ struct Sample {
     completed: u64,
 }
 
-/// What the progress so far promises.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Estimate {
-    /// Shards a second.
+    /// Shards per second.
     pub per_second: f64,
-    /// Milliseconds until all shards are done; `None` while nothing moves.
+    /// Time until all shards are done; `None` if the job has stalled.
     pub left_ms: Option<u64>,
-    /// How much that may be off, as a part of it: from 0 to 1.
+    /// The relative error of `left_ms`, from 0 to 1.
     pub uncertainty: f64,
 }
 
 impl Throughput {
-    /// Takes in how many shards were completed at a moment. Moments do not go back.
+    /// Records the number of completed shards. `at` must not decrease between calls.
     pub fn record(&mut self, at: UnixMillis, completed: u64) {
         // Reported progress falls when a shard starts over.
         if self.seen.front().is_some_and(|it| completed < it.completed) {
@@ -57,8 +56,7 @@ impl Throughput {
         }
     }
 
-    /// The speed as of `now`, and how long the rest of `total` shards takes at it. `None` until
-    /// there is something to tell from.
+    /// Estimates the rate, and the time until `total` shards are done. Returns `None` until there are enough samples.
     pub fn estimate(&self, now: UnixMillis, total: u64) -> Option<Estimate> {
         let (first, last) = (self.seen.front()?, self.seen.back()?);
         let watched_ms = now.since(first.at);
@@ -76,8 +74,8 @@ impl Throughput {
         })
     }
 
-    /// What the number of shards leaves open, and how much the speed has changed between the two halves of what was
-    /// seen. Shards that come one by one at random differ from their mean by the root of their number.
+    /// Returns the larger of the sampling error (1/√n for n shards, as in a Poisson process) and the relative
+    /// difference between the recent half's rate and the whole window's.
     fn uncertainty(&self, now: UnixMillis, per_second: f64) -> f64 {
         let (Some(first), Some(last)) = (self.seen.front(), self.seen.back()) else {
             return 1.0;

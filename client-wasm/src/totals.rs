@@ -2,29 +2,24 @@
 
 use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 
-/// Names and numbers, so far or in the end.
+/// A partial or final aggregate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// What hits and samples say of pi.
+    /// The estimate of pi from the `hits` and `samples` fields.
     pub pi: Option<String>,
-    /// In the order of the result.
     pub rows: Vec<Total>,
 }
 
-/// A number with its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Total {
-    /// What it is.
     pub name: String,
-    /// As it is shown.
     pub value: String,
-    /// All of its digits, where they are more than what is shown.
+    /// The exact decimal value, if `value` is rounded.
     pub exact: Option<String>,
 }
 
 impl Totals {
-    /// Those of `result`; none where it is a list. What they say of pi belongs to a job that
-    /// looks for it.
+    /// Formats the aggregate; a collected list gives no rows. The estimate of pi is included only if `is_about_pi`.
     pub fn of(result: &ReducedResult, is_about_pi: bool) -> Self {
         let rows = match &result.aggregate {
             AggregateView::Rows(_) => Vec::new(),
@@ -48,8 +43,8 @@ impl Totals {
     }
 }
 
-/// Whole numbers with the digits that a number of a browser does not hold; of others the nearest
-/// one is shown, because what was added was rounded already.
+/// Formats one number. An integer is shown with all its digits, even beyond 2^53. A fraction is shown as the nearest
+/// double, because its summands were already rounded.
 fn row(result: &ReducedResult, name: &str, nearest: JsNumber) -> Total {
     let exact = result.aggregate_exact.get(name).cloned();
     let is_whole = |digits: &String| {
@@ -93,17 +88,17 @@ fn or_none(value: String) -> String {
     }
 }
 
-/// A number as a script would print it. The browser knows how, and spares the page 10 kB of tables.
+/// Formats a number as JavaScript does. Leaving that to the browser saves 10 kB of tables.
 #[cfg(target_family = "wasm")]
 fn number(number: JsNumber) -> String {
     let text = js_sys::JSON::stringify(&number.0.into());
     text.map_or_else(|_| String::new(), String::from)
 }
 
-/// A number as a script would print it.
+/// Formats a number as JavaScript does.
 #[cfg(not(target_family = "wasm"))]
 fn number(number: JsNumber) -> String {
-    serde_json::to_string(&number).expect("a number has a text")
+    serde_json::to_string(&number).expect("a number always serializes")
 }
 
 #[cfg(test)]

@@ -5,24 +5,20 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{ReadableStreamDefaultReader, ReadableStreamReadResult, Response};
 
-/// Bytes as they come.
 #[derive(Debug)]
 pub(crate) struct Bytes {
     reader: ReadableStreamDefaultReader,
 }
 
 impl Bytes {
-    /// Those of `response`; `None` where it has none, or they were read already.
+    /// Returns `None` if the response has no body, or another reader has locked it.
     pub(super) fn of(response: &Response) -> Option<Self> {
         let stream = response.body().filter(|stream| !stream.locked())?;
         let reader = stream.get_reader().dyn_into().ok()?;
         Some(Self { reader })
     }
 
-    /// The next of them; `None` at the end.
-    ///
-    /// # Errors
-    /// The connection broke, or the call was ended.
+    /// Reads the next chunk; `None` at the end. Fails if the connection breaks or the request is aborted.
     pub(crate) async fn next(&self) -> Result<Option<Vec<u8>>, JsValue> {
         let read = JsFuture::from(self.reader.read()).await?;
         let read: ReadableStreamReadResult = read.unchecked_into();
@@ -33,9 +29,8 @@ impl Bytes {
         Ok(Some(chunk.to_vec()))
     }
 
-    /// Wants no more.
     pub(crate) fn cancel(&self) {
-        // Whether the browser could tell the server makes no difference here.
+        // A failed cancellation is harmless: nothing reads the body any more.
         let _ = self.reader.cancel();
     }
 }

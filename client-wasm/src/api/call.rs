@@ -8,29 +8,22 @@ use web_sys::{AbortSignal, Request, RequestInit, Response};
 
 use crate::state::Key;
 
-/// What to tell whose key is wrong.
+/// The message for a 401 response without a hint.
 const NOT_ACCEPTED: &str = "This key is not accepted.";
 
-/// Why a call gave nothing.
 #[derive(Debug)]
 pub(crate) enum CallError {
-    /// The key is not accepted (any more).
+    /// The key is wrong or revoked.
     Unauthorized(String),
-    /// The server refuses.
-    Rejected {
-        /// HTTP status.
-        status: u16,
-        /// Why.
-        text: String,
-    },
-    /// No answer, or one that broke off.
+    /// Any error status other than 401.
+    Rejected { status: u16, text: String },
+    /// There was no response, or it broke off.
     Unreachable,
-    /// An answer of another shape.
+    /// The response has an unexpected shape.
     InvalidResponse,
 }
 
 impl CallError {
-    /// What to tell the user.
     pub(crate) fn message(self) -> String {
         match self {
             Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
@@ -42,7 +35,7 @@ impl CallError {
     }
 }
 
-/// Who calls, and what can end the call early.
+/// The API key of a request, and the signal that aborts it.
 #[derive(Debug)]
 pub(crate) struct Caller<'a> {
     pub(crate) key: &'a Key,
@@ -59,11 +52,10 @@ pub(super) fn parse_response<T: DeserializeOwned>(reply: &str) -> Result<T, Call
     serde_json::from_str(reply).map_err(|_| CallError::InvalidResponse)
 }
 
-/// What a request has beside its address.
 #[derive(Debug)]
 pub(super) struct Body {
     pub(super) value: JsValue,
-    /// `None` where the browser knows it.
+    /// The `Content-Type`; `None` leaves it to the browser.
     pub(super) kind: Option<&'static str>,
 }
 
@@ -76,7 +68,6 @@ impl Body {
     }
 }
 
-/// The text of an answer.
 pub(super) async fn fetch_text(
     caller: Caller<'_>,
     path: &str,
@@ -86,14 +77,14 @@ pub(super) async fn fetch_text(
     text_of(&reply).await.ok_or(CallError::Unreachable)
 }
 
-/// The answer to GET `path`, or to POST `body` to it, if the server does what was asked.
+/// Sends a GET request, or a POST request if there is a `body`. Any status other than 2xx is an error.
 pub(super) async fn send(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
 ) -> Result<Response, CallError> {
     let request = request(caller, path, body).map_err(|_| {
-        // The browser refuses characters that no header can have.
+        // The browser rejects a key with characters that are invalid in a header.
         CallError::Unauthorized("This is not a valid API key.".to_owned())
     })?;
     let window = web_sys::window().ok_or(CallError::Unreachable)?;
@@ -107,11 +98,10 @@ pub(super) async fn send(
     }
 }
 
-/// The part of a refusal ([`shared::api::Problem`]) that is shown.
+/// The fields of [`shared::api::Problem`] that are shown.
 #[derive(Deserialize)]
 struct ErrorBody {
     error: String,
-    /// What a person can do about it.
     hint: Option<String>,
 }
 
@@ -136,7 +126,7 @@ fn request(caller: Caller<'_>, path: &str, body: Option<Body>) -> Result<Request
     }
     let request = Request::new_with_str_and_init(path, &init)?;
     let headers = request.headers();
-    // Where a proxy in front wants a login, the browser shows that as `Authorization`.
+    // `Authorization` is left to a reverse proxy that requires a login.
     headers.set("x-client-token", &caller.key.0)?;
     if let Some(kind) = body.and_then(|body| body.kind) {
         headers.set("content-type", kind)?;

@@ -9,12 +9,12 @@ use crate::backoff::Backoff;
 use crate::browser;
 use crate::state::Key;
 
-/// A longer file is sent in pieces of so many bytes, so that a connection that breaks off costs one of them.
+/// Larger files are uploaded in chunks of this size, so that a broken connection loses only one chunk.
 const CHUNK_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
-/// How often a piece is sent before the page gives up.
+/// Maximum number of upload attempts per chunk.
 const TRIES: usize = 6;
 
-/// Makes a data set of `file`. `progress` hears how much of it is there, in per cent.
+/// Uploads `file` as a dataset. Calls `progress` with the percentage uploaded.
 pub(crate) async fn upload_file(
     key: &Key,
     file: &File,
@@ -29,7 +29,7 @@ pub(crate) async fn upload_file(
         while from < size {
             let to = (from + CHUNK_BYTES).min(size);
             let piece = file.slice_with_f64_and_f64(from, to);
-            // The browser cannot read a file any more that has changed.
+            // The browser cannot read a file that has changed since it was chosen.
             let piece = piece.map_err(|_| CallError::Unreachable)?;
             files.push(upload_chunk(key, &piece).await?);
             from = to;
@@ -37,7 +37,7 @@ pub(crate) async fn upload_file(
         }
         let text = serde_json::to_string(&FilePieces { files });
         Body {
-            value: text.expect("texts can be written").into(),
+            value: text.expect("strings always serialize").into(),
             kind: Some(PIECES_CONTENT_TYPE),
         }
     };
@@ -45,7 +45,7 @@ pub(crate) async fn upload_file(
     parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }
 
-/// Its hash, once the server has it.
+/// Stores a blob on the server, retrying on network errors. Returns its hash.
 pub(crate) async fn upload_chunk(key: &Key, piece: &Blob) -> Result<String, CallError> {
     let mut backoff = Backoff::default();
     let mut tries = 1;
@@ -70,14 +70,14 @@ fn bytes(blob: &Blob) -> Body {
     }
 }
 
-/// How a data set was understood.
+/// Fetches the format, columns and sample of a dataset.
 pub(crate) async fn dataset(key: &Key, id: &str) -> Result<DatasetView, CallError> {
     parse_response(&fetch_text(key.into(), &format!("api/datasets/{id}"), None).await?)
 }
 
-/// The format that a file's name stands for.
+/// Guesses the dataset format from a file name.
 fn format_of(name: &str) -> &'static str {
-    // The list of a directory's files.
+    // A directory is uploaded as a list of its files.
     if name.ends_with('/') {
         return "ndjson";
     }
@@ -90,7 +90,7 @@ fn format_of(name: &str) -> &'static str {
     }
 }
 
-/// The results of a job over items, in `format`.
+/// Requests the per-item or per-shard results of a job in `format`.
 pub(crate) async fn results(key: &Key, id: JobId, format: &str) -> Result<Response, CallError> {
     let path = format!("api/jobs/{id}/results?format={format}");
     send(key.into(), &path, None).await

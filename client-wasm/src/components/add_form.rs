@@ -11,7 +11,6 @@ use crate::form::Field;
 use crate::inputs::Inputs;
 use crate::store::Store;
 
-/// Asks for two numbers and submits them.
 #[component]
 pub(crate) fn AddForm() -> impl IntoView {
     let store = expect_context::<Store>();

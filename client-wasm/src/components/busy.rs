@@ -6,7 +6,7 @@ use leptos::prelude::*;
 
 use crate::components::field::truth;
 
-/// A button that says that it is busy. Whoever acts on it passes over presses meanwhile.
+/// Renders a button that is `aria-disabled` while busy. The caller must ignore presses during that time.
 pub(crate) fn busy_button(
     id: &'static str,
     label: &'static str,

@@ -6,7 +6,7 @@ use crate::components::field::{Fields, Text};
 use crate::form::Field;
 use crate::lazy::spawn_lazy;
 
-/// The field, read as the language that `language` names.
+/// Renders the field, with syntax highlighting for `language`.
 pub(crate) fn code_field(
     fields: Fields,
     field: Field,

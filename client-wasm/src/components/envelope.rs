@@ -8,21 +8,19 @@ use crate::json;
 use crate::state::Collected;
 use crate::status_text;
 
-/// Characters of a value that are shown.
 const MAX_VALUE_CHARS: usize = 64 * 1024;
-/// Characters of a value that stand in a row.
+/// Characters of a value that are shown in a collapsed row.
 const PREVIEW_CHARS: usize = 80;
 
-/// What a run is to its job.
+/// Where a run is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Position {
-    /// All there is.
+    /// As the job's only result.
     Job,
-    /// One of many.
+    /// As a row of collected results, or as a trial run.
     Row,
 }
 
-/// One run.
 pub(crate) fn run_view(run: &RunEnvelope, position: Position) -> AnyView {
     let facts = status_text::run_facts(run);
     let notes: Vec<AnyView> = run.notes.iter().map(|note| hint(note.clone())).collect();
@@ -92,7 +90,7 @@ fn hint(text: String) -> AnyView {
     view! { <p class="hint" prop:textContent=text></p> }.into_any()
 }
 
-/// The first results of a job that collects.
+/// Renders the first results of a job with the `collect` reducer.
 pub(crate) fn collected_view(collected: &Collected) -> AnyView {
     let known = collected.rows.len() as u64;
     let all = format::counted(collected.total, "result");
@@ -121,7 +119,7 @@ fn row((at, run): (usize, &RunEnvelope)) -> AnyView {
     };
     let class = if run.ok { "mono" } else { "mono error" };
     let run = run.clone();
-    // What nobody looks at is not laid out.
+    // A row's content is rendered only once the row is opened.
     let opened = RwSignal::new(false);
     let inside = move || opened.get().then(|| run_view(&run, Position::Row));
     view! {

@@ -7,30 +7,30 @@ use leptos::prelude::*;
 use crate::form::{Field, FieldError};
 use crate::inputs::Inputs;
 
-/// A text that changes; `None` takes the element's text or attribute away.
+/// A reactive string; `None` removes the element's text or attribute.
 pub(crate) type Text = Memo<Option<String>>;
 
-/// A text that changes when what `now` reads does.
+/// Creates a [`Text`] that is recomputed when a signal that `now` reads changes.
 pub(crate) fn text(now: impl Fn() -> Option<String> + Send + Sync + 'static) -> Text {
     text_of(Box::new(now))
 }
 
-/// One memo for all of them.
+/// Takes a boxed closure, so that `Memo` is instantiated only once.
 fn text_of(now: Box<dyn Fn() -> Option<String> + Send + Sync>) -> Text {
     Memo::new(move |_| now())
 }
 
-/// An attribute that is there or not.
+/// Creates a reactive boolean attribute, such as `hidden`.
 pub(crate) fn flag(is_there: impl Fn() -> bool + Send + Sync + 'static) -> Text {
     text(move || is_there().then(String::new))
 }
 
-/// An `aria-…` attribute that is `true` or `false`.
+/// Creates a reactive `aria-…` attribute with the value `true` or `false`.
 pub(crate) fn truth(is_true: impl Fn() -> bool + Send + Sync + 'static) -> Text {
     text(move || Some(is_true().to_string()))
 }
 
-/// What is wrong with a form: a field of it, or what the server said.
+/// The current error of a form: a message, and the field that it concerns, if any.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct FormErrors(RwSignal<Option<(Option<Field>, String)>>);
 
@@ -43,17 +43,17 @@ impl FormErrors {
         self.0.try_set(Some((Some(error.field), error.text)));
     }
 
-    /// A form that is gone has nobody to tell.
+    /// Sets or clears an error that concerns no field. Does nothing if the form is no longer shown.
     pub(crate) fn refused(self, why: Option<String>) {
         self.0.try_set(why.map(|why| (None, why)));
     }
 
-    /// What to tell where the form is sent.
+    /// Returns the error that concerns no field.
     pub(crate) fn text(self) -> Text {
         self.text_at(None)
     }
 
-    /// What to tell beside `field`, or of no field in particular.
+    /// Returns the error of `field`, or with `None` the error that concerns no field.
     fn text_at(self, field: Option<Field>) -> Text {
         text(move || {
             self.0.with(|wrong| {
@@ -63,7 +63,7 @@ impl FormErrors {
         })
     }
 
-    /// Somebody corrects `field`.
+    /// Clears the error if it concerns `field`, which the user is editing.
     fn corrected(self, field: Field) {
         let at = self.0.with_untracked(|wrong| wrong.as_ref()?.0);
         if at == Some(field) {
@@ -72,17 +72,16 @@ impl FormErrors {
     }
 }
 
-/// The fields of one form.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields {
     pub(crate) typed: Inputs,
     pub(crate) wrong: FormErrors,
-    /// Id of what tells what is wrong.
+    /// The id of the element that shows the error.
     pub(crate) answer: &'static str,
 }
 
 impl Fields {
-    /// One line of text.
+    /// Renders a single-line text input.
     pub(crate) fn line(self, field: Field, label: &'static str, hint: &'static str) -> AnyView {
         let input = view! {
             <input
@@ -101,7 +100,7 @@ impl Fields {
         self.labelled(field, label, hint, input.into_any())
     }
 
-    /// Several lines of text.
+    /// Renders a text area.
     pub(crate) fn area(self, field: Field, label: &'static str, rows: &'static str) -> AnyView {
         let input = view! {
             <textarea
@@ -119,7 +118,7 @@ impl Fields {
         self.labelled(field, label, "", input.into_any())
     }
 
-    /// One of several values, each with its words.
+    /// Renders a `<select>` from pairs of value and label.
     pub(crate) fn choice(
         self,
         field: Field,
@@ -127,7 +126,7 @@ impl Fields {
         values: &'static [(&'static str, &'static str)],
     ) -> AnyView {
         let typed = self.typed.field(field);
-        // The element takes its value before it has any options; what was chosen earlier is marked.
+        // The value is bound before the options exist, so the current option is marked as `selected`.
         let earlier = typed.get_untracked();
         let options: Vec<AnyView> = values
             .iter()
@@ -143,7 +142,7 @@ impl Fields {
         self.labelled(field, label, "", input.into_any())
     }
 
-    /// Whether a JavaScript program uses WebGPU.
+    /// Renders the choice of whether a JavaScript program needs WebGPU.
     pub(crate) fn gpu(self, field: Field) -> AnyView {
         self.choice(field, "Needs a GPU", &[("", "no"), ("yes", "yes")])
     }
@@ -176,12 +175,12 @@ impl Fields {
         truth(move || wrong.with(Option::is_some))
     }
 
-    /// Ids of what describes the field: what is wrong, and its hint where it has one.
+    /// Returns the ids for `aria-describedby`: the error and the hint.
     fn description(self, field: Field) -> String {
         format!("{} {}", self.answer, hint_id(field))
     }
 
-    /// Below the button, which so never moves: what is wrong with no field in particular.
+    /// Renders the error that concerns no field. It goes below the submit button, so that the button never moves.
     pub(crate) fn answer(self) -> AnyView {
         let wrong = self.wrong;
         let is_at_field = flag(move || wrong.0.with(|wrong| matches!(wrong, Some((Some(_), _)))));
@@ -197,7 +196,6 @@ fn hint_id(field: Field) -> String {
     format!("{}-hint", field.id())
 }
 
-/// Where a form says what is wrong.
 pub(crate) fn answer(id: &'static str, text: Text) -> AnyView {
     view! { <p class="error answer" id=id role="alert" prop:textContent=text></p> }.into_any()
 }

@@ -23,10 +23,9 @@ use crate::local_run::run_item;
 use crate::store::Store;
 use crate::table::Table;
 
-/// Id of the field for the file.
+/// The id of the file input.
 const FILE: &str = "file";
 
-/// Asks for a file and a script, and submits them.
 #[component]
 pub(crate) fn FileForm() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -84,7 +83,7 @@ pub(crate) fn FileForm() -> impl IntoView {
     }
 }
 
-/// Sends `file`, unless another one is chosen meanwhile.
+/// Uploads `file` as a dataset. The result is dropped if the user has chosen another input meanwhile.
 async fn send(store: Store, fields: Fields, file: File) {
     let told = fields.typed.told;
     let Some(key) = store.key() else { return };
@@ -114,7 +113,7 @@ async fn send(store: Store, fields: Fields, file: File) {
     }
 }
 
-/// What is in the file, and what to do with it.
+/// Renders the dataset's preview and the fields for the program.
 fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) -> AnyView {
     let notes: Vec<AnyView> = table.notes.iter().map(|note| hint(note.clone())).collect();
     let run = RwSignal::new(None::<Arc<RunEnvelope>>);

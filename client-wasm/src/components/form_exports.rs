@@ -12,13 +12,13 @@ thread_local! {
     static SHOWN: Cell<Option<Fields>> = const { Cell::new(None) };
 }
 
-/// The form is shown, for as long as the view that calls this.
+/// Registers the form for the exports below, until the calling view is unmounted.
 pub(crate) fn open(fields: Fields) {
     SHOWN.set(Some(fields));
     on_cleanup(|| SHOWN.set(None));
 }
 
-/// Puts a body of `POST /api/jobs/run` into the form that asks for it.
+/// Fills the form from a body of `POST /api/jobs/run`.
 #[wasm_bindgen]
 pub fn load_request(request: &str) {
     if let Some(fields) = SHOWN.get() {
@@ -35,8 +35,8 @@ pub fn clear_input() {
     }
 }
 
-/// What the form asks for, as such a body. Nothing where a field is wrong, which is then told beside it, unless
-/// `is_quiet`.
+/// Returns the form's contents as a body of `POST /api/jobs/run`. If a field is invalid, returns `None` and, unless
+/// `is_quiet`, shows the error.
 #[wasm_bindgen]
 pub fn current_request(is_quiet: bool) -> Option<String> {
     let fields = SHOWN.get()?;
@@ -52,7 +52,7 @@ pub fn current_request(is_quiet: bool) -> Option<String> {
     }
 }
 
-/// Tells beside the args where they are no JSON.
+/// Shows an error at the args field if it is not valid JSON.
 #[wasm_bindgen]
 pub fn check_args() {
     if let Some(fields) = SHOWN.get()
@@ -62,7 +62,7 @@ pub fn check_args() {
     }
 }
 
-/// Tells beside the program what is wrong with it; the editor marks the place that `text` names.
+/// Shows an error at the code field. The editor marks the position that `text` names.
 #[wasm_bindgen]
 pub fn show_code_error(text: String) {
     if let Some(fields) = SHOWN.get() {

@@ -21,18 +21,16 @@ const STOP_FOR_GOOD: &str = "Really stop?";
 const NOT_COPIED: &str = "It could not be copied. Reload the page.";
 const UNSAVED: &str = "The browser could not save the file.";
 
-/// What a button does.
 #[derive(Debug, Clone, Copy)]
 enum Action {
     Job(JobAction),
     Save,
-    /// Into the clipboard.
+    /// Copy the result to the clipboard.
     Copy,
-    /// What came of each item or shard, in this format.
+    /// Download the per-item or per-shard results in this format.
     SaveResults(&'static str),
 }
 
-/// The buttons of the job.
 #[component]
 pub(crate) fn JobActions() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -127,7 +125,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     }
 }
 
-/// Whether there is nothing to do it to.
+/// Returns the `hidden` attribute of the action's button: set while the action does not apply.
 fn nothing_to(store: Store, action: Action) -> Text {
     let can: fn(&State) -> Option<String> = match action {
         Action::Job(JobAction::Pause) => |state| can(state, JobAction::Pause),
@@ -139,7 +137,7 @@ fn nothing_to(store: Store, action: Action) -> Text {
             let job = state.job.as_ref()?;
             (job.has_file() || job.has_results()).then(String::new)
         },
-        // What shards have returned is in the job's own file, too.
+        // Collected results need no JSON button: the job's own JSON download has them.
         Action::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),
         Action::SaveResults(_) => |state| {
             let job = state.job.as_ref()?;
@@ -156,7 +154,7 @@ fn can(state: &State, order: JobAction) -> Option<String> {
     orders.contains(&order).then(String::new)
 }
 
-/// Does it; what to tell where it failed.
+/// Performs the action. Returns the error message, if there is one to show.
 async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
     let failed = match action {
         Action::Job(order) => {
@@ -192,7 +190,7 @@ async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<Strin
         }
     };
     let error = failed?;
-    // An order that comes too late harms nobody: how the job ended is on its way.
+    // The job has ended meanwhile, which the next update shows.
     if matches!(error, CallError::Rejected { status: 400, .. }) {
         return None;
     }

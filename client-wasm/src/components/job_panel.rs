@@ -15,7 +15,6 @@ use crate::status_text;
 use crate::store::Store;
 use crate::totals::Totals;
 
-/// Progress and result of the job that is shown.
 #[component]
 pub(crate) fn JobPanel() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -70,7 +69,7 @@ fn ActiveJob() -> impl IntoView {
     let partial_title =
         store.select(|state| Some(status_text::partial_title(state.job.as_ref()?).to_owned()));
     let has_partial = flag(move || partial.with(Option::is_some));
-    // Only a job that keeps what its shards return can have a picture of tiles.
+    // A picture of tiles needs the results of the individual shards.
     let pictured = store.select(|state| {
         let job = state.job.as_ref().filter(|job| job.keeps_results())?;
         Some(job.id.to_string())
@@ -82,7 +81,7 @@ fn ActiveJob() -> impl IntoView {
             .filter(|job| job.keeps_items() || job.has_single_output())?;
         Some(job.id.to_string())
     });
-    // The result of a single run has its console output.
+    // A single run's result already includes its console output.
     let printing = store.select(|state| {
         let job = state.job.as_ref().filter(|job| job.is_script())?;
         let has_console = matches!(job.outcome.as_deref(), Some(Outcome::Run(_)));
@@ -115,7 +114,7 @@ fn ActiveJob() -> impl IntoView {
     }
 }
 
-/// What the shards amount to without a result; it stays until that has come.
+/// Returns the partial aggregate, which is shown until the final result has arrived.
 fn partial(state: &State) -> Option<Totals> {
     let job = state.job.as_ref().filter(|job| job.outcome.is_none())?;
     let partial = job.state.as_ref()?.partial.as_ref()?;
@@ -123,7 +122,7 @@ fn partial(state: &State) -> Option<Totals> {
 }
 
 fn figures(state: &State, now: UnixMillis) -> Option<JobStats> {
-    // Of one that nobody knows there is nothing to tell.
+    // A job that could not be loaded has no statistics.
     let is_known = |job: &&FollowedJob| job.state.is_some() || job.lost.is_none();
     Some(JobStats::of(state.job.as_ref().filter(is_known)?, now))
 }
@@ -133,7 +132,7 @@ fn Progress() -> impl IntoView {
     let store = expect_context::<Store>();
     let figures = store.select_at(figures);
     let is_whole = flag(move || counts(figures).is_none());
-    // A page that came later has not seen how long it took.
+    // The duration is unknown if the page was opened after the job had ended.
     let is_unseen = flag(move || figures.with(|it| it.as_ref().is_none_or(JobStats::is_unseen)));
     let has_no_speed = flag(move || counts(figures).is_none() || is_unseen.with(Option::is_some));
     let figure = move |part: fn(&JobStats) -> String| {

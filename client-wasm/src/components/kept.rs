@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use crate::components::field::{Fields, flag, text};
 use crate::form::Field;
 
-/// Says what that is; nothing where there is nothing.
+/// Renders the notice, which is hidden if no files or packages were copied.
 pub(crate) fn kept(fields: Fields) -> AnyView {
     let typed = fields.typed;
     let told = text(move || Some(typed.draft().kept()));

@@ -39,7 +39,7 @@ impl Submission {
         }
     }
 
-    /// The one after it; the first after the last.
+    /// Returns the next tab, wrapping around.
     const fn next(self) -> Self {
         match self {
             Self::Script => Self::Items,
@@ -49,7 +49,6 @@ impl Submission {
     }
 }
 
-/// Asks for a job and submits it.
 #[component]
 pub(crate) fn NewJob() -> impl IntoView {
     let kind = expect_context::<Inputs>().kind;

@@ -10,7 +10,7 @@ use crate::state::{FollowedJob, Outcome};
 use crate::store::Store;
 use crate::totals::{Total, Totals};
 
-/// An outcome does not change, so one is another only if it lies elsewhere.
+/// Compares outcomes by pointer, which suffices because they are immutable.
 #[derive(Clone)]
 struct Same(Arc<Outcome>);
 
@@ -20,7 +20,6 @@ impl PartialEq for Same {
     }
 }
 
-/// The result of a job that is done.
 #[component]
 pub(crate) fn OutcomeView() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -54,12 +53,12 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
             .into_any()
         }
         Outcome::Collected(collected) => collected_view(collected),
-        // They are shown as they come, by a part.
+        // The `results` part (JavaScript) shows these as they arrive.
         Outcome::Items => ().into_any(),
     }
 }
 
-/// What the shards amount to, so far or in the end.
+/// Renders a partial or final aggregate.
 pub(crate) fn totals_view(totals: Memo<Option<Totals>>) -> AnyView {
     let pi = text(move || totals.with(|totals| totals.as_ref()?.pi.clone()));
     let rows = move || {

@@ -8,7 +8,7 @@ use web_sys::{AbortController, HtmlElement};
 use crate::browser;
 use crate::store::Store;
 
-/// What a script has drawn. It goes with the part, whose element may become that of the next one.
+/// A mounted JavaScript view. Dropping it aborts the view and empties its element, which the next part may reuse.
 struct Shown {
     root: HtmlElement,
     ends: AbortController,
@@ -21,7 +21,7 @@ impl Drop for Shown {
     }
 }
 
-/// The part `name`, which is about a job or whatever else `about` says.
+/// Mounts the JavaScript view `name`. `about` is its argument, usually a job id.
 pub(crate) fn part(name: &'static str, about: String) -> AnyView {
     let store = expect_context::<Store>();
     let id = format!("part-{name}");

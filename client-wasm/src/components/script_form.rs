@@ -18,7 +18,6 @@ use crate::inputs::Inputs;
 use crate::storage;
 use crate::store::Store;
 
-/// Asks for a script and submits it.
 #[component]
 pub(crate) fn ScriptFormView() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -40,7 +39,7 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
         if event.key() != "Enter" || !(is_meant || browser::is_in_line(&event)) {
             return;
         }
-        // A script that is half written is not sent by a key that ends a line everywhere else.
+        // Plain Enter in an input must not submit a half-written program; Ctrl+Enter or Cmd+Enter does.
         event.prevent_default();
         if is_meant {
             send();
@@ -100,7 +99,7 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
     }
 }
 
-/// What a program is, in a line.
+/// Returns the hint below the editor, on how to write a program in `language`.
 fn hint(language: Language) -> &'static str {
     match language {
         Language::Javascript => {
@@ -117,7 +116,7 @@ fn hint(language: Language) -> &'static str {
     }
 }
 
-/// What the chosen reducer reads; its place stays where it reads nothing.
+/// Renders the inputs for the parameters of the chosen reducer.
 fn reducer_field(fields: Fields) -> AnyView {
     match fields.typed.field(Field::Reducer).get().as_str() {
         "collect" | "count" => ().into_any(),
@@ -134,7 +133,7 @@ fn reducer_field(fields: Fields) -> AnyView {
     }
 }
 
-/// What few jobs need. It is open where something of it was chosen.
+/// Renders the "More settings" section, which starts open if one of them is set.
 fn more(fields: Fields) -> AnyView {
     let typed = fields.typed;
     let is_single = flag(move || !typed.draft().is_sharded());

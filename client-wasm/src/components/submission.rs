@@ -13,7 +13,7 @@ use crate::local_run::{compile_error, with_known, with_packages};
 use crate::session;
 use crate::store::Store;
 
-/// Submits what was typed, unless a field is wrong or a request is on its way.
+/// Submits the form, unless a field is invalid or a submission is in progress.
 pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: RwSignal<bool>) {
     let wrong = fields.wrong;
     let (path, body) = match request(what, fields.typed) {
@@ -33,7 +33,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         Submission::Items => Some(typed.item_language()),
         Submission::Add => None,
     };
-    // This device can tell what is wrong with JavaScript without running it.
+    // JavaScript is checked for syntax errors in this tab first.
     let code = match what {
         Submission::Script if typed.language() == Language::Javascript => Some(Field::Code),
         Submission::Items if typed.item_language() == Language::Javascript => Some(Field::ItemCode),
@@ -64,21 +64,21 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
     });
 }
 
-/// Where it is asked for, and how.
+/// Returns the route and the JSON body of the submission.
 fn request(what: Submission, typed: Inputs) -> Result<(&'static str, String), FieldError> {
     match what {
         Submission::Script => typed.peek().submission(),
         Submission::Items => Ok((PROGRAMS, over_items(typed)?)),
         Submission::Add => {
             let addition = serde_json::to_string(&typed.peek().addition()?);
-            Ok(("api/jobs", addition.expect("numbers can be written")))
+            Ok(("api/jobs", addition.expect("numbers always serialize")))
         }
     }
 }
 
-/// The request for a run over the items of the chosen file.
+/// Returns the JSON body of a job over the chosen dataset.
 pub(crate) fn over_items(typed: Inputs) -> Result<String, FieldError> {
     let table = typed.table.get_untracked();
-    let table = table.expect("the form is there once there is a table");
+    let table = table.expect("the form is shown only with a table");
     typed.peek().over_items(&table.id, &table.name)
 }

@@ -9,15 +9,12 @@ use super::field::{Field, FieldError};
 pub(super) const COMMAND_FIELDS: [&str; 5] = ["argv", "stdin", "env", "okExit", "collect"];
 
 impl Draft {
-    /// Whether the program for items is a command, and not one that reads and prints JSON.
+    /// Whether the per-item program is a WASI command, as opposed to a program that reads and prints JSON.
     pub fn is_command(&self) -> bool {
         self[Field::ItemLanguage] == "wasm" && self[Field::Stdin] != "json"
     }
 
-    /// The request fields as JSON, without braces.
-    ///
-    /// # Errors
-    /// The first field that is wrong.
+    /// Returns the command's request fields as JSON without braces, or the first invalid field.
     pub fn command(&self) -> Result<String, FieldError> {
         let mut fields = Map::new();
         let mut set = |name: &str, value: Value| fields.insert(name.to_owned(), value);

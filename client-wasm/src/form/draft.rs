@@ -4,17 +4,17 @@ use std::ops::{Index, IndexMut};
 
 use super::field::{EXAMPLE, Field};
 
-/// Every field of a job's forms as it was typed.
+/// The raw text of every field of the job forms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Draft([String; Field::ALL.len()]);
 
-/// Ends each field of a draft that is kept as text: a character that no key types.
+/// Terminates each field of a serialized draft. It cannot be typed on a keyboard.
 const SEPARATOR: char = '\u{1f}';
 
-/// How many fields a draft had that an earlier page has kept, or has now.
+/// Field counts of the drafts that earlier versions and this one have stored.
 const FIELDS_KEPT: [usize; 7] = [8, 16, 20, 24, 27, 33, Field::ALL.len()];
 
-/// Whether a script of so many bytes is the one that the form starts with.
+/// Guesses from its length whether a program is the form's default example.
 pub const fn is_example(code_bytes: usize) -> bool {
     code_bytes == EXAMPLE.len()
 }
@@ -40,18 +40,18 @@ impl IndexMut<Field> for Draft {
 }
 
 impl Draft {
-    /// What `typed` says of each field.
+    /// Creates a draft by calling `typed` for each field.
     pub fn of(typed: impl FnMut(Field) -> String) -> Self {
         Self(Field::ALL.map(typed))
     }
 
-    /// Whether anything was chosen that few jobs need.
+    /// Whether any of the [`Field::RARE`] settings is set.
     pub fn is_special(&self) -> bool {
         let is_chosen = |&field: &Field| !self[field].is_empty();
         Field::RARE.iter().any(is_chosen)
     }
 
-    /// As text, which [`Self::from_text`] reads.
+    /// Serializes the draft for [`Self::from_text`].
     pub fn to_text(&self) -> String {
         let mut text = String::new();
         for field in &self.0 {
@@ -61,7 +61,7 @@ impl Draft {
         text
     }
 
-    /// From text; `None` for text of another shape.
+    /// Parses a stored draft. Returns `None` if no version has had that number of fields.
     pub fn from_text(text: &str) -> Option<Self> {
         let count = text.split_terminator(SEPARATOR).count();
         if !FIELDS_KEPT.contains(&count) {

@@ -1,63 +1,59 @@
 //! The fields of the job forms, and their validation errors.
 
-/// A field that is filled in or chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Field {
-    /// JavaScript.
+    /// The program's source code.
     Code,
     /// JSON; empty for none.
     Args,
     /// Milliseconds; empty or 0 for no limit.
     TimeoutMs,
-    /// The size of the work; empty, together with the next, for a single run.
+    /// Empty, together with `UnitsPerShard`, for a single run.
     TotalUnits,
-    /// The size of a shard.
     UnitsPerShard,
     /// The name of a reducer.
     Reducer,
-    /// What is added up, separated by commas.
+    /// Comma-separated result fields for the `sum` and `mean` reducers.
     SumFields,
-    /// What is compared.
+    /// The result field for the `min`, `max` and `histogram` reducers.
     ExtremeField,
-    /// Empty for that of most jobs.
+    /// Empty for the default priority.
     Priority,
-    /// Empty for the generator that follows from the seed, or `system`.
+    /// Empty for the seeded generator, or `system`.
     Random,
-    /// Empty for one that the server draws.
+    /// Empty for a random seed.
     Seed,
-    /// Empty for folding its last result, or `skip` or `fail`.
+    /// Empty to fold a failed shard's last result into the aggregate, or `skip` or `fail`.
     OnShardError,
-    /// Empty where stragglers get a second device, or `no`.
+    /// Empty to run stragglers on a second device too, or `no`.
     Speculation,
-    /// Empty for waiting until there are devices, or `yes`.
+    /// `yes` to run as a single job if there are too few devices; empty to wait for more.
     AllowDowngrade,
-    /// The first operand of `add`.
     FirstOperand,
-    /// The second.
     SecondOperand,
-    /// Where the bins of a histogram begin.
+    /// The lower bound of a histogram.
     From,
-    /// Where they end.
+    /// The upper bound of a histogram.
     To,
-    /// How many they are.
+    /// The number of bins of a histogram.
     Bins,
-    /// What runs for each item of a file.
+    /// The source code that runs for each item.
     ItemCode,
-    /// What the program is written in: `javascript`, `python` or `wasm`.
+    /// `javascript`, `python` or `wasm`.
     Language,
-    /// The hash of a stored, compiled program, the name of its file before it.
+    /// The hash of a stored WebAssembly program, optionally preceded by its file name and a space.
     Program,
-    /// What the job is called.
+    /// The job's name.
     Name,
-    /// Empty for none, or the name of a rule by which devices confirm results.
+    /// Empty for unchecked results, or `quorum` or `adaptive`.
     Redundancy,
-    /// What that for items is written in, as [`Self::Language`].
+    /// As [`Self::Language`], for the per-item program.
     ItemLanguage,
-    /// JSON that it gets beside each item; empty for none.
+    /// JSON arguments that are passed with every item; empty for none.
     ItemArgs,
-    /// Members of the request of an earlier job that no other field shows, as they stood in it.
+    /// Request fields of a cloned job that have no form field, as JSON without braces.
     Kept,
-    /// As [`Self::Program`], for items.
+    /// As [`Self::Program`], for the per-item program.
     ItemProgram,
     /// The arguments of a WASI command, quoted as in a shell.
     Argv,
@@ -71,14 +67,14 @@ pub enum Field {
     Collect,
     /// Empty, or `yes` for a program that uses WebGPU.
     Gpu,
-    /// The same for items.
+    /// As [`Self::Gpu`], for the per-item program.
     ItemGpu,
 }
 
 /// The script that the form starts with.
 pub(super) const EXAMPLE: &str = include_str!("../../../examples/pi-sharded.js");
 
-/// What the form for a file starts with, by its language.
+/// The default per-item program of each language.
 const ITEM_EXAMPLES: [(&str, &str); 2] = [
     (
         "javascript",
@@ -97,8 +93,8 @@ def run(item):
     ),
 ];
 
-/// What somebody begins with who wants to write in `language` what runs for each item; `None` where `code` is that, or
-/// their own.
+/// Returns the example that should replace `code` after a switch to `language`. Returns `None` if `code` is already
+/// that example, or the user's own.
 pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
     let is_untouched = code.trim().is_empty() || ITEM_EXAMPLES.iter().any(|(_, it)| *it == code);
     let (_, example) = ITEM_EXAMPLES.iter().find(|(name, _)| *name == language)?;
@@ -106,7 +102,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 }
 
 impl Field {
-    /// All, in the order in which a draft keeps them: others are added at the end.
+    /// All fields, in the order in which a draft is stored. New fields must go at the end.
     pub const ALL: [Self; 35] = [
         Self::Code,
         Self::Args,
@@ -145,7 +141,7 @@ impl Field {
         Self::ItemGpu,
     ];
 
-    /// Those that few jobs need; empty at first.
+    /// The fields under "More settings", all empty by default.
     pub(super) const RARE: [Self; 7] = [
         Self::Gpu,
         Self::Priority,
@@ -156,7 +152,7 @@ impl Field {
         Self::AllowDowngrade,
     ];
 
-    /// The id of its element in the page.
+    /// Returns the id of the field's DOM element.
     pub const fn id(self) -> &'static str {
         match self {
             Self::Code => "code",
@@ -197,7 +193,7 @@ impl Field {
         }
     }
 
-    /// What stands in it at first.
+    /// Returns the field's default text.
     pub(super) const fn first(self) -> &'static str {
         match self {
             Self::Code => EXAMPLE,
@@ -237,7 +233,7 @@ impl Field {
         }
     }
 
-    /// Whether a number is typed into it.
+    /// Whether the field asks for a numeric on-screen keyboard.
     pub const fn is_number(self) -> bool {
         match self {
             Self::TimeoutMs
@@ -248,7 +244,7 @@ impl Field {
             | Self::FirstOperand
             | Self::SecondOperand
             | Self::Bins => true,
-            // No keyboard for numbers has a minus and a point everywhere.
+            // Some numeric keyboards lack the minus sign and the decimal point.
             Self::From
             | Self::To
             | Self::ItemCode
@@ -280,12 +276,10 @@ impl Field {
     }
 }
 
-/// A field with what is wrong with it.
+/// A validation error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FieldError {
-    /// Which field.
     pub field: Field,
-    /// What to do about it.
     pub text: String,
 }
 

@@ -9,25 +9,23 @@ use shared::reduce::Parameter;
 use super::draft::Draft;
 use super::field::{Field, FieldError};
 
-/// Characters that the name of a job may have.
 const MAX_NAME_CHARS: usize = 120;
-/// The route that takes programs.
+/// The route for submitting programs.
 pub const PROGRAMS: &str = "api/jobs/run";
 
 impl Draft {
-    /// Whether the job is to be cut into shards.
+    /// Whether either of the unit fields is filled in.
     pub fn is_sharded(&self) -> bool {
         [Field::TotalUnits, Field::UnitsPerShard]
             .iter()
             .any(|&field| !self.typed(field).is_empty())
     }
 
-    /// Number of shards, if both numbers are there.
+    /// Returns the number of shards, if both unit fields are valid.
     pub fn total_shards(&self) -> Option<u64> {
         self.sharding().ok().map(Sharding::total_shards)
     }
 
-    /// What the program is written in.
     pub fn language(&self) -> Language {
         self.language_in(Field::Language)
     }
@@ -40,7 +38,7 @@ impl Draft {
         }
     }
 
-    /// A request with the program of the fields for its language, source code and compiled file.
+    /// Starts a request with the language and the source code or compiled program in these fields.
     fn source(&self, [language, code, program]: [Field; 3]) -> Result<RunRequest, FieldError> {
         let language = self.language_in(language);
         let is_compiled = language == Language::Wasm;
@@ -51,7 +49,7 @@ impl Draft {
         if self.typed(source).is_empty() {
             return Err(FieldError::new(source, missing));
         }
-        // The name of its file may stand before it.
+        // The hash may be preceded by a file name.
         let stored = self.typed(program).split(' ').next_back();
         Ok(RunRequest {
             language: Some(language).filter(|it| *it != Language::Javascript),
@@ -61,7 +59,7 @@ impl Draft {
         })
     }
 
-    /// Whether the job may run as a whole where there are too few devices for shards, which only plain scripts can.
+    /// Whether the job may be downgraded to a single run if there are too few devices. Only plain JavaScript can be.
     pub fn may_run_whole(&self) -> bool {
         self.typed(Field::AllowDowngrade) == "yes"
             && self.language() == Language::Javascript
@@ -70,10 +68,7 @@ impl Draft {
             && self.kept().is_empty()
     }
 
-    /// The program with everything that was chosen for it.
-    ///
-    /// # Errors
-    /// The first field that is wrong.
+    /// Builds the request of the script form, or returns the first invalid field.
     pub fn program(&self) -> Result<RunRequest, FieldError> {
         let source = self.source([Field::Language, Field::Code, Field::Program])?;
         let name: String = self
@@ -113,17 +108,14 @@ impl Draft {
         Ok(request)
     }
 
-    /// The route that takes the program, and the body for it.
-    ///
-    /// # Errors
-    /// The first field that is wrong.
+    /// Returns the route and the JSON body for the script form, or the first invalid field.
     pub fn submission(&self) -> Result<(&'static str, String), FieldError> {
         let mut request = self.program()?;
         let units = request.units.zip(request.units_per_shard);
         let Some((total, each)) = units.filter(|_| self.may_run_whole()) else {
             return Ok((PROGRAMS, self.written(&request)));
         };
-        // Only plain scripts run as a whole where there are too few devices, and they say their units in another way.
+        // Only `run-js` supports `allowDowngrade`, and it takes the units as `shardConfig`.
         request = RunRequest {
             units: None,
             units_per_shard: None,
@@ -138,15 +130,11 @@ impl Draft {
         Ok(("api/jobs/run-js", body))
     }
 
-    /// What is written for each item is written in.
     pub fn item_language(&self) -> Language {
         self.language_in(Field::ItemLanguage)
     }
 
-    /// The program that runs for each item of `dataset`, made of the file `name`, as the JSON of a request.
-    ///
-    /// # Errors
-    /// The first field that is wrong.
+    /// Returns the JSON body of a job over `dataset`, named after the file `name`, or the first invalid field.
     pub fn over_items(&self, dataset: &str, name: &str) -> Result<String, FieldError> {
         let source = self.source([Field::ItemLanguage, Field::ItemCode, Field::ItemProgram])?;
         let command = match self.item_language() {
@@ -163,15 +151,12 @@ impl Draft {
         Ok(with_fields(self.written(&request), &command))
     }
 
-    /// A request of this form as JSON, with what an earlier job had beside it.
+    /// Serializes `request`, adding the fields copied from a cloned job and the GPU requirement.
     pub fn written(&self, request: &RunRequest) -> String {
         with_fields(written(request), &self.other_fields(request))
     }
 
-    /// The numbers to add.
-    ///
-    /// # Errors
-    /// An operand that is no integer of at most [`MAX_ADD_OPERAND`] in magnitude.
+    /// Parses the operands of an `add` job: integers of at most [`MAX_ADD_OPERAND`] in magnitude.
     pub fn addition(&self) -> Result<Operands, FieldError> {
         Ok(Operands {
             a: self.operand(Field::FirstOperand)?,
@@ -179,15 +164,12 @@ impl Draft {
         })
     }
 
-    /// Without the white space around it.
+    /// Returns the field's trimmed text.
     fn typed(&self, field: Field) -> &str {
         self[field].trim()
     }
 
-    /// The args in `field`, digit by digit as they were typed.
-    ///
-    /// # Errors
-    /// They are no JSON.
+    /// Validates the JSON in `field`. Its text is kept as typed, so numbers lose no digits.
     pub fn args(&self, field: Field) -> Result<Args, FieldError> {
         let is_empty = self.typed(field).is_empty();
         let json = if is_empty { "{}" } else { &self[field] };
@@ -219,7 +201,7 @@ impl Draft {
         self.number(Field::Seed, text, |typed| typed.parse().ok())
     }
 
-    /// What `read` makes of the field; `None` where it is empty.
+    /// Parses the field with `read`; `None` if it is empty. `text` is the error message.
     fn number<T>(
         &self,
         field: Field,
@@ -280,7 +262,7 @@ impl Draft {
         }
     }
 
-    /// A number of a histogram. Whether they fit together is for the server to say.
+    /// Parses one histogram parameter. The server checks that the parameters are consistent.
     fn bound(&self, field: Field) -> Result<Parameter, FieldError> {
         serde_json::from_str(self.typed(field))
             .ok()
@@ -323,7 +305,7 @@ mod tests {
 
     use super::*;
 
-    /// The first form with some fields typed anew.
+    /// Returns the default draft with some fields replaced.
     fn form(typed: &[(Field, &str)]) -> Draft {
         let mut draft = Draft::default();
         for &(field, text) in typed {

@@ -1,6 +1,6 @@
 //! Parsing of the API key field.
 
-/// The key in what was typed or pasted: a line of a file of secrets is taken for what it sets.
+/// Extracts the key from the input, which may also be a whole `CLIENT_API_KEY=…` line from `secrets.env`.
 pub fn typed_key(text: &str) -> &str {
     let text = text.trim();
     let text = text.strip_prefix("export ").unwrap_or(text);

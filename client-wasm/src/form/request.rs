@@ -10,7 +10,7 @@ use super::draft::Draft;
 use super::field::Field;
 use crate::format;
 
-/// The members of an object as they are written.
+/// The fields of a JSON object, with unparsed values.
 struct RawFields(BTreeMap<String, Box<RawValue>>);
 
 impl RawFields {
@@ -18,7 +18,7 @@ impl RawFields {
         serde_json::from_str(text).ok().map(Self)
     }
 
-    /// The member as somebody would type it; empty where there is none.
+    /// Returns a field as form text: a string without its quotes, and an empty string for null or a missing field.
     fn typed(&self, name: &str) -> String {
         match self.0.get(name).map_or("null", |value| value.get()) {
             "null" => String::new(),
@@ -39,7 +39,7 @@ impl RawFields {
         had_gpu
     }
 
-    /// As JSON without braces.
+    /// Serializes the fields as JSON without braces.
     fn written(&self) -> String {
         let fields = self.0.iter();
         let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
@@ -52,26 +52,26 @@ impl RawFields {
     }
 }
 
-/// What a request asks for, as the forms say it.
+/// A request, converted to form contents.
 #[derive(Debug)]
 pub struct LoadedRequest {
     pub draft: Draft,
-    /// Where the items come from over which it runs.
+    /// The input of a job over items; `None` for other jobs.
     pub source: Option<Source>,
 }
 
-/// The data of a request.
+/// The input of a job over items.
 #[derive(Debug)]
 pub struct Source {
-    /// The data set; empty where a file is still to be chosen.
+    /// The dataset's id; empty if the user has yet to choose a file.
     pub dataset: String,
-    /// What the file is called.
+    /// The file's name.
     pub file: String,
 }
 
-/// Members that the form for items shows.
+/// Request fields that both forms show.
 const SHOWN_OF_ITEMS: [&str; 6] = ["args", "code", "items", "language", "name", "program"];
-/// Members that that for scripts shows beside these.
+/// Request fields that only the script form shows.
 const SHOWN: [&str; 13] = [
     "allowDowngrade",
     "executionModel",
@@ -96,7 +96,7 @@ fn gpu_field(is_over_items: bool) -> Field {
 }
 
 impl Draft {
-    /// The form that asks for `request`, a body of `POST /api/jobs/run`. `None` for something else.
+    /// Converts a body of `POST /api/jobs/run` to a draft; `None` if it is not such a body.
     pub fn of_request(request: &str) -> Option<LoadedRequest> {
         let mut asked = RawFields::of(request)?;
         let is_over_items = asked.0.contains_key("items");
@@ -191,7 +191,7 @@ impl Draft {
             let fields: Vec<String> = serde_json::from_str(fields.get()).unwrap_or_default();
             draft[Field::SumFields] = fields.join(", ");
         }
-        // What the form says by its usual choice.
+        // The form represents default values as empty fields.
         for (field, usual) in [
             (Field::Random, "seeded"),
             (Field::OnShardError, "fold"),
@@ -208,14 +208,14 @@ impl Draft {
             draft[Field::AllowDowngrade] = "yes".to_owned();
         }
         if !draft[Field::TotalUnits].is_empty() && draft[Field::UnitsPerShard].is_empty() {
-            // As the server cuts what does not say how.
+            // The server's default: at most 1,000 shards.
             let total: u64 = draft[Field::TotalUnits].parse().ok()?;
             draft[Field::UnitsPerShard] = total.div_ceil(1000).to_string();
         }
         Some(draft)
     }
 
-    /// What an earlier job had beside what the fields show, in words; empty for nothing that people would miss.
+    /// Describes the files and packages copied from a cloned job; empty if there are none.
     pub fn kept(&self) -> String {
         let Some(kept) = self.kept_fields() else {
             return String::new();

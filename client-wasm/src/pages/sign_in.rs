@@ -16,7 +16,6 @@ use crate::store::Store;
 const WHICH_KEY: &str = "Enter the API key of this server, or the words that encode it. \
     The server showed both when it was set up, and keeps them in data/secrets.env.";
 
-/// Asks for the key.
 #[component]
 pub(crate) fn SignIn() -> impl IntoView {
     let store = expect_context::<Store>();
@@ -58,7 +57,7 @@ pub(crate) fn SignIn() -> impl IntoView {
                 <h2 id="sign-in-title" prop:textContent="Sign in"></h2>
                 <p class="hint" prop:textContent=WHICH_KEY></p>
                 <form on:submit=submit>
-                    // What a password manager keeps the key under.
+                    // Password managers need a user name to store the key under.
                     <input
                         class="visually-hidden"
                         type="text"

@@ -10,7 +10,6 @@ use crate::inputs::Inputs;
 use crate::route::Route;
 use crate::store::Store;
 
-/// The view at `route`.
 pub(crate) fn shown(route: Route) -> AnyView {
     let store = expect_context::<Store>();
     match route {
@@ -45,7 +44,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
     }
 }
 
-/// A view that a script draws.
+/// Renders a page that consists of one JavaScript view.
 fn alone(name: &'static str) -> AnyView {
     view! { <main>{part(name, String::new())}</main> }.into_any()
 }

@@ -13,78 +13,72 @@ use crate::throughput::{Estimate, Throughput};
 /// Reported progress is sampled in this many parts of the whole job.
 const PARTS: u64 = 1_000_000_000;
 
-/// What is known of the job.
 #[derive(Debug, Clone)]
 pub struct FollowedJob {
     pub id: JobId,
-    /// What the server had to say about its plan.
+    /// The server's note about the job's plan.
     pub note: Option<String>,
-    /// Its state without the result; `None` until the server has told.
+    /// The job's state without its result; `None` until the first response.
     pub state: Option<JobState>,
-    /// How what is shown comes here.
     pub link: Link,
-    /// What came out, once it is done and its result was fetched.
+    /// The result, once the job is done and it has been fetched.
     pub outcome: Option<Arc<Outcome>>,
-    /// Why nothing more will be learned of it.
+    /// The error that ended the updates, if any.
     pub lost: Option<String>,
     members: Members,
     throughput: Throughput,
-    /// Of the progress that shards report, in [`PARTS`].
+    /// The rate of the progress that shards report, in [`PARTS`].
     reported: Throughput,
     submitted_at: Option<UnixMillis>,
-    /// It was seen before its end, so that the end is when the page hears of it.
+    /// Whether the page saw the job unfinished. Only then is the time of the final update the job's end time.
     is_end_seen: bool,
     ended_at: Option<UnixMillis>,
 }
 
-/// How news of a job come.
+/// The state of the connection that delivers a job's updates.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Link {
-    /// Nothing has come so far.
+    /// No update has arrived yet.
     #[default]
     Opening,
-    /// As they happen.
+    /// The event stream is open.
     Live,
-    /// The page asks every few seconds, because there is no stream.
+    /// The page polls every few seconds, because streaming does not work.
     Polling,
-    /// Not at all at the moment; the page tries again.
+    /// The server is unreachable, and the page is retrying.
     Broken,
 }
 
-/// What the owner of a job may tell the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JobAction {
-    /// Hand out no more shards.
     Pause,
-    /// Hand them out again.
     Resume,
-    /// End it for good.
+    /// Cancel the job.
     Stop,
-    /// Try again what failed.
+    /// Run the failed shards again.
     Retry,
 }
 
-/// What there is still to learn of a job.
+/// The data that remains to be fetched for a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Awaited {
-    /// How it goes.
+    /// Updates of its state.
     Changes,
     /// Its result.
     Outcome,
 }
 
-/// Something that came of a job.
 #[derive(Debug, Clone)]
 pub enum JobEvent {
-    /// All members of its state.
+    /// All fields of the job's state.
     Snapshot(Members),
-    /// The members that changed.
+    /// Only the fields that changed.
     Changed(Members),
-    /// News come another way from here on.
+    /// The connection's state changed.
     Linked(Link),
-    /// Its result.
+    /// The result was fetched.
     Ended(Arc<Outcome>),
-    /// Nothing more will come, for this reason.
+    /// Updates have ended with this error.
     Lost(String),
 }
 
@@ -98,7 +92,7 @@ impl FollowedJob {
         }
     }
 
-    /// A job that was submitted before, of which nothing else is known.
+    /// Creates the record of an earlier job, of which only the id is known.
     pub(super) fn found(id: JobId) -> Self {
         Self {
             id,
@@ -118,7 +112,7 @@ impl FollowedJob {
 
     pub(super) fn apply(&mut self, at: UnixMillis, event: JobEvent) {
         match event {
-            // A late answer changes nothing.
+            // A response that arrives after the job's end is stale.
             JobEvent::Snapshot(_) | JobEvent::Changed(_) if self.is_over() => {}
             JobEvent::Snapshot(members) => {
                 self.members = members;
@@ -130,7 +124,7 @@ impl FollowedJob {
             }
             JobEvent::Linked(link) => {
                 if link == Link::Broken {
-                    // What comes meanwhile comes all at once later.
+                    // The missed progress arrives in one jump, which would distort the rate.
                     self.reset_estimate();
                 }
                 self.link = link;
@@ -172,14 +166,13 @@ impl FollowedJob {
         self.state.as_ref()?.progress
     }
 
-    /// Whether it will not change any more.
+    /// Whether the job is done or has failed.
     pub fn is_over(&self) -> bool {
         self.state
             .as_ref()
             .is_some_and(|state| state.status.is_final())
     }
 
-    /// What there is still to learn; `None` for nothing.
     pub fn awaited(&self) -> Option<Awaited> {
         if self.lost.is_some() {
             return None;
@@ -191,12 +184,12 @@ impl FollowedJob {
         }
     }
 
-    /// How far its shards are; `None` for a job without shards.
+    /// Returns `None` for a job without shards.
     pub fn shards(&self) -> Option<ShardCounts> {
         self.task()?.shards
     }
 
-    /// Whether it is done although none of its items or shards succeeded.
+    /// Whether the job is done although none of its items or shards succeeded.
     pub fn has_only_failures(&self) -> bool {
         let is_done = self
             .state
@@ -208,12 +201,12 @@ impl FollowedJob {
                 .is_some_and(|it| it.failed > 0 && it.failed == it.total)
     }
 
-    /// The Python packages that devices load for it.
+    /// Returns the Python packages that devices load for the job.
     pub fn packages(&self) -> &[String] {
         self.task().map_or(&[], |task| &task.packages)
     }
 
-    /// Whether it is a single run that returned bytes, files or rows.
+    /// Whether the job is a single run that returned bytes, files or rows.
     pub fn has_single_output(&self) -> bool {
         let Some(Outcome::Run(run)) = self.outcome.as_deref() else {
             return false;
@@ -222,12 +215,12 @@ impl FollowedJob {
         value.is_some_and(|value| value.get().starts_with("{\"$"))
     }
 
-    /// Whether it runs the script that the form starts with, which looks for pi.
+    /// Whether the job runs the form's default example, which estimates pi.
     pub fn is_about_pi(&self) -> bool {
         self.task().is_some_and(|task| is_example(task.code_bytes))
     }
 
-    /// How fast it goes as of `now`; only while it runs.
+    /// Estimates the rate and the remaining time; `None` once the job is over, or while the connection is broken.
     pub fn estimate(&self, now: UnixMillis) -> Option<Estimate> {
         if self.is_over() || self.link == Link::Broken {
             return None;
@@ -242,45 +235,43 @@ impl FollowedJob {
         }
     }
 
-    /// Milliseconds from submission to the end, or to `now` where it has not ended. `None` for a
-    /// job of which the page does not know when it was submitted or ended.
+    /// Returns the time from submission to the job's end, or to `now`; `None` if the page did not see one of the two.
     pub fn elapsed_ms(&self, now: UnixMillis) -> Option<u64> {
         let until = if self.is_over() { self.ended_at? } else { now };
         Some(until.since(self.submitted_at?))
     }
 
-    /// Whether what the server has of it is worth a file: it has ended, and what it gave is here.
+    /// Whether the job's JSON is offered for download: the job is over, fully fetched, and has no per-item results.
     pub fn has_file(&self) -> bool {
         self.is_over() && self.awaited().is_none() && !self.has_results()
     }
 
-    /// Whether there is a file with what came of each item: of a job that was stopped, too.
+    /// Whether per-item results can be downloaded, which includes those of a cancelled job.
     pub fn has_results(&self) -> bool {
         self.keeps_items() && self.is_over()
     }
 
-    /// Whether it keeps what comes of each item of a file.
+    /// Whether the job runs over a dataset and keeps each item's result.
     pub fn keeps_items(&self) -> bool {
         self.task().is_some_and(|task| task.items.is_some()) && self.keeps_results()
     }
 
-    /// Whether what each shard returns is kept.
+    /// Whether the job keeps each shard's result (the `collect` reducer).
     pub fn keeps_results(&self) -> bool {
         let reducer = self.task().and_then(|task| task.reducer.as_ref());
         reducer.is_some_and(|reducer| reducer.name == "collect")
     }
 
-    /// Whether it runs a program, which can be changed and run again.
+    /// Whether the job runs a program, as opposed to an addition.
     pub fn is_script(&self) -> bool {
         self.task().is_some()
     }
 
-    /// What people call it.
     pub fn name(&self) -> Option<&String> {
         self.task()?.name.as_ref()
     }
 
-    /// The script; `None` for an addition, and where nothing is known.
+    /// Returns `None` for an addition, or before the first response.
     fn task(&self) -> Option<&RunJsTask> {
         match &self.state.as_ref()?.task {
             TaskView::Add { .. } => None,
@@ -288,7 +279,7 @@ impl FollowedJob {
         }
     }
 
-    /// What its owner may order: to stop it, and to hold it or go on; once it has ended, to try again what failed.
+    /// Returns the available actions: pause or resume, and stop; after the end, retry if shards have failed.
     pub fn orders(&self) -> Vec<JobAction> {
         let Some(state) = &self.state else {
             return Vec::new();
@@ -310,12 +301,12 @@ impl FollowedJob {
     }
 }
 
-/// The state that `members` are those of.
+/// Deserializes a job's state from its JSON fields.
 pub fn state_of(members: &Members) -> Option<JobState> {
     serde_json::from_str(&serde_json::to_string(members).ok()?).ok()
 }
 
-/// Whether it stands still for a reason of its own.
+/// Whether the job is paused or waiting, so that the time must not count towards its rate.
 fn is_held(state: &JobState) -> bool {
     state.waiting.is_some() || state.control_state == ControlState::Paused
 }
@@ -456,7 +447,7 @@ mod tests {
         assert_eq!(
             job.estimate(UnixMillis(62_000)),
             None,
-            "it came all at once"
+            "missed progress gives no rate"
         );
         job.apply(UnixMillis(62_000), changed(json!({"task": task(8)})));
         let estimate = job.estimate(UnixMillis(62_000)).unwrap();

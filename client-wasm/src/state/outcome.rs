@@ -6,45 +6,38 @@ use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use shared::api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
 
-/// Rows of a collected result that are kept.
 pub const MAX_ROWS: usize = 100;
 
-/// A result.
 #[derive(Debug)]
 pub enum Outcome {
-    /// Of `add`: an integer as text.
+    /// The integer that an `add` job returned, as text.
     Sum(String),
-    /// Of a single run.
+    /// The result of a single run.
     Run(Box<RunEnvelope>),
-    /// Of a sharded job that adds up or compares.
+    /// The aggregate of a sharded job.
     Reduced(ReducedResult),
-    /// Of a sharded job that collects.
     Collected(Collected),
-    /// Of a job over the items of a file.
+    /// A job over a dataset, whose results are fetched separately.
     Items,
 }
 
-/// The first results of a job that collects.
+/// The first results of a job with the `collect` reducer.
 #[derive(Debug)]
 pub struct Collected {
-    /// In the order of the shards, [`MAX_ROWS`] at most.
+    /// At most [`MAX_ROWS`] results, in shard order.
     pub rows: Vec<RunEnvelope>,
-    /// All results.
+    /// The number of all results.
     pub total: u64,
 }
 
-/// The answer holds no result of the kind that the job has.
+/// The response has no result of the kind that the job should have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the result cannot be shown here; download it instead")]
 pub struct NotReadable;
 
 impl Outcome {
-    /// The result of a job that is done. `state` is its state; `reply` is `GET /api/jobs/:id`, or
-    /// the beginning of it where it is very long. O(n) in the answer.
-    ///
-    /// # Errors
-    /// [`NotReadable`] where the answer is of another shape, or cut before its end although
-    /// nothing was collected.
+    /// Parses the result of a finished job from the body of `GET /api/jobs/:id`. The body may be truncated only if the
+    /// job collects results. O(n) in the body.
     pub fn read(state: &JobState, reply: &[u8]) -> Result<Self, NotReadable> {
         let reply = whole_characters(reply);
         let done = serde_json::from_str::<JobState>(reply).map_err(|_| NotReadable);
@@ -67,13 +60,13 @@ impl Outcome {
     }
 }
 
-/// Whether the job's results are not in its state.
+/// Whether the job's result only links to per-item results.
 fn keeps_results_apart(done: &JobState) -> bool {
     let result = done.result.as_ref();
     result.is_some_and(|result| serde_json::from_str::<ItemsResult>(result.get()).is_ok())
 }
 
-/// The number of results, if the job collects them.
+/// Returns the number of results, if the job has the `collect` reducer.
 fn collected_by(task: &TaskView) -> Option<u64> {
     match task {
         TaskView::RunJs(task) => {
@@ -87,7 +80,7 @@ fn collected_by(task: &TaskView) -> Option<u64> {
     }
 }
 
-/// The bytes as text, without a character that was cut at the end.
+/// Decodes UTF-8, dropping a character that truncation has split.
 fn whole_characters(bytes: &[u8]) -> &str {
     let valid = bytes.utf8_chunks().next();
     valid.map_or("", |chunk| chunk.valid())
@@ -107,7 +100,7 @@ fn first_rows(reply: &str, total: u64) -> Result<Collected, NotReadable> {
     }
 }
 
-/// Reads the rows that lie at `path`, and passes over everything else.
+/// A deserializer that reads the first rows of the array at `path`, and skips everything else.
 struct At<'a> {
     path: &'static [&'static str],
     rows: &'a mut Vec<RunEnvelope>,
