@@ -4,7 +4,7 @@
 use wasm_bindgen::prelude::*;
 use web_sys::{Request, RequestInit};
 
-/// A GET of `url` that shows `token`.
+/// Builds a GET request for `url` that carries `token`.
 pub(crate) fn request(url: &str, token: &str) -> Result<Request, JsValue> {
     let init = RequestInit::new();
     let request = Request::new_with_str_and_init(url, &init)?;

@@ -12,63 +12,58 @@ use crate::settings::Settings;
 /// Page -> runtime.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum ToRuntime {
-    /// A sandbox frame has loaded; its control port comes along.
+    /// A sandbox frame has loaded. Its control port is transferred with the message.
     Frame,
-    /// The volunteer agreed: join.
+    /// The volunteer has pressed Start.
     Join(Box<JoinRequest>),
-    /// What is known of the device has changed.
+    /// The device's facts have changed.
     Device(DeviceFacts),
-    /// The browser puts the page to sleep, or has woken it up.
+    /// The browser is freezing the page (`true`), or has resumed it.
     Frozen(bool),
-    /// Give everything back and stop.
+    /// Hand back all shards and disconnect.
     Leave,
-    /// The volunteer's settings.
     Settings(Settings),
-    /// What all tabs of this device have carried on a day.
+    /// The bytes that all tabs of this device have transferred on a day.
     Traffic {
-        /// Number of the day, counted from 1970, local time.
+        /// Days since 1970, in local time.
         day: u32,
         bytes: u64,
     },
-    /// Start nothing more.
+    /// Start no new shards.
     Pause {
-        /// Milliseconds since 1970; `None` for until it is resumed.
+        /// Milliseconds since 1970; `None` pauses until `Resume`.
         until: Option<u64>,
     },
-    /// Go on; whatever pauses it is passed over until it has ended.
+    /// End a manual pause, or override the current pause rule until its condition ends.
     Resume,
-    /// In a pause: hand back what runs.
+    /// Hand back the running shards. Only applies during a pause.
     StopRunning,
-    /// Start nothing more, and leave once the server has every result.
+    /// Start no new shards, and leave once the server has confirmed every result.
     Finish,
-    /// Tell what runs of this job.
+    /// Request this job's code and arguments, which come back as [`FromRuntime::Source`].
     ShowJob(JobId),
-    /// Offer the GPU to jobs, or stop them.
+    /// Offer the GPU to jobs, or withdraw it and stop the jobs that use it.
     Gpu(bool),
-    /// Run nothing of this job.
+    /// Run no shards of this job.
     RefuseJob(JobId),
 }
 
-/// Whom to join, as whom, and where.
+/// The identity, credentials and server addresses with which the runtime joins.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JoinRequest {
-    /// The name to go by.
     pub(crate) worker: WorkerId,
-    /// Proves that the name is its own.
+    /// Proves ownership of the worker id.
     pub(crate) secret: WorkerSecret,
-    /// What to join with.
     pub(crate) credential: Credential,
-    /// What to fall back to.
+    /// The fallback if the server no longer accepts the session in `credential`.
     pub(crate) invite: Option<String>,
     /// The signing key: SPKI DER in standard base64.
     pub(crate) signing_key: String,
-    /// Where the socket is.
     pub(crate) socket_url: String,
-    /// Where contents are, by hash; ends with a slash.
+    /// The base URL for downloading content by hash; ends with a slash.
     pub(crate) contents_url: String,
-    /// What is known of the device.
     pub(crate) device: DeviceFacts,
-    /// The browser lets go of no WebAssembly that does not end by itself, and lets no executor read a blob.
+    /// WebKit cannot terminate running WebAssembly, and does not let executors read blobs.
     pub(crate) is_webkit: bool,
     /// The default data limit does not apply: the server is on the local network, or this is `cluster join`.
     pub(crate) is_unmetered: bool,
@@ -77,128 +72,114 @@ pub(crate) struct JoinRequest {
 /// Runtime -> page.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum FromRuntime {
-    /// It runs and takes messages.
+    /// The runtime has started and accepts messages.
     Booted,
-    /// The sandbox was tried out.
     SelfTested(SelfTestOutcome),
-    /// The frame is to be replaced by a new one.
+    /// Asks the page to replace the sandbox frame.
     NeedFrame,
-    /// The server let us in; to be remembered.
+    /// The server admitted this worker. The page persists these fields.
     Joined {
-        /// The name that holds.
+        /// The id that the server confirmed or assigned.
         worker: WorkerId,
-        /// Opens the session again.
+        /// The token that resumes the session.
         token: String,
-        /// What assignments are signed with from here on: SPKI DER in base64.
+        /// The current key for verifying assignments: SPKI DER in base64.
         signing_key: String,
     },
-    /// An assignment was refused.
+    /// The runtime rejected an assignment.
     Refused {
-        /// Which check failed.
         reason: RefusalReason,
-        /// In words.
         detail: String,
     },
-    /// How things stand.
     Status(RuntimeStatus),
-    /// What runs of a job, as it was verified.
+    /// The verified source of a job, in response to [`ToRuntime::ShowJob`].
     Source {
         job: JobId,
-        /// Code, and args as JSON; `None` where nothing of it runs any more.
+        /// The code, and the args as JSON; `None` if the job no longer runs here.
         texts: Option<(String, String)>,
     },
 }
 
-/// What the sandbox proved on this device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SelfTestOutcome {
-    /// Everything was blocked.
-    Passed {
-        /// Number of probes.
-        probes: u16,
-    },
-    /// These things were not, or gave no answer.
+    /// The sandbox blocked every probe.
+    Passed { probes: u16 },
+    /// The probes that got through or did not respond, or the reason why the test could not run.
     Failed(Vec<String>),
 }
 
-/// What the page shows while it works.
+/// The status that the page shows while the worker is active.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RuntimeStatus {
     pub(crate) link: LinkView,
-    /// Whether the server's time is known; nothing starts until then.
+    /// Whether the server's time is known. No shard starts until then.
     pub(crate) is_time_known: bool,
-    /// Shards at the same time.
     pub(crate) slots: u16,
-    /// Shards that run.
+    /// The number of running shards.
     pub(crate) running: u32,
-    /// Shards that wait.
+    /// The number of queued shards.
     pub(crate) queued: u32,
     /// Results that the server has not confirmed.
     pub(crate) unconfirmed: u32,
-    /// Results that it has.
+    /// Results that the server has confirmed.
     pub(crate) done: u64,
-    /// Run time of all results, in milliseconds.
+    /// The total run time of all results.
     pub(crate) run_ms: u64,
-    /// Units of all shards that returned.
+    /// The total units of the shards that returned a value.
     pub(crate) units: u64,
-    /// Since it was told to join, in seconds.
+    /// Time since the runtime was told to join.
     pub(crate) uptime_s: u32,
-    /// Why nothing starts.
     pub(crate) pause: Option<PauseView>,
-    /// It leaves as soon as nothing can be lost.
+    /// The worker leaves as soon as all results are confirmed.
     pub(crate) is_finishing: bool,
-    /// Fewer slots are used, for the device is busy with something else.
+    /// Fewer slots are in use because of CPU contention.
     pub(crate) is_slowed: bool,
-    /// Programs that were given up go on using processors.
+    /// Terminated programs still use CPU cores (WebKit only).
     pub(crate) has_runaway_code: bool,
-    /// A job has kept the GPU busy for too long, so it is not offered again.
+    /// A job has kept the GPU busy for too long, so the GPU is no longer offered.
     pub(crate) has_gpu_overrun: bool,
-    /// It is downloading or loading a runtime, packages or files.
+    /// A language runtime, packages or files are being downloaded or loaded.
     pub(crate) is_loading: bool,
     /// The daily data limit in MB, if it is reached.
     pub(crate) reached_limit_mb: Option<u32>,
-    /// Number of the day, counted from 1970, local time.
+    /// Days since 1970, in local time.
     pub(crate) day: u32,
-    /// Bytes that were carried on that day.
+    /// Bytes transferred on that day.
     pub(crate) day_bytes: u64,
-    /// What is at work.
+    /// The jobs that are running, or ran a moment ago.
     pub(crate) jobs: Vec<JobView>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PauseView {
     pub(crate) cause: PauseCause,
-    /// Seconds until it ends by itself, where that is known.
+    /// Seconds until the pause ends by itself, if known.
     pub(crate) ends_in_s: Option<u32>,
 }
 
-/// A job at work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JobView {
     pub(crate) job: JobId,
-    /// The shards that run at this moment.
+    /// The indices of the running shards.
     pub(crate) shards: Vec<u64>,
     /// The mean of the progress that they have reported, in percent.
     pub(crate) progress: Option<u8>,
 }
 
-/// The connection.
+/// The state of the connection to the server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LinkView {
-    /// A connection is being made.
     Connecting,
-    /// Connected.
     Joined,
-    /// It is tried again.
+    /// Waiting to reconnect.
     Waiting {
-        /// After this time, in milliseconds.
         retry_in_ms: u32,
-        /// Why the server closed the connection; `None` where it was lost.
+        /// Why the server closed the connection; `None` if it was lost.
         reason: Option<ByeReason>,
     },
     /// The volunteer left.
     Left,
-    /// The server does not want us back.
+    /// The server ended the session, and the worker does not reconnect.
     Dismissed(ByeReason),
 }
 

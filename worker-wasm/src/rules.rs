@@ -6,24 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::settings::Settings;
 
-/// A battery that was too low has recovered this many percent above the threshold.
+/// Hysteresis: a low battery must rise this many percentage points above the threshold to end the pause.
 const RECOVERY_PERCENT: u8 = 5;
 const MEGABYTE: u64 = 1_000_000;
 
-/// Why nothing starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PauseCause {
-    /// The volunteer said so.
+    /// The volunteer paused manually.
     Hand,
-    /// On battery, and only mains is allowed.
+    /// The device is on battery, and work is allowed only on mains power.
     Unplugged,
-    /// The battery is low.
     LowBattery,
-    /// The page cannot be seen.
+    /// The page is hidden, and work is allowed only while it is visible.
     Hidden,
-    /// It is not the time of day.
+    /// The time is outside the allowed hours.
     Hours,
-    /// The day's data is used up.
+    /// The volunteer's daily data limit is used up.
     DataCap,
 }
 
@@ -35,31 +33,28 @@ const RULES: [PauseCause; 5] = [
     PauseCause::DataCap,
 ];
 
-/// What the rules look at. What is not known breaks no rule.
+/// The inputs of the pause rules. An unknown value never causes a pause.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Conditions {
-    /// On mains.
     pub(crate) is_charging: Option<bool>,
     /// Charge of the battery, 0 to 100 percent.
     pub(crate) battery: Option<u8>,
-    /// The page cannot be seen.
     pub(crate) is_hidden: bool,
     /// Minute of the day, local time.
     pub(crate) minute: u16,
-    /// Bytes carried since midnight.
+    /// Bytes transferred since midnight.
     pub(crate) day_bytes: u64,
 }
 
-/// The rules, what they remember, and the exceptions from them.
 #[derive(Debug, Default)]
 pub(crate) struct Rules {
-    /// The threshold that the battery is below; 0 for none.
+    /// The threshold that the battery was below at the last check; 0 if it was not low.
     low_below: u8,
     overridden: Vec<PauseCause>,
 }
 
 impl Rules {
-    /// The first rule that holds and is not overridden.
+    /// Returns the first rule that applies and is not overridden.
     pub(crate) fn check(&mut self, settings: &Settings, now: &Conditions) -> Option<PauseCause> {
         let is_battery_low = self.is_battery_low(settings, now);
         self.low_below = if is_battery_low {
@@ -81,12 +76,12 @@ impl Rules {
             .find(|cause| holds(cause) && !self.overridden.contains(cause))
     }
 
-    /// Passes over `cause` until it has ended.
+    /// Ignores `cause` until its condition has ended.
     pub(crate) fn override_once(&mut self, cause: PauseCause) {
         self.overridden.push(cause);
     }
 
-    /// A threshold that was changed is held to as it is: there is nothing to recover from.
+    /// Applies hysteresis only if the threshold is unchanged since the battery fell below it.
     fn is_battery_low(&self, settings: &Settings, now: &Conditions) -> bool {
         let least = settings.least_battery;
         let recovery = if self.low_below == least {
@@ -110,7 +105,7 @@ const fn is_within(from: u16, to: u16, minute: u16) -> bool {
     }
 }
 
-/// Whether work without downloads, which goes on at the volunteer's own limit, has used up its margin too.
+/// Whether traffic exceeds the volunteer's limit by the margin that work without downloads may still use.
 pub(crate) const fn is_past_data_cap(cap_mb: u32, day_bytes: u64) -> bool {
     const MARGIN_MB: u64 = 10;
     cap_mb > 0 && day_bytes >= (cap_mb as u64 + MARGIN_MB) * MEGABYTE

@@ -2,29 +2,28 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Numbers in the line.
+/// The number of settings in the stored line.
 pub(crate) const COUNT: usize = 9;
 
 const LAST_MINUTE: u32 = 24 * 60 - 1;
 
-/// See the module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settings {
-    /// Shards at the same time; 0 for as many as the device allows.
+    /// The maximum number of slots; 0 for as many as the device allows.
     pub(crate) threads: u16,
     /// Share of its time that a slot may work, 10 to 100 percent.
     pub(crate) duty: u8,
-    /// Work on mains alone.
+    /// Work only on mains power.
     pub(crate) is_plugged_only: bool,
-    /// Below this charge a battery is left alone, 0 to 95 percent.
+    /// Pause below this battery charge, 0 to 95 percent.
     pub(crate) least_battery: u8,
-    /// Work only while the page can be seen.
+    /// Work only while the page is visible.
     pub(crate) is_visible_only: bool,
-    /// From this minute of the day, local time.
+    /// The start of the allowed hours, in minutes after local midnight.
     pub(crate) from: u16,
-    /// Until this minute. Before `from` it is meant of the next day; the same means all day.
+    /// The end of the allowed hours. A value below `from` means the next day; an equal one means all day.
     pub(crate) to: u16,
-    /// Bytes that a day may carry, in MB of a million; 0 for any.
+    /// The daily data limit, in units of 10^6 bytes; 0 if the volunteer has set none.
     pub(crate) data_cap_mb: u32,
     /// Keep the screen on while the page is visible.
     pub(crate) is_kept_awake: bool,
@@ -37,8 +36,8 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// The number of threads that is meant by a slider that stands at `shown` and ends at `most`. Its end
-    /// means any number, or the limit that was set before if that is out of its reach for now.
+    /// Converts the slider position `shown` to a thread limit. The slider's end, `most`, means no limit (0), unless the
+    /// stored limit is at or beyond that end: then it is kept.
     pub(crate) fn threads_meant(&self, shown: u32, most: u16) -> u32 {
         if shown < most.into() {
             shown
@@ -49,7 +48,7 @@ impl Settings {
         }
     }
 
-    /// From numbers in the order of the fields, each brought into its range.
+    /// Creates settings from numbers in field order, clamping each to its range.
     pub(crate) fn of(numbers: [u32; COUNT]) -> Self {
         let [
             threads,
@@ -76,7 +75,7 @@ impl Settings {
         }
     }
 
-    /// As [`Settings::of`] takes them.
+    /// Returns the numbers in the order that [`Settings::of`] takes.
     pub(crate) fn numbers(&self) -> [u32; COUNT] {
         [
             self.threads.into(),
@@ -91,7 +90,7 @@ impl Settings {
         ]
     }
 
-    /// Reads a line; what is missing or no number stays as it is by default.
+    /// Parses a stored line. Missing or invalid numbers keep their defaults.
     pub(crate) fn parse(line: &str) -> Self {
         let mut numbers = Self::default().numbers();
         for (number, word) in numbers.iter_mut().zip(line.split(' ')) {

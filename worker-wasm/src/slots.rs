@@ -3,13 +3,13 @@
 use shared::limits::MAX_SLOTS;
 use shared::wire::DeviceFacts;
 
-/// Slots by GiB of memory: below the first number, at most the second.
+/// Pairs of GiB and slots: a device with less memory than the first gets at most the second.
 const MEMORY_CAPS: [(f64, u16); 5] = [(2.0, 2), (4.0, 4), (8.0, 8), (16.0, 16), (32.0, 32)];
 /// A battery that is not charging allows two slots below the first level and one below the second.
 const LOW_BATTERY: (f64, f64) = (0.3, 0.15);
 
-/// Slots of a device, 1 to [`MAX_SLOTS`]: its processors, one fewer on a phone, capped by memory,
-/// network, a wish to save data, and a battery that runs low. 1 where nothing is known.
+/// Returns a device's slots, 1 to [`MAX_SLOTS`]: its CPU cores, one fewer on a phone, capped by memory, network speed,
+/// Save-Data and a low battery. An unknown number of cores gives 1.
 pub(crate) fn slots_of(device: &DeviceFacts) -> u16 {
     let processors = device.hardware_concurrency.map_or(1, |count| {
         let usable = count.saturating_sub(u32::from(device.mobile));
@@ -22,7 +22,7 @@ pub(crate) fn slots_of(device: &DeviceFacts) -> u16 {
         .clamp(1, MAX_SLOTS)
 }
 
-/// GiB of a phone, and of another device, whose browser does not tell.
+/// The assumed memory in GiB of a phone and of any other device, if the browser does not report it.
 const USUAL_MEMORY: (f64, f64) = (2.0, 4.0);
 
 /// The memory for all executors, in MB: a quarter of the device's.

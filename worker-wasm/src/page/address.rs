@@ -8,10 +8,10 @@ use super::{device, invite};
 const INVITE: &str = "invite";
 const IN_FRAGMENT: &str = "#invite=";
 
-/// Takes the invite out of the address bar and the history. Nothing may be requested before.
+/// Removes the invite from the address bar and the history, and returns it. Must be called before any request.
 ///
-/// Browsers that hand a page on to another browser give it nothing but the address. There the invite
-/// stays behind it, in the part that no server is told.
+/// An in-app browser passes only the URL when the user opens the page in a real browser. There, the invite moves to the
+/// fragment instead, which is never sent to a server.
 pub(super) fn take_invite(window: &Window) -> Option<String> {
     let url = Url::new(&window.location().href().ok()?).ok()?;
     let params = url.search_params();
@@ -32,13 +32,12 @@ pub(super) fn take_invite(window: &Window) -> Option<String> {
     Some(invite.to_owned())
 }
 
-/// `path` below the base path of this deployment.
+/// Resolves `path` against the deployment's base path.
 pub(super) fn below_base(document: &Document, path: &str) -> Option<Url> {
     let base = document.base_uri().ok()??;
     Url::new_with_base(path, &base).ok()
 }
 
-/// Where the socket is.
 pub(super) fn socket_url(document: &Document) -> Option<String> {
     let url = below_base(document, "ws/worker")?;
     let scheme = if url.protocol() == "https:" {

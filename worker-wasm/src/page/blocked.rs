@@ -1,19 +1,18 @@
 //! Reasons that keep a device from joining.
 
-/// Why nothing can be started here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum BlockedReason {
     NoInvite,
-    /// The server does not let anybody in with the invite, for this reason.
+    /// The server rejects the invite, with this reason code.
     DeadInvite(String),
-    /// The browser lacks this.
+    /// The browser lacks this feature.
     OldBrowser(&'static str),
     BadKey,
-    /// The invite names another key.
+    /// The invite names a different signing key than the server's.
     OtherKey,
-    /// The server has another key than when the page was opened.
+    /// The server's signing key differs from the one that this device has worked for.
     KeyChanged,
-    /// These things were not blocked.
+    /// The self-test failed on these probes.
     OpenSandbox(Vec<String>),
     RuntimeBroke,
 }

@@ -6,7 +6,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{EventTarget, VisibilityState, Window};
 
-/// Members that browsers have and the bindings do not, or not in every browser.
+/// Reads a property that `web_sys` or some browsers lack; `None` if it is null or undefined.
 pub(super) fn property(object: &JsValue, name: &str) -> Option<JsValue> {
     let value = Reflect::get(object, &name.into()).ok()?;
     (!value.is_null() && !value.is_undefined()).then_some(value)
@@ -21,7 +21,7 @@ fn text(object: &JsValue, name: &str, most: usize) -> Option<String> {
     Some(text.chars().take(most).collect())
 }
 
-/// The battery, once the browser has told of it.
+/// Returns the `BatteryManager`, if the browser has that API.
 pub(super) async fn battery(window: &Window) -> Option<JsValue> {
     let navigator = JsValue::from(window.navigator());
     let ask: Function = property(&navigator, "getBattery")?.dyn_into().ok()?;
@@ -29,11 +29,11 @@ pub(super) async fn battery(window: &Window) -> Option<JsValue> {
     JsFuture::from(promise).await.ok()
 }
 
-/// Calls back when something changes that slots or rules depend on.
+/// Calls `changed` when the connection, battery or visibility changes. Slots and pause rules depend on those.
 pub(super) fn watch(window: &Window, battery: Option<&JsValue>, changed: &Function) {
     let listen = |target: Option<JsValue>, event: &str| {
         if let Some(target) = target.and_then(|it| it.dyn_into::<EventTarget>().ok()) {
-            // Without it the slots stay as they are.
+            // If this fails, the slots just stay as they are.
             let _ = target.add_event_listener_with_callback(event, changed);
         }
     };
@@ -43,7 +43,6 @@ pub(super) fn watch(window: &Window, battery: Option<&JsValue>, changed: &Functi
     listen(window.document().map(JsValue::from), "visibilitychange");
 }
 
-/// What is known at this moment.
 pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
     let navigator = JsValue::from(window.navigator());
     let connection = property(&navigator, "connection").unwrap_or_default();
@@ -68,26 +67,25 @@ pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
     }
 }
 
-/// Tablets that call themselves computers count as such: they have the processors.
+/// Whether the device is a phone. Tablets that identify as desktops count as desktops, since they have the CPU cores.
 fn is_mobile(navigator: &JsValue) -> bool {
     let said = property(navigator, "userAgentData").and_then(|it| property(&it, "mobile"));
     said.and_then(|it| it.as_bool())
         .unwrap_or_else(|| is_one_of(navigator, &["Mobi", "Android", "iPhone", "iPad"]))
 }
 
-/// Whether the page may be in a browser within another program, where people choose to open it in their own:
-/// on Android those say so, on iPhones many do not.
+/// Whether the page may be in an in-app browser. Android's identify themselves; on iOS many do not, so all count.
 pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])
 }
 
-/// Whether the browser is made of WebKit, as all on iPhones are; Chromium has only taken over its name.
+/// Whether the engine is WebKit, as in every iOS browser. Chromium has `AppleWebKit` in its user agent too.
 pub(super) fn is_webkit(window: &Window) -> bool {
     let navigator = window.navigator();
     is_one_of(&navigator, &["AppleWebKit"]) && !is_one_of(&navigator, &["Chrome/"])
 }
 
-/// Whether the browser's name for itself holds one of these.
+/// Whether the user agent string contains one of `marks`.
 fn is_one_of(navigator: &JsValue, marks: &[&str]) -> bool {
     text(navigator, "userAgent", 512)
         .is_some_and(|agent| marks.iter().any(|mark| agent.contains(mark)))

@@ -6,12 +6,12 @@ use web_sys::{Document, Element, HtmlButtonElement, HtmlElement};
 use super::source::SourceView;
 use super::state::view::{JobLine, View};
 
-/// What the buttons of a job ask for: their names, and what they say.
+/// The `name` attributes of a job's buttons.
 pub(super) const SHOW: &str = "show";
 pub(super) const REFUSE: &str = "refuse";
 const JOB_BUTTONS: [(&str, &str); 2] = [(SHOW, "View program"), (REFUSE, "Refuse this job")];
 
-/// The document as it was last made to look.
+/// The document, and the view that was last rendered into it.
 pub(super) struct Dom {
     document: Document,
     shown: View,
@@ -25,12 +25,11 @@ impl Dom {
         }
     }
 
-    /// The element of the page with this id.
     pub(super) fn element(&self, id: &str) -> Option<Element> {
         self.document.get_element_by_id(id)
     }
 
-    /// Moves the keyboard's focus, where what it was on has gone.
+    /// Moves the keyboard focus. Used when the focused element disappears.
     pub(super) fn focus(&self, id: &str) {
         if let Some(element) = self.element(id) {
             // A page that cannot move the focus still works.
@@ -38,7 +37,6 @@ impl Dom {
         }
     }
 
-    /// Shows `view`.
     pub(super) fn show(&mut self, view: View) {
         let old = std::mem::replace(&mut self.shown, view);
         let new = &self.shown;
@@ -53,7 +51,7 @@ impl Dom {
             }
         }
         if old.headline != new.headline {
-            // For who looks at another tab.
+            // The title shows the state while the tab is in the background.
             let title = format!("{} \u{b7} Lend computing time", new.headline);
             self.document.set_title(&title);
         }
@@ -120,7 +118,7 @@ impl Dom {
         }
     }
 
-    /// Buttons stay as long as their job does, so that none goes from under a finger or the focus.
+    /// Updates the job list in place, so that no button is replaced while it is being pressed or has the focus.
     fn show_jobs(&self, old: &[JobLine], new: &[JobLine]) {
         let is_gone = |line: &&JobLine| new.iter().all(|it| it.job != line.job);
         for line in old.iter().filter(is_gone) {
@@ -176,14 +174,12 @@ impl Dom {
         Some(element)
     }
 
-    /// Says `text` in the element with this id.
     pub(super) fn set_text(&self, id: &str, text: &str) {
         if let Some(element) = self.element(id) {
             element.set_text_content(Some(text));
         }
     }
 
-    /// Shows the element with this id, or hides it.
     pub(super) fn set_hidden(&self, id: &str, is_hidden: bool) {
         if let Some(element) = self.element(id) {
             let element: HtmlElement = element.unchecked_into();
@@ -199,18 +195,18 @@ impl Dom {
         };
         list.set_text_content(None);
         for line in lines {
-            // A line that cannot be added is missed, nothing else.
+            // A failure only loses this line.
             let _ = self.add(&list, "li", line);
         }
     }
 }
 
-/// The id of the text of a job's line.
+/// Returns the id of the element with a job's text.
 fn text_of(line: &JobLine) -> String {
     format!("job-{}", line.job)
 }
 
 fn set_attribute(element: &Element, name: &str, value: &str) {
-    // Without it the page works and looks plain.
+    // If this fails, the page still works.
     let _ = element.set_attribute(name, value);
 }

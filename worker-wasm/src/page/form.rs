@@ -8,7 +8,7 @@ use super::device::{number, property};
 use super::dom::Dom;
 use crate::settings::{COUNT, Settings};
 
-/// The fields, in the order of the settings' numbers.
+/// The ids of the inputs, in the order of [`Settings::numbers`].
 const FIELDS: [&str; COUNT] = [
     "threads",
     "duty",
@@ -22,13 +22,13 @@ const FIELDS: [&str; COUNT] = [
 ];
 const THREADS: usize = 0;
 const DATA_CAP: usize = 7;
-/// Fields whose value is told in words, too.
+/// The id of each slider, and of the element that shows its value.
 const TOLD: [(&str, &str); 2] = [("threads", "threads-now"), ("duty", "duty-now")];
 const VALUE: &str = "value";
 const VALUE_AS_NUMBER: &str = "valueAsNumber";
 pub(super) const MINUTE_MS: f64 = 60_000.0;
 
-/// Shows the settings of a device that allows at most `slots`.
+/// Fills the form for a device that allows at most `slots`.
 pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
     let numbers = settings.numbers();
     for (place, (id, number)) in FIELDS.into_iter().zip(numbers).enumerate() {
@@ -49,7 +49,7 @@ pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
     tell(dom);
 }
 
-/// What the form says, where `before` held.
+/// Reads the form. `before` are the previous settings.
 pub(super) fn read(dom: &Dom, before: &Settings, slots: u16) -> Settings {
     let read = |id| dom.element(id).map_or(0, |field| number_in(&field));
     let mut numbers = FIELDS.map(read);
@@ -57,7 +57,7 @@ pub(super) fn read(dom: &Dom, before: &Settings, slots: u16) -> Settings {
     Settings::of(numbers)
 }
 
-/// Says in words what the sliders stand at.
+/// Shows the sliders' current values as text.
 pub(super) fn tell(dom: &Dom) {
     for (id, told) in TOLD {
         let value = dom
@@ -82,7 +82,7 @@ fn kind(field: &Element) -> Kind {
     }
 }
 
-/// An empty field, or half a number, is 0.
+/// Reads an input as a number. An empty or invalid one gives 0.
 fn number_in(field: &Element) -> u32 {
     let number = || number(field, VALUE_AS_NUMBER).unwrap_or(0.0);
     match kind(field) {
@@ -93,6 +93,6 @@ fn number_in(field: &Element) -> u32 {
 }
 
 fn put(field: &Element, name: &str, value: impl Into<JsValue>) {
-    // A field that takes no value stays as it is.
+    // If this fails, the input keeps its value.
     let _ = Reflect::set(field, &name.into(), &value.into());
 }

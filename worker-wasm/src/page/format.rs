@@ -12,7 +12,7 @@ pub(super) fn duration(seconds: u64) -> String {
     }
 }
 
-/// `1 234 567`, with spaces that do not break.
+/// Groups digits with non-breaking spaces: `1 234 567`.
 pub(super) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();

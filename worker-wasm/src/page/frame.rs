@@ -7,7 +7,7 @@ use js_sys::Array;
 use wasm_bindgen::prelude::*;
 use web_sys::{Document, HtmlIFrameElement, MessageChannel, MessagePort};
 
-/// Where the frame's page is, below the base path.
+/// The URL of the frame's page, relative to the base path.
 const SANDBOX: &str = "sandbox";
 
 /// The page's only sandbox frame, if there is one.
@@ -35,7 +35,7 @@ impl SandboxFrame {
         }
     }
 
-    /// Puts a fresh frame in the place of the old one, and calls back with its control port.
+    /// Replaces the frame with a new one, and calls `opened` with its control port once it has loaded.
     pub(super) fn replace(
         &mut self,
         opened: impl Fn(MessagePort) + 'static,
@@ -50,8 +50,8 @@ impl SandboxFrame {
             ("title", "Sandbox"),
             ("aria-hidden", "true"),
             ("tabindex", "-1"),
-            // In sight, by a pixel: Chromium takes the code of a frame that nobody sees for
-            // unimportant and leaves most of it to its interpreter.
+            // The frame shows one pixel: Chromium deprioritises invisible frames, and leaves most of their code to its
+            // interpreter.
             ("class", "sandbox"),
         ] {
             element.set_attribute(name, value)?;
@@ -59,7 +59,7 @@ impl SandboxFrame {
         let frame = element.clone();
         let is_open = Rc::new(RefCell::new(false));
         let loaded = Closure::<dyn FnMut()>::new(move || {
-            // A frame loads once; were it to load again, something else would be in it.
+            // A second load would mean that the frame has navigated elsewhere, so only the first gets a port.
             if !is_open.replace(true)
                 && let Some(port) = hand_over(&frame)
             {
@@ -75,8 +75,8 @@ impl SandboxFrame {
     }
 }
 
-/// Gives the frame one end of a channel. An opaque origin cannot be named, hence `*`: what is in
-/// there was loaded from our own address under a policy that lets it go nowhere else.
+/// Posts one end of a new channel to the frame, and returns the other. The target is `*` because an opaque origin
+/// cannot be named. That is safe: the frame was loaded from this server, under a CSP that forbids navigating elsewhere.
 fn hand_over(frame: &HtmlIFrameElement) -> Option<MessagePort> {
     let channel = MessageChannel::new().ok()?;
     frame

@@ -28,26 +28,25 @@ use crate::settings::Settings;
 
 type Emit = Rc<dyn Fn(HostEvent)>;
 
-/// What happens to the page.
 enum HostEvent {
-    /// A frame has loaded; its control port.
+    /// A sandbox frame has loaded. Carries its control port.
     Frame(MessagePort),
     Runtime(FromRuntime),
     RuntimeBroke,
-    /// What the server told of itself, as JSON; `None` where it did not answer.
+    /// The body of `api/public-config`; `None` if the request failed.
     Config(Option<String>),
     RetryConfig,
     Battery(Option<JsValue>),
     DeviceChanged,
     StartPressed,
     LeavePressed,
-    /// Pause for so many minutes; 0 for until it is resumed.
+    /// Pause for this many minutes; 0 pauses until resumed.
     PausePressed(u8),
     ResumePressed,
     MoreDataPressed,
     StopPressed,
     FinishPressed,
-    /// A button of a job: its name, and the job.
+    /// One of a job's buttons was pressed. Carries the button's `name`.
     JobPressed(String, JobId),
     SourceWanted,
     SourceClosed,
@@ -55,13 +54,13 @@ enum HostEvent {
     SettingsChanged,
     /// Whether this tab offers the GPU.
     GpuOffered(bool),
-    /// The volunteer has typed an invite.
     InviteTyped,
-    /// Whether the server would let us in, as JSON; `None` where it did not answer.
+    /// The body of `api/worker/entry`, which says whether the server would admit this device; `None` if the request
+    /// failed.
     Entry(Option<String>),
     /// The page is closed, reloaded, or left for another.
     Closing,
-    /// The browser puts the page to sleep, or has woken it up.
+    /// The browser is freezing the page (`true`), or has resumed it.
     Frozen(bool),
 }
 
@@ -72,9 +71,8 @@ extern "C" {
     fn set_gpu_state(is_working: bool, has_overrun: bool);
 }
 
-/// Where the server notes in the page why the link that was followed leads nowhere.
+/// The attribute of `<body>` in which the server says why the followed invite link is invalid.
 const DEAD_LINK: &str = "data-refusal";
-/// Starts the page.
 pub(crate) fn start() {
     let window = web_sys::window().expect("pages have a window");
     let document = window.document().expect("pages have a document");
@@ -102,20 +100,20 @@ struct Host {
     runtime: Option<Worker>,
     has_booted: bool,
     signing_key: Option<String>,
-    /// Why the link that was followed leads nowhere. Who has a session needs none.
+    /// Why the followed invite link is invalid. It does not block a device that has a session.
     dead_link: Option<String>,
     battery: Option<JsValue>,
     settings: Settings,
-    /// Slots that this device allows when it is charged.
+    /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,
     awake: ScreenLock,
     wakeful: WebLock,
     is_working: bool,
     /// The last arguments of `set_gpu_state`.
     gpu_state: (bool, bool),
-    /// What was kept last of what the runtime carried: the day, and bytes.
+    /// The traffic that was last persisted: the day, and its bytes.
     traffic_today: (u32, u64),
-    /// Milliseconds that were left of the wait for the next connection, as last told; 0 for none.
+    /// The time until the next reconnect in the latest status; 0 if none is pending.
     wait_ms: u32,
 }
 
@@ -249,7 +247,7 @@ impl Host {
         bytes
     }
 
-    /// Who asks: the one thing that a page cannot claim falsely.
+    /// Shows the page's origin, the one thing about the server that a page cannot fake.
     fn show_origin(&self) {
         let origin = self.window.location().origin().unwrap_or_default();
         if let Some(element) = self.dom.element("origin") {
@@ -257,9 +255,9 @@ impl Host {
         }
     }
 
-    /// The runtime often lives just long enough to say goodbye, which spares others the wait for a
-    /// device that will not come back. A page that the browser keeps aside or puts to sleep hands back
-    /// what it runs, and goes on when it returns.
+    /// Handles closing and freezing. On close, the runtime often lives long enough to say goodbye, so the server need
+    /// not wait for its leases to expire. A page that is frozen or in the back/forward cache hands back its shards, and
+    /// resumes when it returns.
     fn listen_to_lifecycle(&self) {
         let emit = Rc::clone(&self.emit);
         let changed =
@@ -282,7 +280,7 @@ impl Host {
                 .add_event_listener_with_callback(event, listener)
                 .expect_throw("pages can be listened to");
         }
-        // It lives as long as the page.
+        // The listener lives as long as the page.
         changed.forget();
     }
 
@@ -300,7 +298,7 @@ impl Host {
         let changed = Closure::<dyn FnMut()>::new(move || emit(HostEvent::DeviceChanged));
         let listener = changed.as_ref().unchecked_ref();
         device::watch(&self.window, self.battery.as_ref(), listener);
-        // It lives as long as the page.
+        // The listener lives as long as the page.
         changed.forget();
     }
 }

@@ -3,14 +3,15 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// An invite without what a chat, a letter or a person has put behind it. None ends in such a sign itself.
+/// Strips the punctuation or text that a chat or an email has appended to an invite. An invite always ends in a letter
+/// or digit.
 pub(super) fn tidy(text: &str) -> &str {
     let is_own = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let end = text.find(|c| !is_own(c)).unwrap_or(text.len());
     text[..end].trim_end_matches(|c: char| !c.is_ascii_alphanumeric())
 }
 
-/// The id of the signing key that an invite names, if it names one.
+/// Returns the id of the signing key that an invite names, if any.
 pub(super) fn key_id(invite: &str) -> Option<String> {
     #[derive(serde::Deserialize)]
     struct Claims {

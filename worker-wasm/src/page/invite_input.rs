@@ -1,14 +1,13 @@
 //! Parsing of a typed invite: its words, its short code or a whole link.
 
-/// The address of the invite below the base path; `None` where nothing was typed. How people write words and
-/// codes is for the server to understand.
+/// Returns the invite's URL relative to the base path; `None` for empty input. The server normalises words and codes.
 pub(super) fn path(text: &str) -> Option<String> {
     let text = text.trim().trim_end_matches('/');
     let last = text.rsplit('/').next()?;
     if last.starts_with("worker?") {
         return Some(last.to_owned());
     }
-    // What chats add to a link is no part of it.
+    // Chat apps append queries and fragments to links.
     let typed = last.split(['?', '#']).next()?;
     (!typed.is_empty()).then(|| format!("j/{typed}"))
 }

@@ -1,6 +1,6 @@
 //! The explanation of a failed self-test, grouped by what the probes could reach.
 
-/// What could be reached, and the probes of `sandbox/broker.js` and `sandbox/trampoline/` that tell.
+/// The kinds of leak, each with the probes of `sandbox/broker.js` and `sandbox/trampoline/` that detect it.
 const REACHES: [(&str, &str); 4] = [
     ("the network", " fetch xhr webSocket eventSource "),
     (
@@ -10,15 +10,15 @@ const REACHES: [(&str, &str); 4] = [
     ("this page and other tabs", " origin parent "),
     ("other programs", " import importScripts blobWorker "),
 ];
-/// What a job that checks itself (`self-check.js`) found where nothing should be.
+/// The kind of leak for all other probes, which are those of `self-check.js`.
 const REST: &str = "parts of the browser that should be closed";
 
-/// Whether anything could be reached; else it is the test itself that failed.
+/// Whether any probe got through. If none did, the test itself failed.
 pub(super) fn are_found(open: &[String]) -> bool {
     open.iter().any(|probe| reach(probe).is_some())
 }
 
-/// Why nothing runs here, what helps, and what a report of it should hold.
+/// Builds the message for the volunteer, which ends with the raw probe names for a bug report.
 pub(super) fn explain(open: &[String]) -> String {
     let mut reached: Vec<&str> = Vec::new();
     for what in open.iter().filter_map(|probe| reach(probe)) {
@@ -38,7 +38,7 @@ pub(super) fn explain(open: &[String]) -> String {
     format!("{meaning}, so nothing will run here. Try another browser. For a report: {report}.")
 }
 
-/// What a probe could reach; `None` where it is the test itself that failed.
+/// Returns the kind of leak that a probe found; `None` if the entry is an error of the test itself.
 fn reach(probe: &str) -> Option<&'static str> {
     let probe = probe.strip_prefix("frame ").unwrap_or(probe);
     let name = probe.strip_suffix(": open").unwrap_or(probe);

@@ -18,16 +18,15 @@ const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
 const PAUSE: &str = "cluster_worker_pause";
 
-/// Characters of a fresh name after `worker-`.
+/// The number of random characters after `worker-` in a new worker id.
 const NAME_LENGTH: usize = 6;
 
-/// A place that keeps texts by name, as well as it can.
+/// Best-effort string storage.
 pub(super) trait KeyValueStore {
     fn get(&self, key: &str) -> Option<String>;
     fn set(&self, key: &str, value: &str);
 }
 
-/// See the module.
 pub(super) struct PersistedState<S> {
     tab: S,
     device: S,
@@ -38,7 +37,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         Self { tab, device }
     }
 
-    /// Keeps the invite for this tab.
+    /// Stores the invite for this tab, and clears the tab's trusted signing key.
     pub(super) fn save_invite(&self, invite: &str) {
         self.tab.set(INVITE, invite);
         self.tab.set(SIGNING_KEY, "");
@@ -48,18 +47,17 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.tab.get(INVITE)
     }
 
-    /// Keeps the key that this device works for.
     pub(super) fn save_signing_key(&self, key: &str) {
         self.device.set(SIGNING_KEY, key);
         self.tab.set(SIGNING_KEY, key);
     }
 
-    /// Whether this tab has worked for the key since it was given its invite.
+    /// Whether this tab has worked for the signing key since it got its invite.
     pub(super) fn has_worked_for(&self, key: &str) -> bool {
         self.tab.get(SIGNING_KEY).is_some_and(|kept| kept == key)
     }
 
-    /// Whether this device has worked for another key before.
+    /// Whether this device last worked for a different signing key.
     pub(super) fn has_other_key(&self, key: &str) -> bool {
         self.device.get(SIGNING_KEY).is_some_and(|kept| kept != key)
     }
@@ -72,7 +70,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.device.set(SETTINGS, &settings.line());
     }
 
-    /// The pause that this tab is in: until then, in milliseconds since 1970, or for good.
+    /// Returns this tab's manual pause: its end in milliseconds since 1970, or `Some(None)` if it is indefinite.
     pub(super) fn pause(&self) -> Option<Option<u64>> {
         let kept = self.tab.get(PAUSE).filter(|kept| !kept.is_empty())?;
         Some(kept.parse().ok())
@@ -87,7 +85,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.tab.set(PAUSE, &text);
     }
 
-    /// Bytes that this device has carried on `day`, with `more` added.
+    /// Adds `more` to the device's traffic on `day`, and returns the new total.
     pub(super) fn add_bytes(&self, day: u32, more: u64) -> u64 {
         let kept = self.device.get(TRAFFIC).unwrap_or_default();
         let kept = kept.split_once(' ').and_then(|(of, bytes)| {
@@ -100,7 +98,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         bytes
     }
 
-    /// The name to go by; made of `random` on a device that has none.
+    /// Returns the stored worker id, or creates one from `random`.
     pub(super) fn worker(&self, random: &[u8; 16]) -> WorkerId {
         let kept = [self.tab.get(WORKER), self.device.get(WORKER)];
         let kept = kept
@@ -114,7 +112,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         })
     }
 
-    /// The secret that the name belongs to; `random` on a device that has none.
+    /// Returns the stored worker secret, or stores `random` as the new one.
     pub(super) fn secret(&self, random: [u8; 16]) -> WorkerSecret {
         let kept = self.device.get(SECRET).and_then(|text| text.parse().ok());
         let bytes = kept.unwrap_or_else(|| {
@@ -125,7 +123,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// What to join with as `worker`: the session of old, else the invite.
+    /// Returns the stored session token of `worker`, or else the invite.
     pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
@@ -138,8 +136,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Keeps what the server gave. The device takes it over too, unless it has a session of its own
-    /// under another name.
+    /// Stores the id and session token for this tab, and for the device unless that has a session under another id.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
         let keep = |store: &S| {
             store.set(WORKER, worker.as_str());

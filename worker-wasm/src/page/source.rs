@@ -4,10 +4,9 @@ use std::rc::Rc;
 
 use shared::ids::JobId;
 
-/// Characters of a text that are shown before all is asked for.
+/// The number of characters shown until the volunteer asks for the whole text.
 const SHOWN: usize = 10_000;
 
-/// See the module.
 #[derive(Debug)]
 pub(super) struct Source {
     job: JobId,
@@ -15,7 +14,6 @@ pub(super) struct Source {
     is_cut: bool,
 }
 
-/// How it looks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SourceView {
     pub(super) title: String,
@@ -26,7 +24,7 @@ pub(super) struct SourceView {
 }
 
 impl Source {
-    /// Of `job`; without texts where nothing of it runs any more.
+    /// Creates the viewer. `texts` are the code and args, or `None` if the job no longer runs here.
     pub(super) fn new(job: JobId, texts: Option<(String, String)>) -> Self {
         let texts = texts.map(|(code, args)| (code.into(), args.into()));
         Self {
@@ -36,7 +34,6 @@ impl Source {
         }
     }
 
-    /// Shows the texts to their end.
     pub(super) const fn show_all(&mut self) {
         self.is_cut = false;
     }
@@ -65,7 +62,7 @@ impl Source {
     }
 }
 
-/// What is shown at first of a text that is longer.
+/// Returns the first [`SHOWN`] characters; `None` if the text is no longer than that.
 fn beginning(text: &str) -> Option<&str> {
     let (end, _) = text.char_indices().nth(SHOWN)?;
     text.get(..end)

@@ -15,47 +15,44 @@ use crate::page::blocked::BlockedReason;
 
 use mode::Mode;
 
-/// Kinds of refusals that are listed, the latest first.
+/// The number of distinct rejection reasons that are listed, latest first.
 const MAX_REFUSALS: usize = 8;
-/// Answers of the server without a connection, in a row, that are no chance: the first comes before any try.
+/// After this many successful admission checks in a row without a connection, a proxy is assumed to block it. The first
+/// check precedes any connection attempt.
 const FILTERED: u32 = 3;
 
-/// What happened.
 #[derive(Debug, Clone)]
 pub(super) enum Event {
-    /// What this page was opened with: something to join with, or nothing.
     Opened {
-        /// An invite or a session of old.
+        /// There is an invite or a stored session.
         has_credential: bool,
         /// The device has worked here before.
         is_returning: bool,
     },
-    /// The server told its signing key; its fingerprint.
-    KeyKnown { fingerprint: String },
-    /// The server could not be asked; it is asked again.
+    /// The server's signing key was fetched and is trusted.
+    KeyKnown {
+        fingerprint: String,
+    },
+    /// The request for the signing key failed, and will be retried.
     ServerUnreachable,
-    /// Nothing can be done here.
     Blocked(BlockedReason),
     /// The volunteer pressed Start.
     Started,
     /// The volunteer pressed Leave.
     LeaveAsked,
-    /// The runtime said something.
     Runtime(FromRuntime),
-    /// Whether the browser believes that there is a network.
+    /// The value of `navigator.onLine`.
     Online(bool),
-    /// The server was asked whether it would let this device in.
+    /// The result of an admission check.
     Asked {
-        /// It answered.
         is_there: bool,
-        /// It has no room, as it said.
+        /// The server has reached its limit of workers.
         is_full: bool,
     },
-    /// The browser puts the page to sleep, or has woken it up.
+    /// The browser is freezing the page (`true`), or has resumed it.
     Frozen(bool),
-    /// What runs is to be shown to its end.
+    /// The volunteer asked for the untruncated source.
     SourceWanted,
-    /// It is not to be shown any more.
     SourceClosed,
 }
 
@@ -66,11 +63,10 @@ struct Refusal {
     times: u32,
 }
 
-/// What the page knows.
 #[derive(Debug, Default)]
 pub(super) struct State {
     blocked_reason: Option<BlockedReason>,
-    /// Something came under a key that is not the server's, and the time is not known since.
+    /// An assignment was signed with an unknown key, and the server's time has not been verified since.
     is_key_unknown: bool,
     has_credential: bool,
     is_returning: bool,
@@ -83,7 +79,7 @@ pub(super) struct State {
     has_joined: bool,
     is_offline: bool,
     is_full: bool,
-    /// Answers of the server, in a row, while no connection for work came about.
+    /// Successful admission checks in a row while the worker was not connected.
     unheard: u32,
     is_frozen: bool,
     was_asleep: bool,
@@ -100,7 +96,6 @@ impl State {
         self.status.as_ref().map_or(0, |status| status.day_bytes)
     }
 
-    /// Takes in what happened.
     pub(super) fn apply(&mut self, event: Event) {
         match event {
             Event::Opened {
@@ -140,8 +135,7 @@ impl State {
         }
     }
 
-    /// Whether Start may be pressed: there is something to join with, the key is known, and the
-    /// sandbox has proved itself.
+    /// Whether Start is enabled: there is a credential, the signing key is known, and the self-test has passed.
     pub(super) fn can_start(&self) -> bool {
         self.mode() == Mode::Ready
     }
@@ -162,7 +156,7 @@ impl State {
             FromRuntime::Joined { worker, .. } => {
                 self.has_joined = true;
                 self.worker = Some(worker);
-                // The last status is from before; taken for news, it would tell of a lost connection.
+                // The last status predates the join, and would be shown as a lost connection.
                 if let Some(status) = &mut self.status {
                     status.link = LinkView::Joined;
                 }
@@ -183,8 +177,8 @@ impl State {
         }
     }
 
-    /// An unknown key alone may be a stranger's doing. A server that cannot prove the time either has
-    /// another key than the one that was checked here.
+    /// Blocks the page if the server's signing key has changed. One message with an unknown key may come from an
+    /// attacker, so that is concluded only if the server's signed time cannot be verified either.
     fn judge_key(&mut self, status: &RuntimeStatus) {
         self.is_key_unknown &= !status.is_time_known;
         if self.is_key_unknown && status.link == LinkView::Joined {
@@ -192,7 +186,6 @@ impl State {
         }
     }
 
-    /// Whether nothing may run here any more.
     pub(super) const fn is_blocked(&self) -> bool {
         self.blocked_reason.is_some()
     }
@@ -239,7 +232,8 @@ impl State {
             LinkView::Joined if !status.is_time_known => Mode::Checking,
             LinkView::Joined if status.is_finishing => Mode::Finishing,
             LinkView::Joined if status.pause.is_some() => Mode::Paused,
-            // What waits is held up by a rest at most, and between short jobs there is a moment.
+            // Queued shards and recent jobs count too, so that the mode does not flicker during rests and between short
+            // jobs.
             LinkView::Joined if status.running + status.queued > 0 || !status.jobs.is_empty() => {
                 Mode::Running
             }
@@ -249,7 +243,6 @@ impl State {
         }
     }
 
-    /// Whether nothing starts for a reason of this device's own.
     pub(super) fn is_paused(&self) -> bool {
         self.pause().is_some()
     }
@@ -258,7 +251,7 @@ impl State {
         self.status.as_ref()?.pause
     }
 
-    /// Whether the server has no room, as it said of itself or when it closed the connection.
+    /// Whether the admission check or the last disconnect said that the server is full.
     fn is_full(&self) -> bool {
         let link = self.status.as_ref().map(|status| &status.link);
         let is_sent_away = matches!(
@@ -271,13 +264,12 @@ impl State {
         self.is_full || is_sent_away
     }
 
-    /// Whether the server can be asked but gives no work: something on the way lets only short answers
-    /// through.
+    /// Whether HTTP requests succeed while the connection for work keeps failing, which points to a filtering proxy.
     const fn is_filtered(&self) -> bool {
         self.unheard >= FILTERED
     }
 
-    /// Why the server does not want this device any more.
+    /// Returns the reason if the server has dismissed this worker.
     fn bye(&self) -> Option<&ByeReason> {
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Dismissed(reason)) => Some(reason),

@@ -8,14 +8,13 @@ use web_sys::Storage;
 
 use crate::page::persisted::KeyValueStore;
 
-/// See the module.
 pub(super) struct BrowserStorage {
     storage: Option<Storage>,
     memory: RefCell<BTreeMap<String, String>>,
 }
 
 impl BrowserStorage {
-    /// Of what the browser gave; asking for blocked storage throws.
+    /// Wraps the result of `localStorage` or `sessionStorage`, which is an error if storage is blocked.
     pub(super) fn new(storage: Result<Option<Storage>, JsValue>) -> Self {
         Self {
             storage: storage.ok().flatten(),

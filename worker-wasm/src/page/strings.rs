@@ -6,7 +6,6 @@ use super::leaks;
 use crate::page::blocked::BlockedReason;
 use crate::rules::PauseCause;
 
-/// Why this page cannot offer to start, in a few words.
 pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
     match blocked_reason {
         BlockedReason::NoInvite => "An invite is needed",
@@ -21,7 +20,7 @@ pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
     }
 }
 
-/// Why this page cannot offer to start, and what a person can do about it.
+/// Explains why the page is blocked, and what the volunteer can do.
 pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
     match blocked_reason {
         BlockedReason::NoInvite => {
@@ -59,17 +58,15 @@ pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
 }
 
 const DEAD_INVITE: &str = "This invite does not work";
-/// Nobody more is let in at the moment.
 pub(super) const FULL: &str = "This cluster is full";
 pub(super) const FULL_MEANS: &str = "Your device will try again by itself.";
 
-/// The server answers, and no connection for work comes about.
 pub(super) const FILTERED: &str = "The server responds, but a filter or proxy blocks the connection for work \
                                    (WebSocket). Try another network or browser. The page keeps trying.";
 pub(super) const WAS_ASLEEP: &str =
     "The browser had put this page to sleep. In a window of its own it stays awake.";
 
-/// Why a piece was refused.
+/// Explains why an assignment was rejected.
 pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
     match reason {
         RefusalReason::Malformed => "not a valid signed message",
@@ -97,7 +94,6 @@ pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
     }
 }
 
-/// Why the server does not want this device any more, in a few words.
 pub(super) fn dismissal_headline(reason: &ByeReason) -> &'static str {
     match reason {
         ByeReason::Unauthorized(why) if why != ENDED => DEAD_INVITE,
@@ -114,7 +110,7 @@ pub(super) fn dismissal_headline(reason: &ByeReason) -> &'static str {
     }
 }
 
-/// Why the server does not want this device any more, and what a person can do about it.
+/// Explains why the server dismissed this worker, and what the volunteer can do.
 pub(super) fn dismissal(reason: &ByeReason) -> &'static str {
     match reason {
         ByeReason::Unauthorized(why) => unauthorized(why),
@@ -136,7 +132,6 @@ pub(super) fn dismissal(reason: &ByeReason) -> &'static str {
     }
 }
 
-/// Why nothing starts.
 pub(super) const fn pause(cause: PauseCause) -> &'static str {
     match cause {
         PauseCause::Hand => "You paused it. Running pieces may finish; no new ones start.",
@@ -148,7 +143,7 @@ pub(super) const fn pause(cause: PauseCause) -> &'static str {
     }
 }
 
-/// The same as a word for programs.
+/// Returns the value of the page's `data-cause` attribute.
 pub(super) const fn pause_word(cause: PauseCause) -> &'static str {
     match cause {
         PauseCause::Hand => "hand",
@@ -160,7 +155,7 @@ pub(super) const fn pause_word(cause: PauseCause) -> &'static str {
     }
 }
 
-/// Whether only another invite helps.
+/// Whether the worker needs a new invite to rejoin.
 pub(super) const fn needs_invite(reason: &ByeReason) -> bool {
     match reason {
         ByeReason::Unauthorized(_) | ByeReason::SessionUnknown => true,
@@ -175,9 +170,9 @@ pub(super) const fn needs_invite(reason: &ByeReason) -> bool {
     }
 }
 
-/// An operator has ended the session.
+/// The reason code for a session that an operator has ended.
 const ENDED: &str = "ended_session";
-/// A session holds no more, for whatever reason.
+/// The reason code for a session that the server no longer knows.
 pub(super) const SESSION_OVER: &str = "unknown_session";
 
 fn unauthorized(why: &str) -> &'static str {

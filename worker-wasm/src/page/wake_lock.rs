@@ -10,7 +10,6 @@ use web_sys::{VisibilityState, Window};
 
 use super::device::property;
 
-/// The lock, if it is held.
 #[derive(Default)]
 pub(super) struct ScreenLock {
     lock: Rc<RefCell<Option<JsValue>>>,
@@ -23,7 +22,7 @@ pub(super) fn is_possible(window: &Window) -> bool {
 }
 
 impl ScreenLock {
-    /// Keeps the screen on if `is_wanted` and the page is visible, else lets it go dark.
+    /// Holds the screen wake lock while `is_wanted` and the page is visible, and otherwise releases it.
     pub(super) fn keep(&self, window: &Window, is_wanted: bool) {
         let is_visible = window
             .document()
@@ -40,13 +39,13 @@ impl ScreenLock {
         }
     }
 
-    /// The browser may take its time, and what was wanted may have changed by then.
+    /// Requests the lock, and releases it again if it is no longer wanted when the browser grants it.
     fn take(&self, window: &Window) {
         let (held, is_wanted) = (Rc::clone(&self.lock), Rc::clone(&self.is_wanted));
         let promise = property(&window.navigator(), "wakeLock")
             .and_then(|api| call(&api, "request", &"screen".into()));
         spawn_local(async move {
-            // Without it the screen goes dark when the system wants it to.
+            // If the request fails, the screen just turns off as usual.
             if let Some(promise) = promise
                 && let Ok(lock) = JsFuture::from(promise).await
             {
@@ -63,8 +62,8 @@ impl ScreenLock {
     }
 }
 
-/// Browsers put no page to sleep that holds a lock of any name. This one is held by nobody else, and only as
-/// long as the page works.
+/// A Web Lock that is held while the worker is active, because browsers do not freeze a page that holds one. Its name
+/// is a timestamp, so tabs do not compete for it.
 #[derive(Default)]
 pub(super) struct WebLock {
     release: Rc<RefCell<Option<Function>>>,
@@ -75,7 +74,7 @@ impl WebLock {
         let release = self.release.take();
         match release {
             Some(release) if !is_wanted => {
-                // It ends with the page in any case.
+                // If this fails, the lock is released when the page closes.
                 let _ = release.call0(&JsValue::NULL);
             }
             None if is_wanted => self.take(window),
@@ -93,14 +92,14 @@ impl WebLock {
         let hold = Closure::once_into_js(move || held);
         let request = property(&locks, "request").and_then(|it| it.dyn_into::<Function>().ok());
         if let Some(request) = request {
-            // Without it the page sleeps when the browser wants it to.
+            // If this fails, the browser may freeze the page.
             let _ = request.call2(&locks, &Date::now().into(), &hold);
         }
     }
 }
 
 fn release(lock: &JsValue) {
-    // It ends with the page in any case.
+    // If this fails, the lock is released when the page closes.
     let _ = call(lock, "release", &JsValue::UNDEFINED);
 }
 

@@ -1,16 +1,15 @@
 //! Detection of CPU contention, and the slots given up for it. The signal is the ping latency of the otherwise idle
 //! sandbox frame.
 
-/// An answer that takes this long is late, in milliseconds.
+/// A ping that takes at least this long is late.
 const LATE_MS: u64 = 250;
-/// Answers that take longer tell of sleep, not of work, in milliseconds.
+/// A ping that takes at least this long is ignored: the device was asleep.
 const ASLEEP_MS: u64 = 15_000;
-/// Late answers in a row for half the slots.
+/// The number of consecutive late pings that halves the slots.
 const LATE_ROW: u8 = 3;
-/// Answers in time, in a row, for one more.
+/// The number of consecutive timely pings that restores one slot.
 const FINE_ROW: u8 = 6;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Contention {
     spared: u16,
@@ -19,7 +18,7 @@ pub(super) struct Contention {
 }
 
 impl Contention {
-    /// Takes in how long an answer took, while `allowed` slots could be used.
+    /// Records a ping's latency. `allowed` is the number of slots without throttling.
     pub(super) fn observe(&mut self, took_ms: u64, allowed: u16) {
         if took_ms >= ASLEEP_MS {
             return;
@@ -40,12 +39,11 @@ impl Contention {
         }
     }
 
-    /// What remains of `allowed` slots, at least one.
+    /// Returns how many of the `allowed` slots to use, at least one.
     pub(super) fn left_of(&self, allowed: u16) -> u16 {
         allowed.saturating_sub(self.spared).max(1)
     }
 
-    /// Whether any are spared.
     pub(super) const fn is_throttling(&self) -> bool {
         self.spared > 0
     }

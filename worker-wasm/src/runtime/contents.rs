@@ -15,7 +15,8 @@ use super::event::{Emit, Event, File};
 use super::traffic::Allowance;
 use crate::bearer::request;
 
-/// Bytes that are hashed at a time: the runtime has more to do, and its memory never shrinks.
+/// Blobs are hashed in chunks of this size, so that the event loop stays responsive and WASM memory, which never
+/// shrinks, stays small.
 const PIECE_BYTES: f64 = 1_048_576.0;
 
 /// An item's file up to this size is kept as a buffer. Each access to a blob is a round trip to another process.
@@ -23,12 +24,12 @@ const MAX_BUFFERED_BYTES: u64 = 1 << 20;
 /// The browser cannot move a buffer to disk, so it counts this many times towards the cache's size.
 const BUFFER_WEIGHT: u64 = 8;
 
-/// What the server calls the runtimes of other languages, and nothing else.
+/// The content type of runtime bundles. The server uses it for nothing else.
 const BUNDLE_TYPE: &str = "application/x-pack";
 
 #[wasm_bindgen]
 extern "C" {
-    /// In the script that has started this program.
+    /// Defined in the runtime's bootstrap script.
     fn unpack(packed: &Blob, hash: &str) -> Promise;
 
     /// In `pages/file-cache.js`.
@@ -42,7 +43,6 @@ extern "C" {
     fn native_digest(blob_or_buffer: &JsValue) -> Promise;
 }
 
-/// The request for one content.
 #[derive(Debug)]
 pub(super) struct Download {
     scope: DedicatedWorkerGlobalScope,
@@ -51,12 +51,11 @@ pub(super) struct Download {
     hash: Digest32,
 }
 
-/// The handling of a file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct FileOptions {
-    /// Whether executors need it as a buffer. A blob is better, as the browser may keep it out of memory.
+    /// Whether executors need the file as a buffer. A blob is better, as the browser may keep it out of memory.
     pub(super) as_buffer: bool,
-    /// Whether to keep it across page loads. The files of items are read once.
+    /// Whether to cache the file across page loads. The files of items are read only once.
     pub(super) is_persistent: bool,
 }
 
@@ -177,10 +176,10 @@ impl Download {
         Some(Event::FetchedFile { hash, file, bytes })
     }
 
-    /// `None` if the blob has another hash.
+    /// Verifies a blob and prepares it for executors; `None` if its hash differs.
     async fn open(&self, mut blob: Blob, options: FileOptions) -> Option<File> {
         if blob.type_() == BUNDLE_TYPE {
-            // That checks the hash, too.
+            // `unpack` verifies the hash too.
             let unpacked = JsFuture::from(unpack(&blob, &self.hash.to_string())).await;
             blob = unpacked.ok()?.unchecked_into();
         } else if digest(&blob).await.ok()? != self.hash {
@@ -199,7 +198,7 @@ impl Download {
         })
     }
 
-    /// A successful response, whose body has not been read.
+    /// Sends the request, and returns a successful response with its body unread.
     async fn respond(&self, init: &RequestInit) -> Result<Response, JsValue> {
         let request = request(&self.url, &self.token)?;
         let response = self.scope.fetch_with_request_and_init(&request, init);
@@ -236,7 +235,7 @@ async fn for_executors(blob: Blob, options: FileOptions) -> Option<JsValue> {
     }
 }
 
-/// Whether the browser had it, so that no line has carried it.
+/// Whether the response came from the HTTP cache, and so caused no traffic.
 fn is_cached(scope: &DedicatedWorkerGlobalScope, url: &str) -> bool {
     let entries = scope.performance().map(|it| it.get_entries_by_name(url));
     let entry = entries.and_then(|entries| entries.iter().last());

@@ -39,12 +39,12 @@ use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, 
 use crate::runtime::contention::Contention;
 use long_shards::{LiveShard, Resuming};
 
-/// Time between two statuses for the page, in milliseconds.
+/// Minimum time between status messages to the page.
 const STATUS_MS: u64 = 1_000;
-/// Time between two looks at the clock, for the rules and for what counts seconds, in milliseconds.
+/// The interval at which pause rules, GPU limits and live updates are handled.
 const SECOND_MS: u64 = 1_000;
 
-/// Starts the runtime in the worker that this runs in.
+/// Starts the runtime in the current Web Worker.
 pub(crate) fn start() {
     let runtime: Rc<RefCell<Option<Runtime>>> = Rc::default();
     let target = Rc::clone(&runtime);
@@ -71,7 +71,7 @@ fn listen_to_page(platform: &Platform, emit: &Emit) {
     platform
         .scope()
         .set_onmessage(Some(listener.as_ref().unchecked_ref()));
-    // It lives as long as the worker.
+    // The listener lives as long as the Web Worker.
     listener.forget();
 }
 
@@ -114,7 +114,7 @@ struct Runtime {
     bye: Option<ByeReason>,
     session: Option<Session>,
     socket: Option<Socket>,
-    /// The last WebSocket has not opened.
+    /// The last connection attempt used a WebSocket that never opened, so the next one uses the HTTP fallback.
     is_shut_out: bool,
     run_us: u64,
     /// Units of shards that needed no executor.
@@ -204,8 +204,8 @@ impl Runtime {
         self.set_timer(now);
     }
 
-    /// Anything but a mere status that is due may have changed what there is to show. What the
-    /// volunteer does is answered at once.
+    /// Schedules a status message: at once after a message from the page, otherwise within [`STATUS_MS`]. The timer
+    /// event that sends one schedules no other.
     fn note_change(&mut self, now: Reading, event: &Event) {
         if matches!(event, Event::Page(..)) {
             self.status_due = Some(now.mono);
@@ -234,7 +234,7 @@ impl Runtime {
         self.on_clock_tick(now);
     }
 
-    /// Does what session and pool ask for, and gives free slots work, until nothing is left to do.
+    /// Executes the commands of the session and the pool, and fills free slots, until nothing is left to do.
     fn run_commands(&mut self, now: Reading) {
         loop {
             while let Some(action) = self.session.as_mut().and_then(Session::next_action) {

@@ -10,13 +10,12 @@ use web_sys::MessagePort;
 use super::pool::ExecutorId;
 use crate::messages::ToRuntime;
 
-/// Takes an event from a callback.
+/// The function through which browser callbacks pass events to the event loop.
 pub(super) type Emit = Rc<dyn Fn(Event)>;
 
-/// What happens.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// The page said something; a port may have come along.
+    /// A message from the page, and the port transferred with it, if any.
     Page(ToRuntime, Option<MessagePort>),
     Socket(SocketEvent),
     Sandbox(SandboxEvent),
@@ -24,11 +23,11 @@ pub(super) enum Event {
         hash: Digest32,
         text: Option<String>,
     },
-    /// `None` where it could not be had, or its bytes have another hash.
+    /// A file download has ended. `file` is `None` if it failed or the hash differs.
     FetchedFile {
         hash: Digest32,
         file: Option<File>,
-        /// What the line has carried.
+        /// Bytes transferred over the network.
         bytes: usize,
     },
     /// The file is not cached, and the daily data limit forbids the download.
@@ -51,7 +50,6 @@ pub(super) enum Event {
     Timer,
 }
 
-/// What a socket says.
 #[derive(Debug)]
 pub(super) enum SocketEvent {
     Opened,
@@ -59,20 +57,26 @@ pub(super) enum SocketEvent {
     Closed,
 }
 
-/// What comes out of the sandbox.
 #[derive(Debug)]
 pub(super) enum SandboxEvent {
-    /// The frame takes commands; it could open these doors, which it should not.
-    Opened { leaks: Vec<String> },
-    /// It answered a ping.
+    /// The frame accepts commands. `leaks` are its probes that were not blocked.
+    Opened {
+        leaks: Vec<String>,
+    },
+    /// The frame responded to a ping.
     Pong,
-    /// Its process has ended, or the page has removed it. Not every browser tells.
+    /// The frame's process has ended, or the page has removed it. Not every browser reports this.
     Closed,
-    /// An executor broke.
-    Died { id: ExecutorId, reason: String },
+    Died {
+        id: ExecutorId,
+        reason: String,
+    },
     /// An executor sent bytes, which its next report refers to.
-    Buffer { id: ExecutorId, buffer: ArrayBuffer },
-    /// An executor said something; `None` where it was no text.
+    Buffer {
+        id: ExecutorId,
+        buffer: ArrayBuffer,
+    },
+    /// An executor's message; `text` is `None` if it was not a string.
     Message {
         id: ExecutorId,
         text: Option<String>,
@@ -84,8 +88,8 @@ pub(super) enum SandboxEvent {
 pub(super) struct File {
     /// A `Blob` or an `ArrayBuffer`.
     pub(super) content: JsValue,
-    /// Its share of the cache, in bytes.
+    /// The bytes that the file counts towards the cache's size.
     pub(super) bytes: u64,
-    /// What a runtime has derived from it on this device, such as bytecode, in the same form.
+    /// Data that a language runtime has derived from the file on this device, such as bytecode, in the same form.
     pub(super) derived: Option<JsValue>,
 }

@@ -6,7 +6,7 @@ use shared::job::FeatureSet;
 
 const HEADER: &[u8] = b"\0asm\x01\0\0\0";
 
-/// The features whose smallest use this browser accepts.
+/// Detects each feature by validating a minimal module that uses it.
 pub(super) fn detect() -> FeatureSet {
     let is_supported = |feature: &Feature| {
         let module = [HEADER, sections_using(*feature)].concat();

@@ -9,26 +9,24 @@ use crate::messages::PauseView;
 use crate::rules::{Conditions, PauseCause, Rules};
 use crate::settings::Settings;
 
-/// What runs when a rule begins to hold may go on for this long, in milliseconds: nobody may be there
-/// to stop it.
+/// Running shards are stopped this long after a rule has paused the worker, since nobody may be there to stop them.
 const GRACE_MS: u64 = 60_000;
 const MINUTE_MS: u64 = 60_000;
 pub(super) const MINUTES_A_DAY: u16 = 24 * 60;
 
-/// What the session is to do.
+/// A command for the session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum GovernorAction {
-    /// Start nothing more, and hand back what waits.
+    /// Start no new shards, and hand back the queued ones.
     Pause,
-    /// Go on.
     Resume,
-    /// Hand back what runs.
+    /// Hand back the running shards.
     StopRunning,
-    /// Nothing is left to lose: leave.
+    /// Disconnect, now that all results are confirmed.
     Leave,
 }
 
-/// What the session holds.
+/// The session's unfinished work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct InFlight {
     pub(super) running: usize,
@@ -43,20 +41,19 @@ enum Lifecycle {
     Over,
 }
 
-/// See the module.
 #[derive(Debug)]
 pub(super) struct Governor {
     pub(super) settings: Settings,
     rules: Rules,
-    /// A pause by hand, until then or until it is ended by hand.
+    /// The manual pause and its end time; `Some(None)` if it is indefinite.
     by_hand: Option<Option<UnixMillis>>,
     cause: Option<PauseCause>,
-    /// When the cause ends by itself, where that is known.
+    /// When the current pause ends by itself, if known.
     ends_at: Option<UnixMillis>,
-    /// Since when the session has been paused.
+    /// When the session was paused.
     paused: Option<shared::time::Millis>,
     is_stop_asked: bool,
-    /// The browser is about to put the page to sleep: nobody knows for how long.
+    /// The browser is freezing the page, for an unknown time.
     pub(super) is_frozen: bool,
     stay: Lifecycle,
 }
@@ -76,12 +73,12 @@ impl Governor {
         }
     }
 
-    /// The volunteer pauses, until `until` or for good.
+    /// Pauses manually, until `until` or indefinitely.
     pub(super) const fn pause(&mut self, until: Option<UnixMillis>) {
         self.by_hand = Some(until);
     }
 
-    /// The volunteer wants it to go on, whatever pauses it.
+    /// Ends a manual pause, or overrides the rule that causes the current one.
     pub(super) fn resume(&mut self) {
         self.by_hand = None;
         if let Some(cause) = self.cause {
@@ -89,17 +86,17 @@ impl Governor {
         }
     }
 
-    /// What runs is to be handed back, in a pause.
+    /// Requests that the running shards be handed back. Only applies during a pause.
     pub(super) const fn stop(&mut self) {
         self.is_stop_asked = true;
     }
 
-    /// Nothing more is to start, and the end of what runs is the end of it all.
+    /// Starts no new shards, and leaves once all results are confirmed.
     pub(super) const fn finish(&mut self) {
         self.stay = Lifecycle::Finishing;
     }
 
-    /// What to do next; call it until it is `None`, with what is held then.
+    /// Returns the next command. Call it until it returns `None`, with up-to-date `held` counts each time.
     pub(super) fn next_action(
         &mut self,
         now: Reading,
@@ -134,7 +131,6 @@ impl Governor {
         None
     }
 
-    /// What to show of it.
     pub(super) fn pause_view(&self, now: Reading) -> Option<PauseView> {
         let cause = self.cause?;
         Some(PauseView {
@@ -146,7 +142,6 @@ impl Governor {
         })
     }
 
-    /// Whether it is about to leave.
     pub(super) fn is_finishing(&self) -> bool {
         self.stay != Lifecycle::Open
     }
@@ -163,7 +158,7 @@ impl Governor {
         self.by_hand.map(|_| PauseCause::Hand).or(by_rule)
     }
 
-    /// The next time that the clock shows the minute from which work is allowed.
+    /// Returns when the allowed hours next begin.
     fn hours_begin(&self, now: Reading, conditions: &Conditions) -> UnixMillis {
         let minutes = (self.settings.from + MINUTES_A_DAY - conditions.minute) % MINUTES_A_DAY;
         UnixMillis((now.wall.0 / MINUTE_MS + u64::from(minutes)) * MINUTE_MS)
@@ -197,7 +192,7 @@ mod tests {
         }
     }
 
-    /// All orders at that time.
+    /// Returns the action at time `ms`, and asserts that no second one follows.
     fn orders(
         governor: &mut Governor,
         ms: u64,

@@ -17,7 +17,8 @@ pub(super) struct Gpu {
     /// The volunteer's switch.
     pub(super) is_on: bool,
     pub(super) has_overrun: bool,
-    /// The executors with outstanding work, and the time by which that had been submitted. Idle ones may have some too.
+    /// The executors with outstanding GPU work, and the time by which it had been submitted. Idle executors may have
+    /// some too.
     busy: Vec<(ExecutorId, Millis)>,
 }
 

@@ -2,15 +2,12 @@
 
 use shared::time::Millis;
 
-/// Time between pings, in milliseconds.
 const INTERVAL_MS: u64 = 5_000;
-/// A frame that has not answered for this long is dead, in milliseconds.
+/// A frame that has not responded for this long is dead.
 const DEAD_MS: u64 = 15_000;
-/// A frame that was closed is dead after this time, in milliseconds: where the page removed it, the page
-/// has said why by then.
+/// Delay before a closed frame counts as dead. If the page removed it, the page's message arrives within this time.
 const CLOSED_MS: u64 = 500;
 
-/// The pings of one frame.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Heartbeat {
     asked: Millis,
@@ -19,19 +16,18 @@ pub(crate) struct Heartbeat {
     is_closed: bool,
 }
 
-/// What is due.
+/// The result of [`Heartbeat::tick`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Beat {
-    /// Nothing.
+    /// Nothing is due.
     Rest,
-    /// Ask the frame.
     Ping,
-    /// It has not answered for too long.
+    /// The frame is closed, or has not responded for too long.
     Dead,
 }
 
 impl Heartbeat {
-    /// A frame that was alive at `now`.
+    /// Starts monitoring a frame that was alive at `now`.
     pub(crate) const fn new(now: Millis) -> Self {
         Self {
             asked: now,
@@ -41,20 +37,20 @@ impl Heartbeat {
         }
     }
 
-    /// Nothing is at the other end any more.
+    /// Records that the frame's port has closed.
     pub(crate) const fn ended(&mut self, now: Millis) {
         self.is_closed = true;
         self.next = now.plus(CLOSED_MS);
     }
 
-    /// It answered, this many milliseconds after it was asked.
+    /// Records a pong, and returns the ping's latency in milliseconds.
     pub(crate) const fn answered(&mut self, now: Millis) -> u64 {
         self.answered = now;
         now.since(self.asked)
     }
 
-    /// What is due at `now`. A tick that comes far too late means that the whole tab slept: the
-    /// frame then gets its time anew.
+    /// Returns the action due at `now`. A very late tick means that the whole tab slept, so the frame's timeout
+    /// restarts.
     pub(crate) const fn tick(&mut self, now: Millis) -> Beat {
         if now.0 < self.next.0 {
             return Beat::Rest;

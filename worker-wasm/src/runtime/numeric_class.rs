@@ -2,10 +2,9 @@
 
 use js_sys::Math;
 
-/// Arguments that are tried.
 const SAMPLES: u32 = 200;
 
-/// The same number on all devices whose functions agree to the last bit, as far as the samples tell; never 0.
+/// Hashes samples of `Math` functions. Devices that agree on them bit for bit get the same number, which is never 0.
 pub(crate) fn arithmetic() -> u64 {
     let mut class = 1;
     for step in 1..=SAMPLES {

@@ -5,10 +5,10 @@ use shared::time::{Millis, Reading, UnixMillis};
 use wasm_bindgen::prelude::*;
 use web_sys::{Crypto, DedicatedWorkerGlobalScope, Performance};
 
-/// The longest time that a browser's timer counts correctly, in milliseconds.
+/// The longest delay that `setTimeout` accepts without overflowing.
 const MAX_TIMER_MS: u64 = i32::MAX as u64;
 
-/// The worker's global scope and what is used of it all the time.
+/// The Web Worker's global scope, with its clock and random source.
 #[derive(Debug)]
 pub(super) struct Platform {
     scope: DedicatedWorkerGlobalScope,
@@ -17,7 +17,6 @@ pub(super) struct Platform {
 }
 
 impl Platform {
-    /// Of the worker that this runs in.
     pub(super) fn new() -> Self {
         let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
         Self {
@@ -31,7 +30,7 @@ impl Platform {
         &self.scope
     }
 
-    /// Both clocks.
+    /// Reads the wall clock and the monotonic clock.
     pub(super) fn now(&self) -> Reading {
         Reading {
             wall: UnixMillis(Date::now().max(0.0) as u64),
@@ -45,7 +44,7 @@ impl Platform {
         (Date::now() / 60_000.0 - offset) as u32
     }
 
-    /// Sixteen unpredictable bytes.
+    /// Returns cryptographically secure random bytes.
     pub(super) fn random16(&self) -> [u8; 16] {
         let mut bytes = [0; 16];
         self.crypto
@@ -55,7 +54,7 @@ impl Platform {
     }
 }
 
-/// One timer: setting it anew forgets the old time.
+/// A single timeout. Setting it again replaces the previous deadline.
 #[derive(Debug)]
 pub(super) struct Timer {
     scope: DedicatedWorkerGlobalScope,
@@ -72,12 +71,12 @@ impl Timer {
         }
     }
 
-    /// It has fired.
+    /// Records that the timeout has fired.
     pub(super) const fn fired(&mut self) {
         self.pending = None;
     }
 
-    /// Fires at `at`, or not at all. Does nothing where it is set to that time.
+    /// Schedules the callback for `at`, or cancels it for `None`. Does nothing if the deadline is unchanged.
     pub(super) fn set(&mut self, now: Millis, at: Option<Millis>) {
         if self.pending.map(|(_, pending)| pending) == at {
             return;
@@ -93,7 +92,7 @@ impl Timer {
         let handle = self
             .scope
             .set_timeout_with_callback_and_timeout_and_arguments_0(callback, delay as i32)
-            .expect_throw("functions can be timed");
+            .expect_throw("setTimeout accepts a function");
         self.pending = Some((handle, at));
     }
 }

@@ -6,24 +6,24 @@ use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RES
 use shared::wire::{ErrorText, FULL_PROGRESS, ResultDetails, ResultStatus, ShardResult};
 
 const READY: &str = "ready";
-/// Sentences about truncation in one result at most.
+/// Maximum number of truncation notes per result.
 const MAX_NOTES: usize = 4;
-/// Bytes of all texts of a result beside its value. The trampoline keeps value and texts together
-/// within the cap of a result; beyond this and the cap no frame would hold them.
+/// The bytes by which a result's value, logs and error together may exceed the value limit. The trampoline keeps them
+/// within that limit; anything beyond this margin would not fit into a frame.
 const MAX_DETAIL_BYTES: usize = 48 * 1024;
-/// Longest run time that is believed, in microseconds: a year.
+/// Reported run times are capped at a year.
 const MAX_DURATION_US: u64 = 365 * 24 * 3600 * 1_000_000;
 
 /// One message of an executor.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Report {
-    /// It is hardened and takes work.
+    /// The executor is hardened, or has loaded its program, and accepts work.
     Ready(ReadyReport),
     /// Outcomes of rows, in the order in which they ran.
     Outcomes(Vec<Outcome>),
     /// The response to a ping: how often job code has asked to be woken since the last one, while there was no work.
     Pong { wakeups: u64 },
-    /// Its language runtime has grown to this size, in MB.
+    /// The language runtime's heap has grown to this size, in MB.
     Memory(u32),
     /// The buffer before this message is to be cached for the job's file of this name.
     Cache(String),
@@ -37,7 +37,7 @@ pub(crate) enum Report {
     },
     /// The buffer before this message is a checkpoint of a running row.
     Checkpoint { row: u64 },
-    /// Whether work that it has submitted to the GPU is outstanding.
+    /// Whether the executor has outstanding GPU work.
     Gpu { is_busy: bool },
 }
 
@@ -52,12 +52,11 @@ pub(crate) enum Delivery {
     UploadJson,
 }
 
-/// What an executor found when it started.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ReadyReport {
     /// Globals that should be gone and are not.
     pub(crate) left: Vec<String>,
-    /// Name and answer of each probe; none where it was not asked to probe.
+    /// The name and result of each probe; empty unless the executor was asked to probe.
     pub(crate) probes: Vec<(String, String)>,
 }
 
@@ -66,16 +65,15 @@ pub(crate) struct ReadyReport {
 pub(crate) struct Outcome {
     pub(crate) id: u64,
     pub(crate) result: ShardResult,
-    /// The number of buffers that came ahead of it, if any.
+    /// The number of buffers that preceded the report, and how to deliver them; `None` if there were none.
     pub(crate) buffers: Option<(usize, Delivery)>,
 }
 
-/// A message that no executor of ours sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the executor sent a malformed report")]
 pub(crate) struct Malformed;
 
-/// Reads a message. A value may have `max_value_bytes`.
+/// Parses a message. A result value larger than `max_value_bytes` makes it malformed.
 pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malformed> {
     match text.split_once('\t') {
         Some(("pong", count)) => {
@@ -107,7 +105,7 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
     report.ok_or(Malformed)
 }
 
-/// A row, a letter and a number, then any lines (`sandbox/trampoline/live.js`).
+/// Parses a live report: a row id, a letter with a number, then any log lines (`sandbox/trampoline/live.js`).
 fn parse_live(fields: &str) -> Option<Report> {
     let mut fields = fields.split('\t');
     let row = fields.next()?.parse().ok()?;
@@ -181,7 +179,7 @@ fn parse_line(line: &str, max_value_bytes: usize) -> Option<Outcome> {
     })
 }
 
-/// Size and nesting only: the value itself is the client's, and stays as it is.
+/// Checks only a value's size and nesting depth. Its JSON goes to the client unparsed.
 fn is_acceptable(value: &str, max_bytes: usize) -> bool {
     value.len() <= max_bytes && depth_of(value) <= MAX_RESULT_DEPTH
 }
@@ -205,7 +203,7 @@ fn depth_of(json: &str) -> usize {
     deepest
 }
 
-/// A letter and a JSON text, or a number. `None` for anything else.
+/// Parses a detail field: a type letter followed by a JSON string or a number. Returns `None` if it is malformed.
 fn add_detail(details: &mut ResultDetails, field: &str) -> Option<()> {
     let (letter, json) = field.split_at_checked(1)?;
     if letter == "d" {

@@ -42,7 +42,7 @@ enum BrokerCommand {
     },
 }
 
-/// A message from it.
+/// A message from `sandbox/broker.js`.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "camelCase")]
 enum BrokerMessage {
@@ -57,7 +57,7 @@ enum BrokerMessage {
     },
 }
 
-/// A port and what listens on it.
+/// A port with its message listener. Dropping it closes the port.
 #[derive(Debug)]
 struct PortListener {
     port: MessagePort,
@@ -82,7 +82,7 @@ impl Drop for PortListener {
     }
 }
 
-/// Listens for the end of whatever is at the other side of a port.
+/// A listener for a port's `close` event.
 struct CloseListener {
     port: MessagePort,
     _listener: Closure<dyn FnMut()>,
@@ -107,7 +107,7 @@ impl Drop for CloseListener {
 }
 
 fn set_onclose(port: &MessagePort, listener: &JsValue) {
-    Reflect::set(port, &"onclose".into(), listener).expect_throw("ports take any member");
+    Reflect::set(port, &"onclose".into(), listener).expect_throw("ports accept any property");
 }
 
 /// The ports of the frame that is in use.
@@ -131,7 +131,7 @@ impl Sandbox {
         }
     }
 
-    /// Takes over the control port of a frame. Nothing is heard of an earlier one.
+    /// Attaches the control port of a new frame. Messages from the previous frame are no longer received.
     pub(super) fn attach(&mut self, control: MessagePort) {
         self.detach();
         let emit = Rc::clone(&self.emit);
@@ -160,7 +160,7 @@ impl Sandbox {
         self.buffers.clear();
     }
 
-    /// Lets the frame start an executor.
+    /// Asks the frame to start an executor.
     pub(super) fn spawn(&mut self, id: ExecutorId, is_probe: bool) {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
@@ -183,14 +183,13 @@ impl Sandbox {
         self.command(&command, &[port]);
     }
 
-    /// Lets the frame terminate an executor; nothing is heard of it any more.
+    /// Asks the frame to terminate an executor, and stops receiving its messages.
     pub(super) fn kill(&mut self, id: ExecutorId) {
         self.executors.remove(&id);
         self.buffers.remove(&id);
         self.command(&BrokerCommand::Kill { id: id.0 }, &[]);
     }
 
-    /// Asks the frame whether it is alive.
     pub(super) fn ping(&self) {
         self.command(&BrokerCommand::Ping { id: 0 }, &[]);
     }
@@ -204,7 +203,7 @@ impl Sandbox {
         }
     }
 
-    /// Keeps a buffer until a report claims it. Returns whether the executor is within the bound.
+    /// Keeps a buffer until a report claims it. Returns whether the executor is within [`MAX_BUFFERS`].
     pub(super) fn keep_buffer(&mut self, id: ExecutorId, buffer: ArrayBuffer) -> bool {
         let buffers = self.buffers.entry(id).or_default();
         buffers.push(buffer);
@@ -226,14 +225,15 @@ impl Sandbox {
         self.buffers.get_mut(&id)?.pop()
     }
 
-    /// Replaces what later executors get as derived from a file.
+    /// Replaces the data derived from a file, such as bytecode, that later executors get.
     pub(super) fn keep_derived(&mut self, hash: Digest32, derived: JsValue) {
         if let Some(file) = self.files.get_mut(&hash) {
             file.derived = Some(derived);
         }
     }
 
-    /// Sends rows to an executor, with their items, the checkpoint of a single row, and before them what they share.
+    /// Sends rows to an executor, with their items, a single row's checkpoint, and the job's payload if it is new to
+    /// the executor.
     pub(super) fn post(
         &self,
         id: ExecutorId,
@@ -259,7 +259,7 @@ impl Sandbox {
         executor
             .port
             .post_message(&message)
-            .expect_throw("texts and numbers can be cloned");
+            .expect_throw("strings and numbers can be cloned");
     }
 
     /// Keeps a file that job code may read.
@@ -271,7 +271,7 @@ impl Sandbox {
         self.files.remove(&hash);
     }
 
-    /// The files that items name, each after its hash.
+    /// Returns the files that `items` refer to, as a flat array of alternating hashes and contents.
     fn files_of(&self, items: &str) -> JsValue {
         let named = files_of_items(items).map(|hash| (hash.to_string(), hash));
         self.named_files(named)
@@ -348,7 +348,8 @@ impl Sandbox {
 pub(super) fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
     let record = Object::new();
     for (name, value) in members {
-        Reflect::set(&record, &name.into(), &value).expect_throw("a fresh object takes any member");
+        Reflect::set(&record, &name.into(), &value)
+            .expect_throw("a new object accepts any property");
     }
     record.into()
 }

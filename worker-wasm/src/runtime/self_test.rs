@@ -15,33 +15,32 @@ use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Shard};
 use crate::messages::SelfTestOutcome;
 
-/// A frame that is not there by then is asked for again, in milliseconds: that is the network's doing. Each
-/// has so much longer than the one before, for devices that are slow.
+/// Time for the frame to load before it is requested again, since the cause is likely the network. Each retry waits
+/// this much longer, for slow devices.
 const FRAME_MS: u64 = 10_000;
 /// The test starts again, once, after this time, in milliseconds. Firefox occasionally hangs an executor that probes.
 const FIRST_LIMIT_MS: u64 = 10_000;
-/// Time for all of its second run.
+/// The time limit of the second run.
 const LIMIT_MS: u64 = 30_000;
-/// Doors that the frame tries.
+/// The number of probes that the frame runs.
 const FRAME_PROBES: usize = 4;
-/// What a result of `self-check.js` may take, in bytes.
+/// The size limit of the result of `self-check.js`, in bytes.
 const BUDGET: u32 = 64 * 1024;
 
-/// What to do next.
+/// The driver's next action.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Step {
     /// Replace the frame.
     Reframe,
     /// Start an executor that probes.
     Spawn,
-    /// Let it run this.
+    /// Send this work to the probing executor.
     Post {
         load: Rc<JobPayload>,
         rows: Vec<f64>,
     },
-    /// Terminate it; this came out.
+    /// Terminate the probing executor, and report this outcome.
     Done(SelfTestOutcome),
-    /// Nothing.
     Wait,
 }
 
@@ -53,12 +52,11 @@ enum Stage {
     Over,
 }
 
-/// The self-test: see the module.
 #[derive(Debug)]
 pub(crate) struct SelfTest {
     stage: Stage,
     due: Millis,
-    /// Frames that were asked for.
+    /// The number of frames requested so far.
     frames: u64,
     is_second_run: bool,
     probes: usize,
@@ -66,7 +64,6 @@ pub(crate) struct SelfTest {
 }
 
 impl SelfTest {
-    /// Waits for the frame.
     pub(crate) const fn new(now: Millis) -> Self {
         Self {
             stage: Stage::Frame,
@@ -78,12 +75,11 @@ impl SelfTest {
         }
     }
 
-    /// Whether it still wants what comes from the sandbox.
     pub(crate) fn is_over(&self) -> bool {
         self.stage == Stage::Over
     }
 
-    /// The frame is there and could open these doors.
+    /// Records that the frame has loaded. `leaks` are its probes that were not blocked.
     pub(crate) fn frame_opened(&mut self, now: Millis, leaks: &[String]) -> Step {
         if self.stage != Stage::Frame {
             return Step::Wait;
@@ -101,7 +97,7 @@ impl SelfTest {
         Step::Spawn
     }
 
-    /// The probing executor said something.
+    /// Handles a report of the probing executor; `None` stands for a malformed one.
     pub(crate) fn reported(&mut self, report: Option<Report>) -> Step {
         match (self.stage, report) {
             (Stage::Probing, Some(Report::Ready(ready))) => self.probed(ready),
@@ -116,7 +112,7 @@ impl SelfTest {
         }
     }
 
-    /// The executor could not be started, or broke.
+    /// Fails the test, because the probing executor crashed or could not start.
     pub(crate) fn died(&mut self, reason: &str) -> Step {
         if self.is_over() {
             return Step::Wait;
@@ -124,7 +120,8 @@ impl SelfTest {
         self.fail(reason)
     }
 
-    /// Gives up when the time is over. A frame that never came says nothing of this browser.
+    /// Handles the deadline. A test that hangs is retried once, then fails. A frame that does not load is retried for
+    /// ever, since that is no evidence against the browser.
     pub(crate) fn tick(&mut self, now: Millis) -> Step {
         if self.is_over() || now < self.due {
             return Step::Wait;
@@ -133,7 +130,7 @@ impl SelfTest {
             if std::mem::replace(&mut self.is_second_run, true) {
                 return self.fail("no answer");
             }
-            // What was found open still fails the test.
+            // Leaks found in the first run still fail the test.
             (self.stage, self.probes) = (Stage::Frame, 0);
         }
         self.frames += 1;

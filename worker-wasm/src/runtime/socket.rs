@@ -11,7 +11,8 @@ use super::event::{Emit, Event, SocketEvent};
 
 #[wasm_bindgen]
 extern "C" {
-    /// In the script that has started this program: what is like a WebSocket, and passes where none does.
+    /// Defined in the runtime's bootstrap script: an HTTP fallback with a WebSocket's interface, for networks that
+    /// block WebSockets.
     fn detour(url: &str, protocol: &str) -> WebSocket;
 }
 
@@ -25,7 +26,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Begins to connect; `None` where the browser refuses even that.
+    /// Starts connecting; `None` if the `WebSocket` constructor throws.
     pub(super) fn open(url: &str, takes_detour: bool, emit: &Emit) -> Option<Self> {
         let socket = match takes_detour {
             true => detour(url, SUBPROTOCOL),
@@ -36,7 +37,7 @@ impl Socket {
         let closed = plain(emit, || SocketEvent::Closed);
         let emit = Rc::clone(emit);
         let message = Closure::new(move |event: MessageEvent| {
-            // A text is no message of the protocol; an empty frame is none either.
+            // A text message becomes an empty frame, which is just as invalid in the protocol.
             let bytes = event.data().dyn_into::<ArrayBuffer>();
             let frame = bytes.map_or_else(|_| Vec::new(), |it| Uint8Array::new(&it).to_vec());
             emit(Event::Socket(SocketEvent::Frame(frame)));

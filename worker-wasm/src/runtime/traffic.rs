@@ -9,7 +9,7 @@ const SAVE_DATA_LIMIT_MB: u32 = 50;
 
 const MB: u64 = 1_000_000;
 
-/// The server is told what is left in steps of this size, so that it is told rarely.
+/// The remaining allowance is reported in steps of this size, so that the status rarely changes.
 const REPORTED_STEP_BYTES: u64 = 5 * MB;
 
 /// The daily data limit in MB; `None` for none. `own_mb` is the volunteer's, or 0.
@@ -51,7 +51,7 @@ impl Allowance {
         self.left.get().is_none_or(|left| needed <= left)
     }
 
-    /// Sets bytes aside for a download, if they are left.
+    /// Reserves bytes for a download. Returns `false` if too few are left.
     pub(super) fn reserve(&self, bytes: u64) -> bool {
         let is_covered = self.covers(bytes);
         if is_covered {
@@ -65,16 +65,14 @@ impl Allowance {
     }
 }
 
-/// See the module.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Traffic {
-    /// Number of the day, counted from 1970.
+    /// Days since 1970, in local time.
     pub(super) day: u32,
     pub(super) bytes: u64,
 }
 
 impl Traffic {
-    /// Adds what was carried.
     pub(super) const fn add_bytes(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_add(bytes as u64);
     }
@@ -92,14 +90,14 @@ impl Traffic {
         if left < limit { left } else { limit }
     }
 
-    /// It is `day`: what was carried on another does not count.
+    /// Resets the counter if the day has changed.
     pub(super) const fn turn_to(&mut self, day: u32) {
         if self.day != day {
             *self = Self { day, bytes: 0 };
         }
     }
 
-    /// What all tabs of this device have carried together; of another day it tells nothing.
+    /// Adopts the total of all tabs of this device, unless it is for another day.
     pub(super) const fn correct(&mut self, known: Self) {
         if self.day == known.day {
             self.bytes = known.bytes;

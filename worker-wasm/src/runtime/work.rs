@@ -13,26 +13,25 @@ use shared::rng;
 /// Numbers in a row: id, shard, units, offset, attempt, four words of generator state.
 pub(crate) const COLUMNS: usize = 9;
 
-/// What is the same for all shards of a job.
+/// The input that all shards of a job share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JobPayload {
     pub(crate) code: Arc<str>,
     pub(crate) args: Arc<str>,
-    /// `None` in single runs, which are not told of shards.
+    /// `None` for a single run, which gets no shard parameters.
     pub(crate) parent_job_id: Option<String>,
     pub(crate) total_shards: u64,
     pub(crate) total_units: u64,
     pub(crate) seed: u64,
     pub(crate) is_seeded: bool,
-    /// Its clocks follow from what it does.
+    /// Job code gets deterministic clocks instead of the real time.
     pub(crate) hides_time: bool,
     /// Bytes that a result's envelope may take.
     pub(crate) budget: u32,
-    /// Whether it is told of items and files.
+    /// Whether the job is a program, which can have items and files, as opposed to a `run-js` script.
     pub(crate) is_program: bool,
-    /// What its code is written in.
     pub(crate) language: Language,
-    /// The list of its files.
+    /// The job's file list, in the format of [`shared::job::read_file_list`].
     pub(crate) files: Option<Arc<str>>,
     /// Jobs with the same digest may share an executor.
     pub(crate) session: Option<Digest32>,
@@ -45,13 +44,13 @@ pub(crate) struct JobPayload {
 }
 
 impl JobPayload {
-    /// Whether it may run WebAssembly: what runs its language is such, or its code speaks of it.
+    /// Whether the job may run WebAssembly: its language has a runtime, or its code mentions `WebAssembly`.
     pub(crate) fn has_wasm(&self) -> bool {
         self.language.needs_runtime() || self.code.contains("WebAssembly")
     }
 }
 
-/// One attempt, and what is special to it.
+/// The parameters of one attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shard {
     pub(crate) attempt: AttemptId,
@@ -67,14 +66,14 @@ pub(crate) struct Shard {
 pub(crate) struct Work {
     pub(crate) job: JobId,
     pub(crate) load: Rc<JobPayload>,
-    /// Of one shard, in milliseconds; 0 for none.
+    /// The time limit per shard; 0 for none.
     pub(crate) timeout_ms: u64,
     pub(crate) shards: Vec<Shard>,
-    /// Their items, a JSON text a line.
+    /// The shards' items, one JSON value per line.
     pub(crate) items: Option<Arc<str>>,
-    /// Whether others were given them before.
+    /// Whether the shards were assigned to other workers before.
     pub(crate) tries: Tries,
-    /// It is one shard that came by itself.
+    /// The server sent this shard in an assignment of its own.
     pub(crate) is_alone: bool,
 }
 
@@ -109,18 +108,18 @@ impl Purpose {
         self == other || (self.session.is_some() && self.session == other.session)
     }
 
-    /// The scheduler's name for its executors.
+    /// Returns the id by which the scheduler tracks warm executors.
     pub(crate) fn environment(self) -> u128 {
         environment_id(self.job, self.session)
     }
 }
 
 impl Shard {
-    /// The shard as the executor reads it; `id` names it on that executor's port.
+    /// Encodes the shard for an executor. `id` identifies the row on that executor's port.
     pub(crate) fn row(&self, id: u64) -> [f64; COLUMNS] {
         let [a, b, c, d] = self.random.map(f64::from);
         let number = f64::from(self.number);
-        // All of them are below 2^53.
+        // All values are below 2^53, so the casts are exact.
         [
             id as f64,
             self.shard as f64,
@@ -135,8 +134,8 @@ impl Shard {
     }
 }
 
-/// One message to an executor: what its shards share, where it was not told yet, a row for each, and their items,
-/// which others may follow.
+/// One message to an executor: the job's payload unless the executor has it, the rows, and their items, which may be
+/// followed by those of later messages.
 pub(crate) type Message = (Option<Rc<JobPayload>>, Vec<f64>, Option<Arc<str>>);
 
 impl Work {
@@ -145,20 +144,20 @@ impl Work {
         Some(lines_from(self.items.as_ref()?, first))
     }
 
-    /// Which executors may run it.
     pub(crate) fn purpose(&self) -> Purpose {
         Purpose::new(self.job, self.load.session, self.load.language, self.tries)
     }
 
-    /// Whether nothing should have run before it in its executor. A shard that comes by itself may be what killed the
-    /// worker that had it, or what ran there before it may be. And interpreters have no other way to check an answer.
+    /// Whether the work should run in a fresh executor. A retried shard that comes alone may have crashed its last
+    /// worker, or leftover state may have. Interpreters and sessions have no separate executor for checks, so they need
+    /// a fresh one too.
     pub(crate) fn wants_fresh(&self) -> bool {
         let is_shared = self.load.language.needs_interpreter() || self.load.session.is_some();
         self.tries == Tries::Later && (self.is_alone || is_shared)
     }
 
-    /// The work of a run; `None` where it needs no executor. A result's envelope gets
-    /// `max(4096, 0.9 * max_result_bytes)` bytes.
+    /// Converts a run to work; `None` if it needs no executor. A result's envelope gets `max(4096, 0.9 *
+    /// max_result_bytes)` bytes.
     pub(crate) fn of(run: &Run, max_result_bytes: u32) -> Option<Self> {
         let (task, code, args) = run.kind().script()?;
         let data = run.kind().data();

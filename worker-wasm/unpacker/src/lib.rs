@@ -11,11 +11,10 @@ use wasm_bindgen::prelude::*;
 
 const BUFFER_BYTES: usize = 1 << 16;
 
-/// Takes compressed pieces, and gives what comes out of each.
 #[cfg_attr(target_family = "wasm", wasm_bindgen)]
 pub struct Unpacker {
     writer: DecompressorWriter<Vec<u8>>,
-    /// Of what was given.
+    /// The hash of the compressed input.
     hash: Sha256,
 }
 
@@ -35,10 +34,7 @@ impl Default for Unpacker {
 }
 
 impl Unpacker {
-    /// What comes out of the next piece.
-    ///
-    /// # Errors
-    /// It is not Brotli.
+    /// Decompresses the next chunk, and returns the output so far that no earlier call has returned.
     pub fn feed(&mut self, piece: &[u8]) -> io::Result<Vec<u8>> {
         self.hash.update(piece);
         self.writer.write_all(piece)?;
@@ -48,7 +44,7 @@ impl Unpacker {
 }
 
 impl Unpacker {
-    /// SHA-256 of all that was given, in hex digits.
+    /// Returns the hex SHA-256 of the compressed input so far.
     pub fn digest(&self) -> String {
         let digest = self.hash.clone().finalize();
         digest.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -58,7 +54,6 @@ impl Unpacker {
 #[cfg(target_family = "wasm")]
 #[wasm_bindgen]
 impl Unpacker {
-    /// One for a whole file.
     #[wasm_bindgen(constructor)]
     pub fn create() -> Self {
         Self::default()
@@ -69,7 +64,7 @@ impl Unpacker {
         Ok(self.feed(piece)?)
     }
 
-    /// SHA-256 of all that was given, in hex digits.
+    /// As [`Unpacker::digest`].
     pub fn hash(&self) -> String {
         self.digest()
     }
@@ -79,7 +74,7 @@ impl Unpacker {
 mod tests {
     use super::*;
 
-    /// `brotli` of "abc" forty times.
+    /// "abc" repeated forty times, compressed with Brotli.
     const PACKED: [u8; 13] = [
         0x1b, 0x77, 0, 0xf8, 0x25, 0xc3, 0xc4, 0xc6, 0x22, 0xb3, 0x20, 0xe0, 0x69,
     ];
@@ -91,7 +86,7 @@ mod tests {
         let parts = pieces.map(|piece| unpacker.feed(piece).unwrap());
         let text = parts.collect::<Vec<_>>().concat();
         assert_eq!(text, "abc".repeat(40).into_bytes());
-        // As `sha256sum` has it.
+        // Computed with `sha256sum`.
         let hash = "e5da8b355f3a781a938e59182292ee190edf619085ac288cd46cfd6e74bdb68b";
         assert_eq!(unpacker.digest(), hash);
     }

@@ -11,10 +11,10 @@ use crate::messages::ToRuntime;
 use crate::page::{address, form, invite_input, wake_lock};
 use crate::slots::slots_of;
 
-/// As the button says.
+/// The amount that the "more data" button adds. It must match the button's label.
 const MORE_DATA_MB: u32 = 1000;
 
-/// An element, an event of it, and what that means.
+/// An element's id, a DOM event, and the host event that it causes.
 type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
@@ -42,7 +42,7 @@ impl Host {
             self.on(id, event, move |_| Some(host_event()));
         }
         self.on("jobs", "click", |event| {
-            // What was pressed may lie within: translators of browsers wrap texts.
+            // The target may be inside the button, because browser translation wraps text in elements.
             let pressed: Element = event.target()?.dyn_into().ok()?;
             let button = pressed.closest("button").ok()??;
             let said = |name: &str| Reflect::get(&button, &name.into()).ok()?.as_string();
@@ -62,7 +62,7 @@ impl Host {
         };
         let emit = Rc::clone(&self.emit);
         let happened = Closure::<dyn FnMut(web_sys::Event)>::new(move |event: web_sys::Event| {
-            // A form is not sent anywhere.
+            // Keeps forms from being submitted.
             event.prevent_default();
             if let Some(host_event) = host_event(&event) {
                 emit(host_event);
@@ -72,7 +72,7 @@ impl Host {
         element
             .add_event_listener_with_callback(event, listener)
             .expect_throw("elements can be listened to");
-        // It lives as long as the page.
+        // The listener lives as long as the page.
         happened.forget();
     }
 
@@ -84,7 +84,7 @@ impl Host {
         self.dom.set_hidden("awake-choice", !is_possible);
     }
 
-    /// What was half typed is shown as it is meant.
+    /// Applies and stores the form's settings, and writes the normalised values back to the form.
     pub(super) fn settings_changed(&mut self) {
         self.settings = form::read(&self.dom, &self.settings, self.slots);
         self.persisted.save_settings(&self.settings);
@@ -122,7 +122,7 @@ impl Host {
         self.answer(&ToRuntime::Resume);
     }
 
-    /// Does what a button asks for that may be gone when it is done.
+    /// Sends a button's message to the runtime. Moves the focus to the headline, because the button may disappear.
     pub(super) fn answer(&self, message: &ToRuntime) {
         self.notify(message);
         self.dom.focus("headline");
@@ -135,7 +135,7 @@ impl Host {
         let url = path.and_then(|path| address::below_base(&self.document, &path));
         match url {
             Some(url) => {
-                // A page that cannot be left stays as it is.
+                // If navigation fails, the page just stays.
                 let _ = self.window.location().assign(&url.href());
             }
             None => self.dom.focus("invite-words"),

@@ -18,10 +18,10 @@ use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{invite, strings};
 
-/// Time between two tries to ask the server for its key, in milliseconds.
+/// Delay before the request for the signing key is retried.
 const RETRY_MS: i32 = 4_000;
 const CONFIG_PATH: &str = "api/public-config";
-/// Tells whether the server would let us in under this name, by what is shown.
+/// The route that says whether the server would admit this worker id with the token in the request.
 const ENTRY_PATH: &str = "api/worker/entry?worker=";
 
 /// The fields of [`shared::api::PublicConfig`] that a worker needs.
@@ -34,14 +34,14 @@ struct KeyConfig {
 }
 
 impl Host {
-    /// What the server will be shown.
+    /// Returns the stored session token, or else the invite.
     pub(super) fn credential(&self) -> Option<Credential> {
         let worker = self.persisted.worker(&self.random16());
         self.persisted.credential(&worker)
     }
 
-    /// Asks whether the server would let us in: before the volunteer is asked for anything, and when
-    /// a connection did not come about, of which a browser does not tell why.
+    /// Asks the server whether it would admit this device. Called before the volunteer is asked for consent, and after
+    /// a failed connection, because browsers do not reveal why a WebSocket failed.
     pub(super) fn check_entry(&self) {
         match self.credential() {
             Some(Credential::Session { token: pass, .. } | Credential::Invite(pass)) => {
@@ -60,8 +60,8 @@ impl Host {
         }
     }
 
-    /// An invite that has ended since is not missed by who has joined. One that holds stands in for a
-    /// session that is over.
+    /// Blocks the page if the server rejects the credential, unless the worker is already working. If only the session
+    /// has ended, checks the stored invite instead.
     pub(super) fn on_entry_response(&mut self, answer: Option<&str>) {
         let entry: Option<WorkerEntry> = answer.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);
@@ -85,7 +85,7 @@ impl Host {
         self.state.apply(Event::Blocked(blocked_reason));
     }
 
-    /// Asks once a wait why it has to be waited.
+    /// Checks admission once for each wait that follows a lost connection.
     pub(super) fn note_wait(&mut self, link: &LinkView) {
         let wait_ms = match link {
             LinkView::Waiting {
@@ -109,7 +109,7 @@ impl Host {
         self.emit_response(promise, HostEvent::Config);
     }
 
-    /// Emits the text of an answer; `None` where there is none, or a refusal.
+    /// Emits the response's body as an event; `None` after a network error or an error status.
     pub(super) fn emit_response(
         &self,
         promise: Promise,
@@ -152,7 +152,8 @@ impl Host {
         self.state.apply(event);
     }
 
-    /// Whether a key has taken the place of one that would be taken; `None` where the configuration tells of no such.
+    /// Whether a trusted previous key has announced `key` as its successor; `None` if the configuration has no
+    /// rotation.
     fn is_announced(&self, key: &VerifyingKey, config: &KeyConfig) -> Option<bool> {
         let text = config.previous_job_signing_public_key_spki_b64.as_ref()?;
         let previous = VerifyingKey::from_spki_b64(text).ok()?;
@@ -164,8 +165,8 @@ impl Host {
         Some(is_known && announced == Ok(key.kid()))
     }
 
-    /// A key must be the one that the invite names, or have taken its place since. Where none names any, it must be
-    /// the one that this device has worked for before.
+    /// Returns why a signing key is not trusted. It must be the key that the invite names, or one that this tab has
+    /// worked for since. If no invite names a key, it must be the one that this device last worked for, if any.
     pub(super) fn key_mismatch(&self, key: &str, fingerprint: &str) -> Option<BlockedReason> {
         match self.persisted.invite().and_then(|it| invite::key_id(&it)) {
             Some(named) => (named != fingerprint && !self.persisted.has_worked_for(key))
@@ -183,6 +184,6 @@ impl Host {
         let again = again.unchecked_ref();
         self.window
             .set_timeout_with_callback_and_timeout_and_arguments_0(again, RETRY_MS)
-            .expect_throw("functions can be timed");
+            .expect_throw("setTimeout accepts a function");
     }
 }

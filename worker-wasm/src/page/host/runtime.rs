@@ -14,12 +14,12 @@ use crate::page::{address, device};
 use crate::runtime::is_local_host;
 
 const CONTENTS_PATH: &str = "api/content/";
-/// What a device carries is kept in steps of this many bytes: a crash forgets one.
+/// Traffic is persisted in steps of this many bytes, so a crash loses at most one step.
 const TRAFFIC_STEP: u64 = 16 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
-    /// In the script that has started this program, which alone may name the runtime's script.
+    /// Defined in the page's bootstrap script, which alone may create the URL of the runtime's script.
     #[wasm_bindgen(catch, js_name = startWorker)]
     fn start_worker() -> Result<Worker, JsValue>;
 }
@@ -37,7 +37,7 @@ impl Host {
         let broke = Closure::<dyn FnMut()>::new(move || emit(HostEvent::RuntimeBroke));
         worker.set_onmessage(Some(said.as_ref().unchecked_ref()));
         worker.set_onerror(Some(broke.as_ref().unchecked_ref()));
-        // They live as long as the page.
+        // The listeners live as long as the page.
         said.forget();
         broke.forget();
         self.runtime = Some(worker);
@@ -99,7 +99,7 @@ impl Host {
         }
     }
 
-    /// A runtime that breaks before it has said anything does not know this kind of worker.
+    /// Blocks the page after a runtime error. An error before `Booted` means that the browser is too old.
     pub(super) fn runtime_broke(&mut self) {
         let blocked_reason = if self.has_booted {
             BlockedReason::RuntimeBroke
@@ -110,7 +110,7 @@ impl Host {
         self.state.apply(Event::Blocked(blocked_reason));
     }
 
-    /// Removes the sandbox and everything in it, and the runtime.
+    /// Removes the sandbox frame and terminates the runtime.
     pub(super) fn end_work(&mut self) {
         self.is_working = false;
         self.keep_awake();
@@ -120,7 +120,7 @@ impl Host {
         }
     }
 
-    /// What a volunteer has said before holds again.
+    /// Sends the stored settings and pause to a runtime that has just booted.
     pub(super) fn restore_runtime_settings(&mut self) {
         self.notify(&ToRuntime::Settings(self.settings));
         if let Some(until) = self.persisted.pause() {
@@ -128,7 +128,8 @@ impl Host {
         }
     }
 
-    /// Adds up what all tabs of this device carry, and tells the runtime.
+    /// Adds this tab's traffic to the device's daily total, and sends the runtime that total if other tabs have added
+    /// to it.
     pub(super) fn count_traffic(&mut self, status: &RuntimeStatus) {
         let (day, kept) = self.traffic_today;
         let is_same_day = day == status.day;
@@ -174,7 +175,7 @@ impl Host {
         })
     }
 
-    /// The processors are free at once; the runtime says goodbye and ends by itself.
+    /// Removes the sandbox, which frees the CPU at once, and tells the runtime to disconnect.
     pub(super) fn leave(&mut self) {
         self.frame.remove();
         self.notify(&ToRuntime::Leave);

@@ -1,6 +1,5 @@
 //! The page's overall mode.
 
-/// The state as a word: `data-state` of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
     Preparing,
@@ -18,7 +17,7 @@ pub(super) enum Mode {
 }
 
 impl Mode {
-    /// The word.
+    /// Returns the value of the page's `data-state` attribute.
     pub(super) const fn word(self) -> &'static str {
         match self {
             Self::Preparing => "preparing",

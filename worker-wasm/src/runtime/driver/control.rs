@@ -58,7 +58,7 @@ impl Runtime {
         self.govern(now);
     }
 
-    /// Tells the page what runs, as it was verified.
+    /// Sends a job's verified code and args to the page.
     pub(super) fn show_job(&self, job: JobId) {
         let load = self.pool.payload_of(job);
         let texts = load.map(|load| (load.code.to_string(), load.args.to_string()));
@@ -73,7 +73,7 @@ impl Runtime {
         });
     }
 
-    /// Has the clock looked at, and everything that depends on it.
+    /// Runs the checks that are due once a second.
     pub(super) fn on_clock_tick(&mut self, now: Reading) {
         if self.next_second.is_none_or(|at| at > now.mono) {
             return;
@@ -87,7 +87,7 @@ impl Runtime {
         self.govern(now);
     }
 
-    /// Does what settings and rules ask for.
+    /// Applies the volunteer's settings and pause rules.
     pub(super) fn govern(&mut self, now: Reading) {
         let minutes = self.platform.local_minutes();
         let a_day = u32::from(MINUTES_A_DAY);
@@ -132,7 +132,8 @@ impl Runtime {
         }
     }
 
-    /// Uses as many slots as device, volunteer and server allow, fewer while the device is busy.
+    /// Sets the slots to the minimum that the device, volunteer and server allow, less those lost to CPU contention or
+    /// runaway code.
     pub(super) fn set_slots(&mut self, now: Reading) {
         self.pool.set_memory(executor_memory_mb(&self.device));
         let slots = self.contention.left_of(self.allowed_slots());
@@ -143,7 +144,7 @@ impl Runtime {
         }
     }
 
-    /// Slots whose processors a program uses that the browser has not let go of.
+    /// Returns the number of slots lost to terminated WebAssembly that WebKit keeps running.
     pub(super) fn runaway_slots(&self) -> u16 {
         let keeps_loops = self.order.as_ref().is_some_and(|it| it.is_webkit);
         if keeps_loops {

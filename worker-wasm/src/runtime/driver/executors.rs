@@ -15,9 +15,9 @@ use crate::runtime::report;
 use crate::runtime::self_test::Step;
 use crate::runtime::work::{Purpose, Work};
 
-/// The executor of the self-test; the pool's own count from 1.
+/// The self-test's executor. The pool's ids start at 1.
 const PROBE: ExecutorId = ExecutorId(0);
-/// Results may take this much until the server has told its own limit.
+/// The result size limit until the server has sent its own.
 const FIRST_RESULT_BYTES: u32 = 1 << 20;
 
 impl Runtime {
@@ -151,7 +151,7 @@ impl Runtime {
         self.input(now, Input::Finished(results));
     }
 
-    /// Starts attempts of the job whose turn it is, if there is room for it; whether it did.
+    /// Starts attempts of the next job in the queue, if the pool has capacity. Returns whether it took any.
     pub(super) fn start_next(&mut self, now: Reading) -> bool {
         if let Some(work) = self.take_resumed() {
             self.give(now, work);
@@ -216,7 +216,7 @@ impl Runtime {
     }
 }
 
-/// Results of a run that takes no executor.
+/// Returns the results of a run that needs no executor (an addition).
 fn computed(run: &Run) -> Vec<(AttemptId, ShardResult)> {
     let Some(result) = run.kind().computed() else {
         return Vec::new();

@@ -16,7 +16,7 @@ use crate::slots::max_required_memory_mb;
 /// Beyond the limit, a job still runs if its items and results are smaller than this, in bytes each.
 pub(super) const LIGHT_BYTES: usize = 4096;
 
-/// File lists and jobs that are remembered.
+/// The number of file lists, and of jobs with large results, that are remembered.
 const MAX_RECENT: usize = 8;
 
 impl Runtime {
@@ -61,12 +61,11 @@ impl Runtime {
                 .is_some_and(|it| self.traffic.left_of(it) == 0)
     }
 
-    /// Remembers a job with large results.
     pub(super) fn note_heavy(&mut self, job: JobId) {
         remember(&mut self.heavy_jobs, job);
     }
 
-    /// Remembers a file list whose files are here.
+    /// Remembers a file list whose files have been downloaded.
     pub(super) fn note_file_list(&mut self, hash: Digest32) {
         remember(&mut self.file_lists, file_list_id(hash));
     }

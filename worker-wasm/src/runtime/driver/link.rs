@@ -14,7 +14,7 @@ use crate::runtime::numeric_class::arithmetic;
 use crate::runtime::socket::Socket;
 
 impl Runtime {
-    /// Joins once the sandbox has proved itself; an order that comes without that is not followed.
+    /// Starts the session. The request is ignored unless the self-test has passed.
     pub(super) fn join(&mut self, now: Reading, order: Box<JoinRequest>) {
         let Some(SelfTestOutcome::Passed { probes }) = self.tested else {
             return;
@@ -100,7 +100,7 @@ impl Runtime {
         let Some(order) = &self.order else {
             return;
         };
-        // Every other time, until one has opened: a filter may be in the way.
+        // Alternates between WebSocket and the HTTP fallback until one opens, since a proxy may block WebSockets.
         self.socket = Socket::open(&order.socket_url, self.is_shut_out, &self.emit);
         self.is_shut_out = !self.is_shut_out;
         if self.socket.is_none() {
@@ -134,7 +134,7 @@ impl Runtime {
                 self.notify(&FromRuntime::Refused { reason, detail });
             }
             Notice::Dismissed(reason) => self.bye = Some(reason),
-            // The status says what follows from these.
+            // The next status shows the effects of these.
             Notice::TimeVoid(_) | Notice::BadFrame(_) => {}
         }
     }

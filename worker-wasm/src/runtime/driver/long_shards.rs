@@ -16,9 +16,9 @@ use crate::runtime::pool::ExecutorId;
 use crate::runtime::report::Report;
 use crate::runtime::work::Work;
 
-/// A shard that ends sooner after its first report sends nothing but its result, in milliseconds.
+/// Updates are held back this long after a shard's first report, so that short shards send only their result.
 const FIRST_DELAY_MS: u64 = 500;
-/// Time between two checkpoints of a shard, in milliseconds, plus one for each [`BYTES_PER_MS`] of the first.
+/// Minimum time between two checkpoint uploads of a shard, plus 1 ms per [`BYTES_PER_MS`] of the earlier one.
 const CHECKPOINT_GAP_MS: u64 = 2_000;
 const BYTES_PER_MS: u32 = 250;
 
@@ -129,7 +129,7 @@ impl Runtime {
         self.live.get_mut(index)
     }
 
-    /// Drops all that is kept of the attempts that have ended.
+    /// Drops the updates and checkpoints of attempts that have ended.
     pub(super) fn forget_live(&mut self, has_ended: &dyn Fn(AttemptId) -> bool) {
         self.live.retain(|it| !has_ended(it.update.attempt));
         self.restored.retain(|(attempt, _)| !has_ended(*attempt));
@@ -137,7 +137,7 @@ impl Runtime {
             .take_if(|it| has_ended(it.work.shards[0].attempt));
     }
 
-    /// Sends what is due. Called once a second.
+    /// Sends the pending updates and checkpoints. Called once a second.
     pub(super) fn send_live(&mut self, now: Reading) {
         let mut shards = std::mem::take(&mut self.live);
         for live in shards
@@ -175,7 +175,7 @@ impl Runtime {
             is_new: it.as_bool(),
         });
         self.traffic.add_bytes(data.byte_length() as usize);
-        // Less half a tick, or the timer's jitter would often add a whole one.
+        // Half a tick is subtracted, or timer jitter would often add a whole tick.
         let gap_ms =
             CHECKPOINT_GAP_MS - super::SECOND_MS / 2 + u64::from(data.byte_length() / BYTES_PER_MS);
         live.next_checkpoint = now.mono.plus(gap_ms);
@@ -194,7 +194,7 @@ impl Runtime {
         }
     }
 
-    /// Fetches the checkpoint of work with one shard.
+    /// Starts fetching the checkpoint of `work`, which has exactly one shard.
     pub(super) fn resume(&mut self, work: Work) {
         let (shard, requests) = (work.shards[0], Requests::new());
         let (url, token) = self.checkpoint_address(work.job, shard.shard);
@@ -222,7 +222,7 @@ impl Runtime {
         }
     }
 
-    /// The work that waited for its checkpoint, once that is here and the pool has room.
+    /// Takes the work that was waiting for its checkpoint, once that has arrived and the pool has capacity.
     pub(super) fn take_resumed(&mut self) -> Option<Work> {
         let Resuming {
             work, checkpoint, ..
@@ -237,7 +237,7 @@ impl Runtime {
         Some(work)
     }
 
-    /// The checkpoint that goes to an executor with these rows.
+    /// Takes the checkpoint to send to an executor with these rows.
     pub(super) fn take_restored(&mut self, id: ExecutorId, rows: &[f64]) -> Option<ArrayBuffer> {
         let row = rows.first().filter(|_| !self.restored.is_empty())?;
         let (_, attempt, _) = self.pool.shard_of(id, *row as u64)?;
@@ -254,7 +254,7 @@ impl Runtime {
         Some((100 * sum).checked_div(count * u32::from(FULL_PROGRESS))? as u8)
     }
 
-    /// The URL and the session token.
+    /// Returns the checkpoint's URL and the session token.
     fn checkpoint_address(&self, job: JobId, shard: u64) -> (String, &str) {
         let base = self.order.as_ref().map_or("", |it| &it.contents_url);
         let token = self.session.as_ref().and_then(|it| it.token());

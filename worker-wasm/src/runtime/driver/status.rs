@@ -7,7 +7,7 @@ use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, JobView, LinkView, RuntimeStatus};
 
 impl Runtime {
-    /// Tells the page how things stand, at most every [`STATUS_MS`].
+    /// Sends the status to the page, if one is due and it has changed.
     pub(super) fn show_status(&mut self, now: Reading) {
         if self.status_due.is_none_or(|due| due > now.mono) {
             return;

@@ -3,13 +3,13 @@
 //! Short shards are batched, because a round trip to an executor takes a millisecond. Long ones go alone, so that slots
 //! share them evenly and a timeout identifies its shard.
 
-/// Work that one message carries where little is left, and where there is much, in microseconds.
+/// The target run time of one message, in microseconds: with a short queue, and with a long one.
 const MESSAGE_US: (f64, f64) = (10_000.0, 50_000.0);
-/// Shards from this length on are not even queued behind one another, in microseconds.
+/// Shards that take at least this long are not queued behind one another in an executor.
 const VERY_LONG_US: f64 = 50_000.0;
-/// Shards in one message at most.
+/// Maximum number of shards per message.
 const MAX_CHUNK: usize = 100;
-/// Weight of the newest observation.
+/// The weight of the newest observation in the moving average.
 const NEWEST: f64 = 0.3;
 
 /// A moving average of the time that one shard takes a slot.
@@ -24,7 +24,7 @@ impl BatchSizer {
         self.shard_us = Some(self.shard_us.map_or(shard_us, average));
     }
 
-    /// Shards for one message, where so many wait for each slot; 1 as long as nothing is known.
+    /// Returns the number of shards for one message, given the shards waiting per slot; 1 until a speed is known.
     pub(super) fn chunk(self, waiting: usize) -> usize {
         (waiting / 2).clamp(self.shards_in(MESSAGE_US.0), self.shards_in(MESSAGE_US.1))
     }

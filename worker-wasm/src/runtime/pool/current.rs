@@ -8,15 +8,14 @@ use shared::time::Millis;
 
 use crate::runtime::work::{JobPayload, Work};
 
-/// What had work this recently counts as current, in milliseconds: short shards come and go.
+/// A job stays listed this long after its last activity, so that short shards do not make it flicker.
 pub(super) const CURRENT_MS: u64 = 2_000;
-/// Jobs that are current at most.
 const MAX_CURRENT: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct CurrentJobs(IndexMap<JobId, Current>);
 
-/// A job as it was given last.
+/// A job's latest payload, and the time of its last activity.
 #[derive(Debug)]
 struct Current {
     load: Rc<JobPayload>,
@@ -24,7 +23,7 @@ struct Current {
 }
 
 impl CurrentJobs {
-    /// Those that run or have lately, in the order in which they came.
+    /// Returns the jobs that are running or were recently active, in order of arrival.
     pub(super) fn at(
         &self,
         now: Millis,
@@ -39,7 +38,7 @@ impl CurrentJobs {
         self.0.get(&job).map(|it| &*it.load)
     }
 
-    /// Work of a job has come.
+    /// Records that work of a job has arrived.
     pub(super) fn note(&mut self, now: Millis, work: &Work) {
         let (job, load) = (work.job, Rc::clone(&work.load));
         if !self.0.contains_key(&job) && self.0.len() == MAX_CURRENT {
@@ -48,14 +47,14 @@ impl CurrentJobs {
         self.0.insert(job, Current { load, at: now });
     }
 
-    /// Results of a job have come.
+    /// Updates a job's time of last activity.
     pub(super) fn touch(&mut self, now: Millis, job: JobId) {
         if let Some(current) = self.0.get_mut(&job) {
             current.at = now;
         }
     }
 
-    /// One of which nothing has been heard for `idle_ms`.
+    /// Returns a job that has been inactive for at least `idle_ms`.
     pub(super) fn idle_since(&self, now: Millis, idle_ms: u64) -> Option<JobId> {
         let mut jobs = self.0.iter();
         let idle = jobs.find(|(_, it)| now.since(it.at) >= idle_ms);

@@ -2,16 +2,16 @@
 
 use shared::time::Millis;
 
-/// A slot rests this long at most, in milliseconds: what seems to have run longer has mostly slept.
+/// The longest rest. A shard that seems to have earned more has mostly run while the device slept.
 const MAX_REST_MS: u64 = 3_600_000;
 
 #[derive(Debug)]
 pub(super) struct DutyCycle {
     /// Share of its time that a slot may work, in percent.
     duty: u8,
-    /// Until when slots rest from what they did.
+    /// The end time of each resting slot's rest.
     until: Vec<Millis>,
-    /// What whole milliseconds of rest have left over, times the duty.
+    /// The remainder of rest below one millisecond, multiplied by `duty`.
     owed: u64,
 }
 
@@ -26,7 +26,7 @@ impl Default for DutyCycle {
 }
 
 impl DutyCycle {
-    /// What rests by another share goes on at once.
+    /// Sets the share in percent. A change ends all current rests.
     pub(super) fn set_duty(&mut self, duty: u8) {
         if self.duty != duty {
             self.duty = duty;
@@ -39,12 +39,12 @@ impl DutyCycle {
         self.duty < 100
     }
 
-    /// Slots that rest.
+    /// Returns the number of resting slots.
     pub(super) const fn count(&self) -> usize {
         self.until.len()
     }
 
-    /// A slot that was busy rests, as the duty wants it. Many short shards earn a rest together.
+    /// Starts the rest of a slot that has been busy since `busy_since`. Fractions of a millisecond accumulate.
     pub(super) fn earn(&mut self, now: Millis, busy_since: Millis) {
         let duty = u64::from(self.duty);
         let owed = now.since(busy_since).saturating_mul(100 - duty);

@@ -13,18 +13,17 @@ use super::idle_watch::{IdleAction, IdleWatch};
 use crate::runtime::report::Outcome;
 use crate::runtime::work::{self, COLUMNS, JobPayload, Purpose, Shard, Work};
 
-/// A shard may have begun this long after the report before it, in milliseconds: what was finished
-/// in between waits for the next report.
+/// Executors batch their reports, so a shard may have started up to this long after the previous report.
 const FLUSH_MS: u64 = 50;
-/// What messages and timers may take, in milliseconds.
+/// Allowance for message and timer latency.
 const SLACK_MS: u64 = 20;
-/// A deadline that is noticed later than this was slept through, in milliseconds.
+/// A deadline that is noticed more than this late means that the device slept.
 const ASLEEP_MS: u64 = 1_000;
 
 /// Time limit for loading, in milliseconds, unless the job's own limit is longer. A slow phone takes many seconds.
 pub(super) const LOAD_TIMEOUT_MS: u64 = 120_000;
 
-/// The same for a job without a time limit.
+/// The time limit for loading if the job has no time limit.
 const LONG_LOAD_TIMEOUT_MS: u64 = 600_000;
 
 /// A warm executor's change of job counts as loading after this time, in milliseconds.
@@ -44,13 +43,14 @@ const MAX_GROWTH_MB: u32 = 2_000;
 /// Shards after which an executor is replaced.
 pub(super) const MAX_ROWS: u64 = 50_000;
 
-/// Jobs after which it is replaced if it cannot report its memory, which bounds the leaks of a JavaScript session.
+/// Jobs after which an executor that cannot report its memory is replaced. This bounds the leaks of a JavaScript
+/// session.
 const MAX_JOBS: u32 = 500;
 
-/// Neither happens until it has lived this many times as long as it took to load.
+/// `MAX_ROWS` and `MAX_JOBS` apply only once an executor has lived this many times as long as it took to load.
 const MIN_LIFE_IN_STARTS: u64 = 100;
 
-/// Memory beside a runtime's heap, in MB.
+/// An executor's memory use beyond its runtime's heap.
 const OVERHEAD_MB: u32 = 100;
 
 #[derive(Debug)]
@@ -58,7 +58,7 @@ enum Stage {
     Starting {
         since: Millis,
     },
-    /// It loads a runtime, packages or a module, which counts towards no shard's time limit.
+    /// The executor is loading a runtime, packages or a module, which counts towards no shard's time limit.
     Loading {
         since: Millis,
     },
@@ -87,28 +87,27 @@ struct Assigned {
     timeout_ms: u64,
 }
 
-/// See the module.
 #[derive(Debug)]
 pub(super) struct Executor {
     stage: Stage,
     assigned: Option<Assigned>,
     messages: VecDeque<Message>,
     rows_sent: u64,
-    /// Since when it has had work without a break.
+    /// The start of the current period of uninterrupted work.
     busy_since: Millis,
-    /// When the message that runs was begun.
+    /// When the running message started.
     message_began: Millis,
     /// The last sign of progress: a report, or the beginning of the message.
     progress: Millis,
     spawned_at: Millis,
-    /// It was sent a program, and has not reported that as loaded.
+    /// A program was sent, and the executor has not yet reported it as loaded.
     is_loading: bool,
-    /// The time that its first program took to load, in milliseconds.
+    /// The time that the first program took to load.
     start_ms: Option<u64>,
     /// The first work and its messages. They wait here during the first load, so that they can still go elsewhere.
     deferred: Option<(Work, Vec<work::Message>)>,
     jobs: u32,
-    /// The heap of its runtime, in MB.
+    /// The reported heap size of the language runtime.
     measured_mb: Option<u32>,
     /// A shard has failed here, perhaps because of what an earlier one left behind.
     has_failed: bool,
@@ -116,29 +115,28 @@ pub(super) struct Executor {
     idle_watch: IdleWatch,
 }
 
-/// Whether the shard that runs has had its time.
+/// Whether the running shard has exceeded its time limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Overdue {
     Yes,
     No,
 }
 
-/// What a report contained.
 #[derive(Debug)]
 pub(super) struct Reported {
     pub(super) results: Vec<(AttemptId, ShardResult)>,
-    /// Units of those that returned.
+    /// The units of the shards that returned a value.
     pub(super) units: u64,
-    /// Microseconds a shard, where a whole message came to its end.
+    /// The job and its microseconds per shard, if a whole message has finished.
     pub(super) batch_sizer: Option<(JobId, f64)>,
-    /// Whether only rows were answered that were pending.
+    /// Whether every reported row was the next pending one.
     pub(super) is_honest: bool,
 }
 
-/// Attempts that an executor left behind.
+/// The attempts that were pending when an executor ended.
 #[derive(Debug)]
 pub(super) struct Unreported {
-    /// The one that ran, where that is certain and it was still wanted.
+    /// The running attempt, if it is known for certain and was not revoked.
     pub(super) culprit: Option<AttemptId>,
     pub(super) others: Vec<AttemptId>,
 }
@@ -165,17 +163,17 @@ impl Executor {
         }
     }
 
-    /// The job it belongs to; `None` for a spare.
+    /// Returns `None` for a spare executor.
     pub(super) fn job(&self) -> Option<JobId> {
         self.purpose().map(|purpose| purpose.job)
     }
 
-    /// What it is for; `None` for a spare.
+    /// Returns `None` for a spare executor.
     pub(super) fn purpose(&self) -> Option<Purpose> {
         self.assigned.as_ref().map(|assigned| assigned.purpose)
     }
 
-    /// The shard that runs; `None` in single runs, too.
+    /// Returns the index of the running shard; `None` if the executor is idle or has a single run.
     pub(super) fn shard(&self) -> Option<u64> {
         self.payload()?.parent_job_id.as_ref()?;
         Some(self.messages.front()?.rows.front()?.shard)
@@ -217,12 +215,12 @@ impl Executor {
         }
     }
 
-    /// The job that it has loaded last.
+    /// Returns the payload of the most recently assigned job.
     pub(super) fn payload(&self) -> Option<&JobPayload> {
         self.assigned.as_ref().map(|it| &*it.load)
     }
 
-    /// The environment that it is warm for, or loading; `None` for scripts and checks.
+    /// Returns the environment that the executor has loaded or is loading; `None` for scripts and checks.
     pub(super) fn environment(&self) -> Option<u128> {
         let assigned = self
             .assigned
@@ -235,12 +233,12 @@ impl Executor {
         self.start_ms.unwrap_or(0)
     }
 
-    /// Whether it is loading its first program.
+    /// Whether the executor is loading its first program.
     pub(super) const fn is_cold(&self) -> bool {
         self.is_loading && self.start_ms.is_none()
     }
 
-    /// Whether its loading is worth reporting.
+    /// Whether the executor counts as loading in status reports.
     pub(super) fn is_slow_to_load(&self, now: Millis) -> bool {
         self.is_cold()
             || self
@@ -248,7 +246,7 @@ impl Executor {
                 .is_some_and(|since| now.since(since) >= SLOW_LOAD_MS)
     }
 
-    /// The memory that it is expected or known to take, in MB.
+    /// Returns the larger of the expected and the measured memory use.
     pub(super) fn memory_mb(&self) -> u32 {
         let measured = self
             .measured_mb
@@ -260,7 +258,8 @@ impl Executor {
         self.measured_mb = Some(megabytes);
     }
 
-    /// Whether it should be replaced: it has served for long, or outgrown both its estimate and the pool's memory.
+    /// Whether the executor should be replaced: it has served for long, or outgrown both its estimate and the pool's
+    /// memory.
     pub(super) fn is_worn(&self, now: Millis, pool_mb: u32) -> bool {
         let is_old =
             self.rows_sent >= MAX_ROWS || (self.jobs >= MAX_JOBS && self.measured_mb.is_none());
@@ -272,7 +271,8 @@ impl Executor {
         (is_old && has_paid_off) || self.memory_mb() > limit_mb
     }
 
-    /// Whether a repeated attempt should avoid it. A session's executor is too valuable to drop without a reason.
+    /// Whether a repeated attempt should avoid this executor. A session's is too valuable to drop unless a shard has
+    /// failed in it.
     pub(super) fn may_be_spoiled(&self) -> bool {
         let has_session = self.payload().is_some_and(|it| it.session.is_some());
         !self.is_busy() && self.rows_sent > 0 && (self.has_failed || !has_session)
@@ -282,17 +282,17 @@ impl Executor {
         self.payload().is_some_and(|it| it.needs_gpu)
     }
 
-    /// Whether WebAssembly may be what it is busy with.
+    /// Whether the executor may be running WebAssembly.
     pub(super) fn may_be_in_wasm(&self) -> bool {
         self.is_busy() && self.payload().is_some_and(JobPayload::has_wasm)
     }
 
-    /// Since when it is warm and without work; `None` for spares.
+    /// Returns when the executor became idle; `None` if it is busy or a spare.
     pub(super) fn idle_since(&self) -> Option<Millis> {
         (self.assigned.is_some() && !self.is_busy()).then_some(self.progress)
     }
 
-    /// When it is dropped, if it is idle. Other jobs take turns with its own, so a slow start is kept longer.
+    /// Returns when an idle executor is dropped. Jobs take turns, so one that was slow to load is kept longer.
     fn expires_at(&self) -> Option<Millis> {
         let keep_ms = match self.payload()?.session {
             Some(_) => KEEP_SESSION_MS,
@@ -314,12 +314,13 @@ impl Executor {
         }
     }
 
-    /// Takes a pong, and returns whether job code runs although there is no work.
+    /// Records a pong, and returns whether job code is running although the executor has no work.
     pub(super) fn is_busy_unasked(&mut self, wakeups: u64) -> bool {
         !self.idle_watch.is_idle_after(wakeups) && !self.is_busy()
     }
 
-    /// It is hardened, or has loaded its program. Returns the messages that waited for that.
+    /// Handles the report that the executor is hardened, or has loaded its program. Returns the messages that waited
+    /// for the load.
     pub(super) fn started(&mut self, now: Millis) -> Vec<work::Message> {
         self.begin_message(now);
         if self.is_starting() {
@@ -343,8 +344,8 @@ impl Executor {
             .map_or_else(Vec::new, |(_, messages)| messages)
     }
 
-    /// Queues work and returns the messages to post. Shards that were tried before go alone, so that
-    /// one of them that fails again is known.
+    /// Queues work and returns the messages to post. Retried shards get a message each, so that another failure
+    /// identifies its shard.
     pub(super) fn give(&mut self, now: Millis, work: Work) -> Vec<work::Message> {
         if !self.is_busy() {
             self.busy_since = now;
@@ -379,7 +380,7 @@ impl Executor {
         vec![(first_load, Vec::new(), None)]
     }
 
-    /// Gives up the work that waits for its first load, if an executor for `purpose` can run it.
+    /// Gives up the work that waits for this executor's first load, if an executor for `purpose` can run it.
     pub(super) fn take_deferred(&mut self, purpose: Purpose) -> Option<Work> {
         let is_whole = self
             .messages
@@ -393,8 +394,8 @@ impl Executor {
         Some(work)
     }
 
-    /// Lets it go on although its running shards were revoked, if a session would otherwise load it again. Returns
-    /// whether it does.
+    /// Decides whether to keep the executor although its running shards were revoked, which saves a session a slow
+    /// reload.
     pub(super) fn outlives_revocation(&mut self, now: Millis) -> bool {
         let has_session = self.payload().is_some_and(|it| it.session.is_some());
         if !has_session || !(self.is_loading || self.start_ms() >= SLOW_LOAD_MS) {
@@ -415,14 +416,13 @@ impl Executor {
             .any(|row| row.is_wanted)
     }
 
-    /// When its revoked shards must have ended.
+    /// Returns the time by which revoked shards must have ended.
     pub(super) fn grace_deadline(&self) -> Option<Millis> {
         self.revoked_at
             .filter(|_| !self.is_loading)
             .map(|at| at.plus(REVOKED_GRACE_MS))
     }
 
-    /// The time limit of its loading, in milliseconds.
     pub(super) fn load_timeout_ms(&self) -> u64 {
         match (self.has_wanted_rows(), self.timeout_ms()) {
             (false, _) => LOAD_TIMEOUT_MS,
@@ -464,7 +464,7 @@ impl Executor {
         numbers
     }
 
-    /// Takes in outcomes up to the first that was not pending.
+    /// Accepts outcomes in order, and stops at the first that is not the next pending row.
     pub(super) fn take_outcomes(&mut self, now: Millis, outcomes: Vec<Outcome>) -> Reported {
         let mut reported = Reported {
             results: Vec::with_capacity(outcomes.len()),
@@ -515,7 +515,7 @@ impl Executor {
         self.progress = now;
     }
 
-    /// When the shard that runs must have been reported.
+    /// Returns the time by which the running shard must be reported.
     pub(super) fn deadline(&self) -> Option<Millis> {
         let message = self
             .messages
@@ -526,8 +526,8 @@ impl Executor {
         Some(self.progress.plus(limit).plus(unseen).plus(SLACK_MS))
     }
 
-    /// Compares the deadline with `now`. One that is noticed far too late was slept through, as the
-    /// executor has slept, and begins anew.
+    /// Compares the deadline with `now`. If it is noticed very late, the device slept, and the shard's time limit
+    /// restarts.
     pub(super) fn check_deadline(&mut self, now: Millis) -> Overdue {
         match self.deadline() {
             Some(deadline) if now.since(deadline) > ASLEEP_MS => {
@@ -539,7 +539,7 @@ impl Executor {
         }
     }
 
-    /// Results of `attempts` are not wanted any more; whether there were any.
+    /// Marks `attempts` as revoked. Returns whether any of them was pending here.
     pub(super) fn forget(&mut self, attempts: &[AttemptId]) -> bool {
         let mut is_hit = false;
         for row in self.messages.iter_mut().flat_map(|it| &mut it.rows) {
@@ -551,13 +551,12 @@ impl Executor {
         is_hit
     }
 
-    /// Whether nothing in the message that runs is wanted.
+    /// Whether every row of the running message was revoked.
     pub(super) fn is_running_unwanted(&self) -> bool {
         let front = self.messages.front();
         front.is_some_and(|message| message.rows.iter().all(|row| !row.is_wanted))
     }
 
-    /// What it has not reported.
     pub(super) fn into_unreported(self) -> Unreported {
         let is_certain = self
             .messages

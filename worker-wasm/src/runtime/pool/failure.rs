@@ -5,13 +5,13 @@ use shared::wire::{ResultStatus, ShardResult};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failure<'a> {
     TimedOut,
-    /// With the limit, in milliseconds.
+    /// Carries the time limit, in milliseconds.
     LoadTimedOut(u64),
     Died(&'a str),
 }
 
 impl Failure<'_> {
-    /// The result of the shard that is to blame. `timeout_ms` is the time limit of its job.
+    /// Builds the result of the blamed shard. `timeout_ms` is the time limit of its job.
     pub(super) fn blamed(self, timeout_ms: u64) -> ShardResult {
         let (status, duration_us, message) = match self {
             Self::TimedOut => (

@@ -6,7 +6,7 @@ use shared::time::Millis;
 const FIRST_PING_MS: u64 = 1_000;
 pub(super) const PING_MS: u64 = 5_000;
 
-/// A deadline that is noticed later than this was slept through, in milliseconds.
+/// A deadline that is noticed more than this late means that the device slept.
 const ASLEEP_MS: u64 = 1_000;
 
 /// The result of [`IdleWatch::tick`].
@@ -50,7 +50,8 @@ impl IdleWatch {
         IdleAction::Ping
     }
 
-    /// Takes a pong, and returns whether the executor is idle. Before the first ping, code may still be winding down.
+    /// Records a pong, and returns whether the executor is idle. Wakeups before the first ping are excused as winding
+    /// down.
     pub(super) const fn is_idle_after(&mut self, wakeups: u64) -> bool {
         self.is_awaiting = false;
         wakeups == 0 || self.pings <= 1

@@ -7,13 +7,12 @@ use super::executor::Executor;
 use super::{ExecutorId, Frame, Pool};
 use crate::runtime::work::Purpose;
 
-/// Time between two interpreters that are started only because a fresh one is wanted, in milliseconds: a program that
-/// fails on every item, or whose every answer is checked, would otherwise spend its time on starts. At least, and in
-/// times of what a start takes, which is many seconds on a slow phone.
+/// An interpreter is restarted just to get a fresh one at most this often, and at most once per `RENEW_EVERY_STARTS`
+/// times its start time, which is many seconds on a slow phone. Otherwise a program that fails on every item, or whose
+/// every result is checked, would spend its time on starts.
 const RENEW_EVERY_MS: u64 = 30_000;
 const RENEW_EVERY_STARTS: u64 = 25;
 
-/// Where work may go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placement {
     Existing(ExecutorId),
@@ -53,7 +52,7 @@ impl Pool {
             .unwrap_or(Placement::New)
     }
 
-    /// An executor that would soon wait for its next message; none where slots rest in between.
+    /// Finds a busy executor that will soon need its next message; `None` if a duty cycle applies.
     pub(super) fn top_up_for(&self, purpose: Purpose) -> Option<ExecutorId> {
         if self.duty_cycle.are_due() {
             return None;
@@ -71,7 +70,7 @@ impl Pool {
             .map(|(id, _)| *id)
     }
 
-    /// Whether work that wants a fresh executor is worth one, which it then gets.
+    /// Decides whether work that wants a fresh executor gets one, and records the renewal.
     pub(super) fn may_renew(&mut self, now: Millis, language: Language) -> bool {
         if !language.needs_interpreter() {
             return true;

@@ -3,10 +3,9 @@
 use indexmap::IndexMap;
 use shared::ids::JobId;
 
-/// Jobs that are remembered.
 const CAPACITY: usize = 64;
 
-/// What is known of `job`, made anew where nothing is; the job that came first is forgotten then.
+/// Returns the record of `job`, inserting a default one if needed. At capacity, that evicts the oldest job.
 pub(super) fn entry<T: Default>(known: &mut IndexMap<JobId, T>, job: JobId) -> &mut T {
     if !known.contains_key(&job) && known.len() == CAPACITY {
         known.shift_remove_index(0);

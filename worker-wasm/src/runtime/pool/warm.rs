@@ -26,7 +26,7 @@ impl Pool {
             || self.top_up_for(purpose).is_some()
     }
 
-    /// Its part of the worker's status.
+    /// Returns a worker status with only the warm and loading environments filled in.
     pub(crate) fn status(&self, now: Millis) -> WorkerStatus {
         let mut status = WorkerStatus::default();
         let programs = || {

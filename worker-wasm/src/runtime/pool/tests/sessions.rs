@@ -19,7 +19,7 @@ impl Tab {
         self.target
     }
 
-    /// Runs such a shard to its end. Loading takes a second.
+    /// Runs one shard of a Python job to its end. Loading takes a second.
     fn run_in_session(&mut self, job: u8, session: u8) -> ExecutorId {
         let id = self.give_in_session(job, session, 1);
         self.now += 1_000;
