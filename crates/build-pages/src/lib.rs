@@ -14,7 +14,6 @@ use std::process::{Command, ExitStatus};
 
 pub use inner_cargo::inner_cargo;
 
-/// The target that pages are compiled for.
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 
 /// Directory for the page build, next to cargo's profile directories.
@@ -37,14 +36,14 @@ pub const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
 
 const BUILDER: &str = "page-builder";
 
-/// Build mode of the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// To be there soon, of whatever size.
+    /// Unoptimised and barely compressed, for a fast build.
     Quick,
-    /// To be small.
+    /// Optimised for size.
     Small,
-    /// To be small, and refused if one is larger than it may be. Compilers differ: this is for who changes them.
+    /// Like `Small`, but fails if a page exceeds its size budget. Sizes vary by compiler, so this is for developers
+    /// only.
     WithinBudget,
 }
 
@@ -55,13 +54,12 @@ impl Mode {
         ("within-budget", Self::WithinBudget),
     ];
 
-    /// Its name on the builder's command line.
+    /// Returns the mode's name on the builder's command line.
     pub fn name(self) -> &'static str {
         let pair = Self::ALL.iter().find(|(_, demand)| *demand == self);
-        pair.expect("each demand has a name").0
+        pair.expect("each mode has a name").0
     }
 
-    /// Parses a mode name.
     pub fn of_name(name: &str) -> Option<Self> {
         let pair = Self::ALL.iter().find(|(known, _)| *known == name);
         pair.map(|(_, demand)| *demand)
@@ -71,26 +69,23 @@ impl Mode {
 /// Parameters of a page build.
 #[derive(Debug)]
 pub struct BuildRequest<'a> {
-    /// The repository.
+    /// The repository root.
     pub root: &'a Path,
-    /// A folder of its own for what is compiled on the way: a cargo that waits for the pages has locked its own.
+    /// The cargo target directory. It must not be that of an outer cargo, which holds a lock on its own.
     pub target: &'a Path,
-    /// The folder that comes to hold the pages and nothing else.
+    /// The output directory. Its contents are replaced.
     pub dist: &'a Path,
-    /// What is asked of them.
     pub demand: Mode,
 }
 
-/// A failed page build.
 #[derive(Debug)]
 pub enum BuildError {
-    /// The compiler cannot make programs for browsers.
+    /// The Rust target for WebAssembly is not installed.
     NoTarget,
-    /// A program cannot be started.
     Start(&'static str, io::Error),
-    /// The folder for what is compiled cannot be written.
+    /// The target directory or its lock file cannot be created or locked.
     Folder(io::Error),
-    /// A step failed, and said why on stderr.
+    /// A step failed, and printed the reason to stderr.
     Step(&'static str, ExitStatus),
 }
 
@@ -115,9 +110,6 @@ impl std::error::Error for BuildError {}
 
 /// Builds the pages that a release embeds, and returns their directory. `target` is the release's target directory.
 /// Concurrent callers wait for the first one's build.
-///
-/// # Errors
-/// See [`BuildError`].
 pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     let target = target.join(TARGET);
     let dist = target.join("pages");
@@ -131,25 +123,22 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
 }
 
 /// Builds the pages unless they are up to date. Output goes to stderr.
-///
-/// # Errors
-/// See [`BuildError`].
 pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
     if !has_wasm_target()? {
         return Err(BuildError::NoTarget);
     }
     let _one_at_a_time = lock(order.target).map_err(BuildError::Folder)?;
     let host = host()?;
-    // The machine that builds may not be the one that the server is built for.
+    // The builder must run on the host, even if the server is cross-compiled.
     let mut compile = inner_cargo();
     compile
         .args(["build", "--locked", "--package", BUILDER, "--target", &host])
         .arg("--target-dir")
         .arg(order.target)
-        // Nobody looks into it with a debugger, and everybody waits for it.
+        // Debug info would only slow down the build.
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
     run("compiling the page builder", order.root, &mut compile)?;
-    // Not by `cargo run`, which would keep the outer cargo's jobs from the compilers of the pages.
+    // `cargo run` would not pass the outer cargo's jobserver on to the compilers of the pages.
     let folder = order.target.join(host).join("debug");
     let mut build = Command::new(folder.join(BUILDER));
     build
@@ -159,7 +148,7 @@ pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
     run("building the pages", order.root, &mut build)
 }
 
-/// Held until the file is dropped.
+/// Takes an exclusive lock, which is held until the file is dropped.
 fn lock(target: &Path) -> io::Result<File> {
     fs::create_dir_all(target)?;
     let file = File::create(target.join("pages.lock"))?;
@@ -168,18 +157,12 @@ fn lock(target: &Path) -> io::Result<File> {
 }
 
 /// Whether the WASM target is installed.
-///
-/// # Errors
-/// There is no compiler.
 pub fn has_wasm_target() -> Result<bool, BuildError> {
     let libraries = rustc(&["--print", "target-libdir", "--target", WASM_TARGET])?;
     Ok(Path::new(libraries.trim()).is_dir())
 }
 
-/// The target of this machine.
-///
-/// # Errors
-/// There is no compiler.
+/// Returns the host's target triple.
 pub fn host() -> Result<String, BuildError> {
     Ok(rustc(&["--print", "host-tuple"])?.trim().to_owned())
 }

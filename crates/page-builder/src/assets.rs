@@ -10,12 +10,11 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::digest::hex_sha256;
 
-/// An asset as it is served.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Asset {
     /// `<stem>-<hash>.<ext>`.
     pub(crate) file_name: String,
-    /// Its bytes, nothing left to fill in.
+    /// The served bytes, with all references resolved.
     pub(crate) bytes: Vec<u8>,
     /// The names of the assets that it refers to.
     refers_to: BTreeSet<String>,
@@ -28,35 +27,26 @@ enum Source {
     Generated { text: String, refers_to: String },
 }
 
-/// All assets of the pages: sources go in, served files come out.
 #[derive(Debug, Default)]
 pub(crate) struct Assets {
     sources: BTreeMap<String, Source>,
     resolved: BTreeMap<String, Asset>,
 }
 
-/// A page with nothing left to fill in, and the assets that it needs, directly or not.
 #[derive(Debug)]
 pub(crate) struct Page {
-    /// The page as it is served.
     pub(crate) html: String,
-    /// Names of assets.
+    /// The names of the assets that the page loads, directly or indirectly.
     pub(crate) needs: BTreeSet<String>,
 }
 
 impl Assets {
-    /// Adds bytes that are served as they are, under the name that templates use.
-    ///
-    /// # Errors
-    /// There is another of that name.
+    /// Adds an asset that is served unchanged. Templates refer to it by `name`, which must be unique.
     pub(crate) fn add(&mut self, name: impl Into<String>, bytes: impl Into<Vec<u8>>) -> Result<()> {
         self.insert(name.into(), Source::Verbatim(bytes.into()))
     }
 
-    /// Adds a text whose references are to be filled in.
-    ///
-    /// # Errors
-    /// There is another of that name.
+    /// Adds a text asset whose `{{…}}` references are resolved.
     pub(crate) fn add_template(
         &mut self,
         name: impl Into<String>,
@@ -65,11 +55,8 @@ impl Assets {
         self.insert(name.into(), Source::Template(text.into()))
     }
 
-    /// Adds a text that no person wrote and that may hold any braces. It loads one other asset, by
-    /// the name that this has here; that is replaced.
-    ///
-    /// # Errors
-    /// There is another of that name.
+    /// Adds a generated script, in which braces are not references. Each occurrence of the asset name `refers_to` in it
+    /// is replaced by that asset's hashed file name.
     pub(crate) fn add_generated(
         &mut self,
         name: impl Into<String>,
@@ -89,10 +76,7 @@ impl Assets {
         Ok(())
     }
 
-    /// Every asset by its name, its references filled in.
-    ///
-    /// # Errors
-    /// One, or something that it refers to, does not exist, or refers to itself.
+    /// Resolves all assets and returns them by name. Fails on a missing or circular reference.
     pub(crate) fn all(&mut self) -> Result<&BTreeMap<String, Asset>> {
         let names: Vec<String> = self.sources.keys().cloned().collect();
         for name in names {
@@ -101,10 +85,7 @@ impl Assets {
         Ok(&self.resolved)
     }
 
-    /// Fills in a page.
-    ///
-    /// # Errors
-    /// As [`Assets::all`].
+    /// Resolves the references of a page. Fails on a missing or circular one.
     pub(crate) fn page(&mut self, template: &str) -> Result<Page> {
         let mut needs = BTreeSet::new();
         let html = self.fill(template, &mut needs, &mut Vec::new())?;

@@ -10,11 +10,11 @@ use wasm_bindgen_cli_support::Bindgen;
 use crate::assets::Assets;
 use crate::compact::{Syntax, compact};
 
-/// Older releases of the optimiser make modules that validate and then fail in the browser.
+/// Older releases of `wasm-opt` produce modules that validate and then fail in the browser.
 const OLDEST_WASM_OPT: u32 = 120;
 
-/// What our toolchain emits and every supported browser knows; without these the optimiser refuses
-/// the module.
+/// The features listed are those that rustc emits and every supported browser has. Without them, `wasm-opt` rejects the
+/// module.
 const WASM_OPT_FLAGS: &[&str] = &[
     "-Oz",
     "--enable-bulk-memory",
@@ -25,7 +25,8 @@ const WASM_OPT_FLAGS: &[&str] = &[
     "--enable-sign-ext",
 ];
 
-/// Leptos makes of HTML each inner element of a `view!` that is all literals, and browsers would refuse it when it is shown.
+/// Leptos renders a fully static inner element of a `view!` through `innerHTML`, which Trusted Types would block at run
+/// time.
 const MAKES_MARKUP: &str = "makes elements of HTML, which the policy of pages forbids (Trusted Types): \
     give each element of a `view!` that is all literals a property, like <h3 prop:textContent=\"Sum\"></h3>";
 
@@ -85,7 +86,7 @@ fn shrink(optimiser: &Path, module: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The optimiser, where one that can be trusted is installed. Without it pages are a tenth larger.
+/// Finds `wasm-opt`, if a recent enough version is installed. Without it, pages are a tenth larger.
 fn wasm_opt() -> Option<PathBuf> {
     let answer = Command::new("wasm-opt").arg("--version").output().ok()?;
     let version = version(&String::from_utf8_lossy(&answer.stdout))?;

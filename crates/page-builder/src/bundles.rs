@@ -16,7 +16,7 @@ use crate::compress::brotli;
 use crate::digest::hex_sha256;
 
 const LANGUAGES: &str = "worker-wasm/languages";
-/// The script of the WASI runtime that returns it, and therefore comes last.
+/// The script that returns the WASI runtime, and therefore comes last.
 const WASM_ENTRY: &str = "run.js";
 /// The Brotli quality of the Pyodide bundle. The highest would take seven minutes, and save a tenth.
 const PYTHON_QUALITY: &str = "9";
@@ -56,7 +56,7 @@ fn has_node() -> bool {
     starts("node") && starts(NPM)
 }
 
-/// `folder` is for what it is made of, and for what came out.
+/// Builds the Pyodide bundle in `directory`, which also caches it.
 fn python(root: &Path, folder: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));

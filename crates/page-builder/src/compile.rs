@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use build_pages::{Mode, WASM_TARGET, inner_cargo};
 
-/// The programs by the name that their assets have.
+/// The asset name and the library name of each WebAssembly module.
 const PROGRAMS: [(&str, &str); 3] = [
     ("worker", "worker_wasm"),
     ("client", "client_wasm"),
     ("unpacker", "unpacker"),
 ];
 
-/// Compiles the programs. Returns each with its file.
+/// Compiles the modules. Returns the asset name and path of each.
 pub(crate) fn programs(
     root: &Path,
     target: &Path,
@@ -51,7 +51,7 @@ fn compile(root: &Path, target: &Path, profile: &str) -> Result<()> {
     Ok(())
 }
 
-/// Panic messages name source files; what is served must not tell where they lay on this machine.
+/// Returns rustc flags that keep the build machine's paths out of the served panic messages.
 fn remapped_paths(root: &Path) -> String {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| std::env::home_dir().map(|home| home.join(".cargo")));

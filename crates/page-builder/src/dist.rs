@@ -15,7 +15,7 @@ use crate::digest::hex_sha256;
 use crate::licences;
 use crate::sources::EDITOR;
 
-/// Bytes that a first visit may cost, brotli, by the page; the worker's includes its sandbox.
+/// Each page's limit on the Brotli bytes of a first visit. The worker's includes its sandbox.
 const BUDGETS: [(&str, &[&str], usize); 2] = [
     ("worker page", &["worker.html", "sandbox.html"], 250_000),
     ("client page", &["client.html"], 400_000),
@@ -27,7 +27,7 @@ const EDITOR_BUDGET: usize = 300_000;
 /// Compressed size of each asset by its name.
 pub(crate) type Sizes = BTreeMap<String, usize>;
 
-/// Writes pages, assets and bundles to a directory beside `dist`, then puts it in its place.
+/// Writes pages, assets and bundles to a sibling directory, which then replaces `dist`.
 pub(crate) fn write(
     dist: &Path,
     pages: &[(String, Page)],
@@ -61,7 +61,7 @@ pub(crate) fn write(
     Ok(sizes)
 }
 
-/// Prints what each page weighs and, where that is demanded, refuses one that weighs too much.
+/// Prints each page's size. In [`Mode::WithinBudget`], fails if one exceeds its budget.
 pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mode) -> Result<()> {
     for (what, files, budget) in BUDGETS {
         let bytes = page_size(pages, sizes, files)?;
@@ -104,7 +104,7 @@ fn remove(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// What a folder of pages was made of. Left beside the programs once everything is written and as demanded.
+/// A hash of a build's inputs, stored next to the compiled modules after a successful build.
 #[derive(Debug)]
 pub(crate) struct Stamp {
     file: PathBuf,
@@ -112,7 +112,7 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    /// The stamp of what lies there: programs, sources, and the code that turns them into `dist`.
+    /// Hashes the modules, bundles and page sources, and the builder code that turns them into `dist`.
     pub(crate) fn of(
         programs: &[(&str, PathBuf)],
         bundles: &[RuntimeBundle],
@@ -149,7 +149,7 @@ impl Stamp {
             hash.update(Sha256::digest(bytes));
         }
         let hash = hash.finalize();
-        // The same programs may go into several folders.
+        // The same modules may be built into several output directories, so each has its own stamp.
         let folder = hex_sha256(dist.as_os_str().as_encoded_bytes());
         Ok(Self {
             file: first.with_file_name(format!("dist-{}.stamp", &folder[..8])),
@@ -157,7 +157,7 @@ impl Stamp {
         })
     }
 
-    /// Whether `dist` is what these inputs make, with nothing changed since.
+    /// Whether `dist` was built from these inputs and has not changed since.
     pub(crate) fn matches(&self, dist: &Path) -> Result<bool> {
         let Ok(left) = fs::read_to_string(&self.file) else {
             return Ok(false);
@@ -165,7 +165,7 @@ impl Stamp {
         Ok(left == self.text(dist)?)
     }
 
-    /// Says that `dist` is what these inputs make.
+    /// Records that `dist` was built from these inputs.
     pub(crate) fn leave(&self, dist: &Path) -> Result<()> {
         Ok(fs::write(&self.file, self.text(dist)?)?)
     }
@@ -177,7 +177,7 @@ impl Stamp {
     }
 }
 
-/// Names and contents of what lies in `dist`, which may be missing.
+/// Lists the files in `dist` with their hashes; empty if it does not exist.
 fn listing(dist: &Path) -> Result<Vec<String>> {
     let Ok(entries) = fs::read_dir(dist) else {
         return Ok(Vec::new());

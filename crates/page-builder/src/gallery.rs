@@ -15,10 +15,10 @@ use crate::assets::Assets;
 
 const FOLDER: &str = "examples";
 const LIST: &str = "gallery.json";
-/// Where the little pictures are.
+/// The subdirectory with the thumbnails.
 const PICTURES: &str = "gallery";
 
-/// Every file that the gallery is made of.
+/// Lists the gallery's source files.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let folder = root.join(FOLDER);
     let mut files = vec![folder.join(LIST)];
@@ -108,13 +108,13 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             } else {
                 card["file"] = file("file", &add(&input)?);
             }
-            // Once the page has sent the file, the request names what has become of it.
+            // The page fills in the dataset's id after it has uploaded the file.
             request.insert("items".into(), Value::Null);
         }
         card["request"] = request.into();
         shown.push(card);
     }
-    // Programs may have braces of their own.
+    // Escapes `{{` in programs, so that it is not taken for a template reference.
     let text = serde_json::to_string(&shown)?.replace("{{", "{\\u007b");
     let text = named.iter().fold(text, |text, name| {
         text.replace(
@@ -125,12 +125,12 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
     assets.add_template(LIST, text)
 }
 
-/// A file that goes into a field of the page.
+/// Describes a file that the page puts into the form input `field`.
 fn file(field: &str, name: &str) -> Value {
     json!({"field": field, "name": name, "url": reference(name)})
 }
 
-/// What stands for the name under which an asset is served.
+/// Returns a placeholder for an asset's URL, which [`add`] later turns into a template reference.
 fn reference(name: &str) -> Value {
     format!("asset {name}").into()
 }
@@ -146,7 +146,7 @@ fn text<'a>(entry: &'a Value, name: &str) -> Result<&'a str> {
     text.with_context(|| format!("an example has no {name}: {entry}"))
 }
 
-/// The source of a compiled program lies beside it.
+/// Returns the `.rs` or `.c` file next to a compiled program, or else the program itself.
 fn source_of(program: &Path) -> PathBuf {
     let source = ["rs", "c"].map(|ending| program.with_extension(ending));
     let compiled = program.extension().is_some_and(|it| it == "wasm");
@@ -154,14 +154,14 @@ fn source_of(program: &Path) -> PathBuf {
     source.unwrap_or_else(|| program.to_owned())
 }
 
-/// What the comment at the beginning of a program tells.
+/// The parsed comment at the top of an example.
 #[derive(Debug, PartialEq)]
 struct ExampleHeader {
     /// The first sentence.
     says: String,
-    /// What the command asks for, as the body of `POST /api/jobs/run`.
+    /// The options of the documented command, as a body of `POST /api/jobs/run`.
     request: Map<String, Value>,
-    /// The file with its data, from the root of the repository.
+    /// The input file or directory, relative to the repository root.
     input: Option<String>,
 }
 
@@ -190,7 +190,7 @@ fn read(source: &str) -> Result<ExampleHeader> {
     })
 }
 
-/// The text of the comment that a program begins with.
+/// Returns a program's leading comment or docstring.
 fn comment(source: &str) -> String {
     if let Some(rest) = source.strip_prefix("\"\"\"") {
         return rest
@@ -205,7 +205,7 @@ fn comment(source: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The options of `cluster run` and `cluster map` as a request says them.
+/// Converts options of `cluster run` and `cluster map` to request fields and the input path.
 fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>)> {
     let (mut request, mut args, mut input) = (Map::new(), Map::new(), None);
     ensure!(
@@ -227,7 +227,7 @@ fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>
                 args.insert(name.into(), value);
             }
             "--input" => input = Some(value.to_owned()),
-            // Where the command puts the results; the page shows them.
+            // The page shows the results, so output paths are ignored.
             "--output" | "--output-name" => {}
             other => bail!("the gallery knows no {other}"),
         }

@@ -6,13 +6,13 @@ use std::path::Path;
 use anyhow::Result;
 use third_party::{Artifact, Package};
 
-/// The page that it goes into, and where.
+/// The page's file name, and the placeholder in it for the rendered list.
 pub(crate) const PAGE: &str = "licences.html";
 pub(crate) const MARK: &str = "__CONTENT__";
 
 type Filter = fn(&Package) -> bool;
 
-/// Sections of the page: title, what it says, and whether a package belongs there.
+/// The sections of the page: title, description, and the filter for their packages.
 const SECTIONS: [(&str, &str, Filter); 3] = [
     (
         "Programs",
@@ -33,7 +33,6 @@ fn is_in(package: &Package, artifact: Artifact) -> bool {
     package.artifacts.contains(&artifact)
 }
 
-/// The content of the page.
 pub(crate) fn render(root: &Path) -> Result<String> {
     Ok(page(&third_party::all(root)?))
 }
@@ -69,7 +68,7 @@ fn page(packages: &[Package]) -> String {
     html
 }
 
-/// `shown` has the texts that stand on the page already, each with its name there.
+/// Renders one package. `shown` maps the licence texts already on the page to their anchors.
 fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p str, String>) {
     let [name, version, licence, source] = [
         &package.name,
@@ -87,7 +86,7 @@ fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p s
         ));
     }
     for text in &package.notices {
-        // Most packages are under this one, which stands above.
+        // Most packages use the MIT licence, whose text is printed once at the top.
         if let Some(notice) = without_mit(text) {
             let notice = escaped(notice);
             html.push_str(&format!(
@@ -106,12 +105,12 @@ fn entry<'p>(html: &mut String, package: &'p Package, shown: &mut BTreeMap<&'p s
     html.push_str("</div></details>");
 }
 
-/// What stands before the MIT licence, if a text is that and nothing more.
+/// Returns the copyright notice, if `text` is only a notice followed by the MIT licence.
 fn without_mit(text: &str) -> Option<&str> {
     const BEGIN: &str = "permission is hereby granted";
     let begin = text.to_ascii_lowercase().find(BEGIN)?;
     let (notice, licence) = text.split_at(begin);
-    // Authors break, quote and dash it differently.
+    // Copies differ in line breaks, quotes and dashes.
     let letters = |text: &str| -> String {
         let letters = text.chars().filter(char::is_ascii_alphabetic);
         letters.map(|it| it.to_ascii_lowercase()).collect()

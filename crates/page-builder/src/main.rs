@@ -5,7 +5,7 @@
 
 #![expect(
     clippy::print_stdout,
-    reason = "whoever builds wants to see what is done"
+    reason = "a build tool reports its progress on stdout"
 )]
 
 mod assets;
@@ -25,7 +25,7 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use build_pages::Mode;
 
-/// Builds the pages, unless they are already what would come out.
+/// Builds the pages, unless they are up to date.
 fn main() -> Result<()> {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
     let [target, dist, demand] = &words[..] else {

@@ -13,21 +13,20 @@ use crate::compact::{Syntax, compact};
 use crate::gallery;
 use crate::licences;
 
-/// Folders with pages and their assets.
 const PAGE_DIRS: [&str; 3] = [
     "worker-wasm/pages",
     "client-wasm/pages",
     "client-wasm/plain",
 ];
-/// The editor of the client page, as `cargo xtask editor` has bundled it, and the name that scripts have for it.
+/// The dashboard's editor as bundled by `cargo xtask editor`, and its asset name.
 const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
 pub(crate) const EDITOR: &str = "editor.js";
 /// The entry point of the runtime's Web Worker, and the scripts that are put in front of it to save requests.
 const RUNTIME_SCRIPT: &str = "worker-runtime.js";
 const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
-/// The frame that job code runs in.
+/// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
-/// The scripts that run before job code, as one function: each may use what those before it have made.
+/// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
 const TRAMPOLINE: [&str; 29] = [
     "primordials",
     "text",
@@ -60,7 +59,7 @@ const TRAMPOLINE: [&str; 29] = [
     "start",
 ];
 
-/// Every file that `dist/` is made of beside the programs, in order.
+/// Lists all source files of `dist/` other than the compiled modules, in a stable order.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for folder in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
@@ -72,7 +71,7 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The assets among them.
+/// Reads every source file that is not a page as an asset.
 pub(crate) fn collect(root: &Path) -> Result<Assets> {
     let mut assets = Assets::default();
     let editor = root.join(EDITOR_FILE);
@@ -102,7 +101,7 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
     Ok(assets)
 }
 
-/// The pages by file name, filled in.
+/// Returns the pages by file name, with their references resolved.
 pub(crate) fn pages(
     root: &Path,
     assets: &mut Assets,
@@ -135,7 +134,7 @@ fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
         trampoline += &read_compact(&folder.join(format!("trampoline/{name}.js")))?;
     }
     trampoline += "})();\n";
-    // As text, which compresses; the broker makes base64 of it, which knows ASCII only.
+    // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
     let broker = read_compact(&folder.join("broker.js"))?;
