@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn delays_double_up_to_ten_seconds_and_start_over_after_a_success() {
+    fn delay_doubles_to_ten_seconds_and_resets_on_success() {
         let mut backoff = Backoff::default();
         let delays: Vec<_> = (0..7).map(|_| backoff.delay(1.0).as_millis()).collect();
         assert_eq!(delays, [500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);

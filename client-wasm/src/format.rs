@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn doubt_is_told_where_it_is_more_than_rounding() {
+    fn error_margin_is_shown_only_if_significant() {
         assert_eq!(margin(10 * MINUTE, 0.25), " ±\u{a0}3\u{a0}min");
         assert_eq!(margin(2 * YEAR, 0.9), "", "more than a year is no number");
         assert_eq!(margin(45 * SECOND, 0.5), " ±\u{a0}23\u{a0}s");
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn one_is_singular() {
+    fn count_of_one_uses_the_singular() {
         assert_eq!(counted(1, "slot"), "1 slot");
         assert_eq!(counted(1_000, "slot"), "1,000 slots");
     }
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn estimates_are_no_more_exact_than_they_can_be() {
+    fn time_estimates_are_coarsely_rounded() {
         for (ms, text) in [
             (0, "a few seconds"),
             (4_999, "a few seconds"),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_run_down_to_zero() {
+    fn clock_format_rounds_seconds_up() {
         for (ms, text) in [
             (0, "0:00"),
             (1, "0:01"),
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_have_a_unit_that_fits() {
+    fn rate_unit_scales_from_seconds_to_hours() {
         for (per_second, text) in [
             (1_234.4, "1,234/s"),
             (12.34, "12.3/s"),
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_decimal() {
+    fn byte_sizes_use_decimal_units() {
         for (number, text) in [
             (1, "1 byte"),
             (812, "812 bytes"),

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_running_job_shows_its_speed_and_what_is_left() {
+    fn running_job_shows_rate_and_time_left() {
         let seen = [(0, sharded(0, "running")), (10_000, sharded(50, "running"))];
         check(
             at(500, submitted(), &seen[..1]),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ended_job_shows_what_it_took() {
+    fn finished_job_shows_its_duration() {
         let seen = [(0, sharded(0, "running")), (60_000, sharded(600, "done"))];
         check(
             at(99_000, submitted(), &seen),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_without_shards_shows_its_time() {
+    fn unsharded_job_shows_elapsed_time() {
         check(
             at(12_000, submitted(), &[(0, single("running"))]),
             "",

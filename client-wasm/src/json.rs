@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_laid_out_and_nothing_else_changes() {
+    fn pretty_printing_changes_only_whitespace() {
         check(
             r#"{"b":1.0,"a":[1e400,"x"]}"#,
             "{\n  \"b\": 1.0,\n  \"a\": [\n    1e400,\n    \"x\"\n  ]\n}",
@@ -117,12 +117,12 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_like_structure_inside_strings_is_left_alone() {
+    fn pretty_printing_ignores_punctuation_in_strings() {
         check(r#"["{,: \" ]\\",2]"#, "[\n  \"{,: \\\" ]\\\\\",\n  2\n]");
     }
 
     #[test]
-    fn long_values_are_cut() {
+    fn long_json_values_are_truncated() {
         let long = format!("[{}]", vec!["7"; 10_000].join(","));
         let (text, is_cut) = pretty(&long, 100);
         assert!(is_cut && text.len() < 110, "{text}");

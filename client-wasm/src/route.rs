@@ -96,7 +96,7 @@ mod tests {
     const ID: &str = "0b1e0000-0000-4000-8000-00000000000a";
 
     #[test]
-    fn every_view_is_found_by_its_address() {
+    fn routes_round_trip_through_the_url_fragment() {
         let id = ID.parse().unwrap();
         let others = [Route::Like(id), Route::Job(id), Route::Room];
         for route in Route::MAIN.into_iter().chain(others) {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_may_say_more_or_nothing() {
+    fn route_parsing_tolerates_queries_and_unknown_fragments() {
         assert_eq!(Route::of("#jobs?status=failed&q=a/b"), Route::Jobs);
         assert_eq!(Route::of("#jobs/17"), Route::Jobs);
         assert_eq!(Route::of(""), Route::Home);

@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_about_another_job_are_passed_over() {
+    fn events_of_another_job_are_ignored() {
         let done = Members::of(&json!({
             "jobId": A, "status": "done", "controlState": "running", "executionModel": "single",
             "task": {"op": "add", "a": 1, "b": 2}, "result": null, "error": null,
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_key_returns_to_sign_in_and_keeps_the_rest() {
+    fn rejected_key_signs_out_but_keeps_the_job() {
         let state = after([
             signed_in(),
             submitted(A),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_key_is_no_trouble_with_the_server() {
+    fn rejected_key_clears_the_connection_error() {
         let trouble = || Event::Troubled("The server cannot be reached.".into());
         let state = after([signed_in(), trouble(), Event::SignInRejected("No.".into())]);
         assert_eq!(state.trouble, None);
@@ -195,14 +195,14 @@ mod tests {
     }
 
     #[test]
-    fn signing_out_forgets_everything() {
+    fn sign_out_clears_key_and_job() {
         let state = after([signed_in(), submitted(A), Event::SignedOut]);
         assert_eq!(state.access, Access::Out(None));
         assert!(state.job.is_none());
     }
 
     #[test]
-    fn a_job_that_was_submitted_earlier_is_followed() {
+    fn reopened_job_is_followed_without_elapsed_time() {
         let mut state = after([submitted(A), Event::JobReopened(id(B))]);
         assert_eq!(state.awaited(id(B)), Some(Awaited::Changes));
         state.apply(Event::Job {
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn who_signs_out_comes_back_to_the_same_view() {
+    fn sign_out_keeps_the_route() {
         let state = after([signed_in(), Event::Moved(Route::Devices), Event::SignedOut]);
         assert_eq!(state.route, Route::Devices);
     }

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_is_shown_by_its_columns() {
+    fn csv_preview_has_typed_columns_and_a_summary() {
         let table = table(json!({
             "format": "csv", "encoding": "windows-1252", "delimiter": ";",
             "columns": [{"name": "zip", "type": "text"}, {"name": "price", "type": "number"}],
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_table_has_an_item_a_row() {
+    fn non_tabular_preview_has_a_single_item_column() {
         let sample = json!([{"a": [1, 2]}, "x\ny", 3, 4, 5, 6]);
         let table = table(json!({"format": "ndjson", "encoding": "UTF-8", "sample": sample}));
         assert_eq!(table.columns, [("item".to_owned(), "")]);

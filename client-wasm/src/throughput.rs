@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_even_pace_leaves_less_doubt_than_one_that_changes() {
+    fn steady_rate_has_lower_uncertainty_than_changing_rate() {
         let uncertainty = |shards: &dyn Fn(u64) -> u64| {
             let mut throughput = Throughput::default();
             for second in 0..=20 {
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_promised_before_something_was_seen() {
+    fn no_estimate_without_enough_samples() {
         assert_eq!(seen(&[]).estimate(UnixMillis(9_000), 10), None);
         assert_eq!(seen(&[(0, 5)]).estimate(UnixMillis(9_000), 10), None);
         assert_eq!(
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_takes_as_long_as_the_speed_says() {
+    fn time_left_is_remaining_shards_over_rate() {
         let estimate = seen(&[(0, 0), (1_000, 10), (2_000, 20)])
             .estimate(UnixMillis(2_000), 100)
             .unwrap();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn old_speed_is_forgotten() {
+    fn rate_ignores_samples_outside_the_window() {
         let slow_then_fast = (0..=40).map(|second| {
             let completed = if second <= 10 {
                 second
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_stands_still_promises_nothing() {
+    fn stalled_job_has_no_time_left_estimate() {
         let throughput = seen(&[(0, 0), (1_000, 10)]);
         assert!(
             throughput
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_does_not_grow_with_the_job() {
+    fn throughput_samples_are_bounded() {
         let samples: Vec<_> = (0..100_000).map(|n| (n * 100, n)).collect();
         assert!(seen(&samples).seen.len() < 300);
     }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fraction_is_shown_as_a_script_would_print_it_and_keeps_its_digits() {
+    fn fraction_is_rounded_and_keeps_its_exact_value() {
         let digits = "2.00000000000000011102230246251565404236316680908203125";
         let shown = totals(
             json!({"type": "sum", "fields": ["x"]}),
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn extremes_say_of_what_and_whether_there_is_any() {
+    fn min_and_max_rows_name_their_field_and_handle_null() {
         let least = |value: Value| {
             totals(
                 json!({"type": "min", "field": "score"}),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn means_and_counts_say_what_they_are() {
+    fn mean_and_histogram_rows_are_labelled() {
         let mean = totals(
             json!({"type": "mean", "fields": ["x"]}),
             json!({"aggregate": {"x": null}}),
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_has_no_totals() {
+    fn collected_results_have_no_totals() {
         let list = totals(json!({"type": "collect"}), json!({"aggregate": [{}, {}]}));
         assert_eq!(list, Totals::default());
     }

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_field_has_its_place() {
+    fn draft_indexing_matches_field_order() {
         let draft = Draft::of(|field| field.id().to_owned());
         for field in Field::ALL {
             assert_eq!(draft[field], field.id());
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_draft_survives_as_text() {
+    fn draft_round_trips_through_text() {
         let mut draft = Draft::default();
         draft[Field::Code] = "return '\"\\n\u{1f980}'".into();
         draft[Field::Args] = "{\n}".into();
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_draft_of_fewer_fields_has_the_others_as_they_are_at_first() {
+    fn older_draft_gets_defaults_for_new_fields() {
         let kept =
             ["return 1", "", "0", "", "", "min", "a", "b"].map(|it| format!("{it}{SEPARATOR}"));
         let draft = Draft::from_text(&kept.concat()).unwrap();

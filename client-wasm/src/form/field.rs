@@ -297,7 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_example_gives_way_to_another_language_and_own_code_does_not() {
+    fn language_switch_replaces_example_but_not_user_code() {
         let [(_, first), (_, python)] = ITEM_EXAMPLES;
         assert_eq!(item_example("python", first), Some(python));
         assert_eq!(item_example("javascript", " "), Some(first));

@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_can_be_in_any_language_and_be_checked() {
+    fn request_carries_language_redundancy_name_and_timeout() {
         let program = |typed: &[(Field, &str)]| {
             let single = [(Field::TotalUnits, ""), (Field::UnitsPerShard, "")];
             let code = [(Field::Code, "return 1")];
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_plain_script_may_run_as_a_whole() {
+    fn only_plain_javascript_may_be_downgraded() {
         let yes = (Field::AllowDowngrade, "yes");
         let (path, body) = form(&[yes, (Field::Name, "x")]).submission().unwrap();
         let body: Value = serde_json::from_str(&body).unwrap();
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_form_is_a_sharded_job_that_can_be_sent() {
+    fn default_form_is_a_valid_sharded_job() {
         let request = sent(&form(&[]));
         assert_eq!(request["units"], 200_000_000);
         assert_eq!(request["unitsPerShard"], 2_000_000);
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_a_job_can_be_told_can_be_chosen() {
+    fn advanced_settings_reach_the_request() {
         let chosen = [
             (Field::Priority, " 7 "),
             (Field::Seed, "18446744073709551615"),
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn each_wrong_field_is_named() {
+    fn validation_error_names_the_invalid_field() {
         for (field, text) in [
             (Field::Code, "  "),
             (Field::Args, "{"),
@@ -497,7 +497,7 @@ mod tests {
     }
 
     #[test]
-    fn operands_have_the_servers_range() {
+    fn add_operands_are_limited_to_the_server_range() {
         let add = |a, b| form(&[(Field::FirstOperand, a), (Field::SecondOperand, b)]).addition();
         assert_eq!(
             serde_json::to_string(&add(" 2", "-1000000000").unwrap()).unwrap(),
@@ -514,7 +514,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_json_is_located_where_it_was_typed() {
+    fn invalid_json_error_gives_line_and_column() {
         for (args, position) in [
             ("{\n  \"a\": }", "line 2, column 8"),
             ("\n{x}", "line 2, column 2"),

@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_found_in_a_line_of_a_file_of_secrets() {
+    fn key_is_extracted_from_a_pasted_env_line() {
         for (typed, key) in [
             (" abc-_9 ", "abc-_9"),
             ("CLIENT_API_KEY=abc\n", "abc"),

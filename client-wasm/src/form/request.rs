@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_asked_for_again_as_it_was() {
+    fn request_round_trips_through_the_form() {
         let histogram =
             json!({"type": "histogram", "field": "x", "from": 0, "to": 2.5, "bins": 24});
         for request in [
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gpu_is_a_choice_beside_the_other_requirements() {
+    fn gpu_choice_preserves_other_requirements() {
         let requires = json!({"memoryMb": 600, "gpu": true, "features": ["simd"]});
         let request = json!({"code": "x", "args": {}, "requires": requires});
         assert_eq!(again(&request), request);
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_server_adds_by_itself_is_no_choice() {
+    fn server_defaults_are_dropped_from_a_cloned_request() {
         let told = json!({"code": "x", "args": {}, "units": 2500, "random": "seeded", "timeoutMs": 0,
             "reducer": {"type": "count"}, "onShardError": "fold", "redundancy": "none"});
         let asked = json!({"code": "x", "args": {}, "units": 2500, "unitsPerShard": 3,
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_over_items_has_a_form_of_its_own() {
+    fn dataset_request_round_trips_through_the_items_form() {
         let request = json!({"language": "python", "code": "def run(it): pass", "items": "ab",
             "args": {"n": 1}, "name": "a.csv", "files": {"a.bin": "cd", "b.bin": "ef"}, "seed": "7"});
         let asked = Draft::of_request(&request.to_string()).unwrap();
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_asked_for_again_as_it_was() {
+    fn wasi_command_round_trips_through_the_form() {
         for mut request in [
             json!({"argv": ["-w", "a b", "it's", "", "#x", "{in}"], "stdin": "item", "env": {"A": "1=2 3"},
                 "okExit": [10, 20], "collect": ["*.png"]}),
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn an_example_over_items_comes_before_its_file() {
+    fn items_example_loads_without_a_dataset() {
         let asked = Draft::of_request(r#"{"code": "return item", "items": null}"#).unwrap();
         assert_eq!(asked.source.unwrap().dataset, "");
         assert_eq!(asked.draft[Field::ItemCode], "return item");

@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_put_into_the_snapshot() {
+    fn job_changes_are_merged_into_the_snapshot() {
         let job = followed([
             (0, snapshot(json!({}))),
             (
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_done_job_is_followed_until_its_result_is_there() {
+    fn done_job_is_followed_until_its_result_arrives() {
         let mut job = followed([(0, snapshot(json!({})))]);
         assert_eq!(job.awaited(), Some(Awaited::Changes));
         job.apply(UnixMillis(9_000), changed(json!({"status": "done"})));
@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_may_stop_what_has_not_ended_and_hold_what_has_shards() {
+    fn unfinished_jobs_can_stop_and_sharded_ones_can_pause() {
         let orders = |changes| followed([(0, snapshot(changes))]).orders();
         assert_eq!(orders(json!({})), [JobAction::Pause, JobAction::Stop]);
         assert_eq!(
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_estimated_across_a_broken_link() {
+    fn broken_connection_resets_the_estimate() {
         let mut job = followed([
             (0, snapshot(json!({}))),
             (1_000, changed(json!({"task": task(2)}))),
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_of_items_has_a_file_of_its_own() {
+    fn dataset_job_offers_item_results_instead_of_job_json() {
         let mut over_items = task(5);
         over_items["items"] = json!("0123456789abcdef0123456789abcdef");
         over_items["reducer"] = json!({"type": "collect"});
@@ -479,7 +479,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_answer_changes_nothing() {
+    fn snapshot_after_job_end_is_ignored() {
         let job = followed([
             (0, snapshot(json!({"status": "done"}))),
             (1, snapshot(json!({}))),
@@ -488,7 +488,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_that_starts_anew_replaces_what_was_known() {
+    fn snapshot_after_reconnect_replaces_the_state() {
         let job = followed([
             (
                 0,
@@ -504,7 +504,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_ends_the_following() {
+    fn invalid_job_state_stops_the_updates() {
         let job = followed([(0, changed(json!({"status": "exploded"})))]);
         assert_eq!(job.awaited(), None);
         assert!(job.lost.is_some());

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_job_has_its_kind_of_result() {
+    fn add_single_and_reduced_results_are_parsed() {
         let mut sum = done(None, json!(-42));
         sum["task"] = json!({"op": "add", "a": -2, "b": -40});
         assert!(matches!(read(&sum, usize::MAX), Ok(Outcome::Sum(text)) if text == "-42"));
@@ -225,14 +225,14 @@ mod tests {
     }
 
     #[test]
-    fn results_of_items_are_told_from_collected_ones() {
+    fn item_results_are_distinguished_from_collected_results() {
         let result = json!({"items": 1000, "failed": 3, "results": "/api/jobs/x/results"});
         let done = done(Some(json!({"type": "collect"})), result);
         assert!(matches!(read(&done, usize::MAX), Ok(Outcome::Items)));
     }
 
     #[test]
-    fn of_collected_results_the_first_are_kept() {
+    fn only_the_first_collected_results_are_kept() {
         let collected = rows(usize::MAX);
         assert_eq!((collected.rows.len(), collected.total), (MAX_ROWS, 1000));
         let last = collected.rows.last().unwrap().return_value.as_ref();
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_may_be_cut_anywhere() {
+    fn truncated_response_yields_its_complete_rows() {
         let whole = collected().to_string();
         let start = whole.find("\"aggregate\":[").unwrap() + "\"aggregate\":[".len();
         let row = envelope(0).to_string().len() + 1;
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_inside_any_token_keeps_the_rows_before_it() {
+    fn truncation_inside_any_token_keeps_earlier_rows() {
         let mut row = envelope(0);
         row["returnValue"] = json!([-1.5e-30, 1e30, true, null, "\u{1}\u{e9}\""]);
         let mut few = collected();
