@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn only_mains_means_only_mains_where_that_can_be_known() {
+    fn plugged_only_pauses_only_if_known_to_be_unplugged() {
         let settings = settings(|it| it.is_plugged_only = true);
         let mut rules = Rules::default();
         let cause = rules.check(&settings, &on_battery(99));
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_low_battery_that_is_charged_pauses_nothing() {
+    fn low_battery_does_not_pause_while_charging() {
         let settings = settings(|it| it.least_battery = 30);
         let mut rules = Rules::default();
         assert!(rules.check(&settings, &on_battery(10)).is_some());
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hidden_page_pauses_where_that_is_wanted() {
+    fn hidden_page_pauses_only_with_visible_only_setting() {
         let hidden = Conditions {
             is_hidden: true,
             ..Conditions::default()
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_days_data_has_a_cap_where_one_is_set() {
+    fn data_cap_pauses_once_its_margin_is_used_up() {
         let used = Conditions {
             day_bytes: 12 * MEGABYTE,
             ..Conditions::default()
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exception_ends_with_its_cause_and_covers_no_other() {
+    fn override_covers_one_cause_until_it_ends() {
         let settings = settings(|it| {
             it.is_plugged_only = true;
             it.is_visible_only = true;

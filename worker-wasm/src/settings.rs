@@ -116,20 +116,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_keeps_every_setting() {
+    fn settings_round_trip_through_their_stored_line() {
         let settings = Settings::of([3, 50, 1, 30, 1, 1_320, 360, 250, 1]);
         assert_eq!(Settings::parse(&settings.line()), settings);
     }
 
     #[test]
-    fn what_cannot_be_read_is_as_by_default() {
+    fn invalid_settings_fall_back_to_defaults() {
         assert_eq!(Settings::parse(""), Settings::default());
         let settings = Settings::parse("2 x");
         assert_eq!((settings.threads, settings.duty), (2, 100));
     }
 
     #[test]
-    fn a_limit_outlives_a_time_in_which_the_device_allows_less() {
+    fn thread_limit_survives_a_temporarily_lower_device_maximum() {
         let kept = |threads| Settings {
             threads,
             ..Settings::default()
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_brought_into_their_range() {
+    fn settings_are_clamped_to_their_ranges() {
         let settings = Settings::of([70_000, 0, 9, 400, 0, 9_999, 9_999, 1, 0]);
         assert_eq!(settings.threads, shared::limits::MAX_SLOTS);
         assert_eq!((settings.duty, settings.least_battery), (10, 95));

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_phone_keeps_one_processor_for_itself() {
+    fn phone_keeps_one_cpu_core_free() {
         let mut device = desktop();
         device.mobile = true;
         assert_eq!(slots_of(&device), 11);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_network_or_a_wish_to_save_data_caps_slots() {
+    fn slow_network_or_save_data_caps_slots() {
         let on = |effective_type: &str| DeviceFacts {
             effective_type: Some(effective_type.to_owned()),
             ..desktop()
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn no_device_gets_more_slots_than_the_protocol_knows() {
+    fn slots_are_capped_at_the_protocol_maximum() {
         let device = DeviceFacts {
             hardware_concurrency: Some(100_000),
             ..DeviceFacts::default()

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_of_data_are_readable() {
+    fn byte_counts_are_formatted_as_kb_or_mb() {
         assert_eq!(bytes(0), "0 kB");
         assert_eq!(bytes(1), "1 kB");
         assert_eq!(bytes(1_250_000), "1.2 MB");

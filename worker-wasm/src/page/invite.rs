@@ -26,14 +26,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_id_is_in_the_middle_part() {
+    fn key_id_is_read_from_the_invite_payload() {
         let payload = URL_SAFE_NO_PAD.encode(r#"{"kid":"ab"}"#);
         let invite = format!("v1.{payload}.signature");
         assert_eq!(key_id(&invite).as_deref(), Some("ab"));
     }
 
     #[test]
-    fn what_stands_behind_an_invite_is_no_part_of_it() {
+    fn trailing_punctuation_is_stripped_from_an_invite() {
         for behind in [
             "",
             ".",
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_invite_has_none() {
+    fn malformed_invite_has_no_key_id() {
         for text in ["", "v1", "v1.%.x", "v1._w.x"] {
             assert_eq!(key_id(text), None, "{text}");
         }

@@ -17,7 +17,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_codes_and_links_lead_to_their_invite() {
+    fn typed_words_codes_and_links_map_to_invite_paths() {
         for (typed, expected) in [
             (" Lamp, river  zoo.\n", Some("j/Lamp, river  zoo.")),
             ("K7M-2XQA", Some("j/K7M-2XQA")),

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_be_reached_is_said_in_words_and_named_for_a_report() {
+    fn leak_message_explains_and_lists_the_probes() {
         let said = of(&["fetch: open", "frame storage", "WebSocket", "USB"]);
         for words in ["reach ", "the network", "stored data", REST] {
             assert!(said.contains(words), "{said}");
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_that_did_not_come_to_an_end_claims_no_leak() {
+    fn unfinished_self_test_is_not_reported_as_a_leak() {
         for failure in [
             "no answer",
             "fetch: no answer",
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn every_probe_of_the_sandbox_is_known() {
+    fn every_sandbox_probe_has_a_leak_category() {
         let broker = include_str!("../../sandbox/broker.js");
         let trampoline = include_str!("../../sandbox/trampoline/self-test.js");
         let probes = trampoline.split("const PROBES = {").nth(1);

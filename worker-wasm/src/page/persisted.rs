@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn every_tab_notices_another_key_than_the_one_that_the_device_worked_for() {
+    fn changed_signing_key_is_detected_in_every_tab() {
         let device = Memory::default();
         assert!(!tab_of(&device).has_other_key("one"));
         tab_of(&device).save_signing_key("one");
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn all_tabs_of_a_device_add_to_the_data_of_a_day() {
+    fn daily_traffic_is_summed_across_tabs() {
         let device = Memory::default();
         assert_eq!(tab_of(&device).add_bytes(7, 5), 5);
         assert_eq!(tab_of(&device).add_bytes(7, 6), 11);
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_from_an_earlier_page_is_kept() {
+    fn stored_worker_id_is_reused_if_valid() {
         let device = Memory::default();
         device.set(WORKER, "worker-ab12cd");
         assert_eq!(tab_of(&device).worker(&[1; 16]).as_str(), "worker-ab12cd");
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn the_invite_opens_the_first_visit_and_the_token_the_next() {
+    fn credential_is_the_invite_then_the_session_token() {
         let device = Memory::default();
         let tab = tab_of(&device);
         let worker = tab.worker(&[1; 16]);
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_was_never_let_in_is_given_up_for_the_one_that_was() {
+    fn server_assigned_id_replaces_one_without_a_session() {
         let device = Memory::default();
         device.set(WORKER, "worker-taken");
         let tab = tab_of(&device);

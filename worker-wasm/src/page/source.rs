@@ -78,14 +78,14 @@ mod tests {
     }
 
     #[test]
-    fn short_texts_are_shown_as_they_are() {
+    fn short_source_is_shown_in_full() {
         let view = of("return 1").view();
         assert_eq!((&*view.code, &*view.args), ("return 1", "{}"));
         assert!(!view.has_more);
     }
 
     #[test]
-    fn long_texts_are_cut_between_characters_until_all_is_asked_for() {
+    fn long_source_is_truncated_until_expanded() {
         let long = "\u{e9}".repeat(SHOWN + 1);
         let mut source = of(&long);
         let view = source.view();
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_is_over_has_nothing_to_show() {
+    fn finished_job_shows_no_source() {
         let view = Source::new(JobId::from_bytes([1; 16]), None).view();
         assert!(view.note.contains("any more"));
         assert_eq!(&*view.code, "");

@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reason_of_an_invite_has_its_own_sentence() {
+    fn each_invite_error_has_a_distinct_message() {
         let reasons = [
             "expired_token",
             "stale_token",

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn late_answers_in_a_row_halve_the_slots_but_never_take_the_last() {
+    fn consecutive_late_pings_halve_slots_down_to_one() {
         assert_eq!(after(&[300, 300]).left_of(3), 3);
         assert_eq!(after(&[300, 300, 5, 300, 300]).left_of(3), 3);
         assert_eq!(after(&[300; 3]).left_of(3), 2);
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_come_back_one_by_one_once_answers_are_in_time() {
+    fn timely_pings_restore_slots_one_by_one() {
         let mut contention = after(&[300; 60]);
         for (left, felt) in [(2, true), (3, false), (3, false)] {
             for _ in 0..6 {
@@ -90,12 +90,12 @@ mod tests {
     }
 
     #[test]
-    fn sleep_is_no_strain() {
+    fn device_sleep_does_not_count_as_contention() {
         assert!(!after(&[3_600_000; 9]).is_throttling());
     }
 
     #[test]
-    fn fewer_slots_than_are_spared_leave_one() {
+    fn throttling_always_leaves_one_slot() {
         assert_eq!(after(&[300; 6]).left_of(1), 1);
     }
 }

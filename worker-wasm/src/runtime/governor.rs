@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_by_hand_ends_by_itself_or_by_hand() {
+    fn manual_pause_ends_at_its_deadline_or_on_resume() {
         let here = Conditions::default();
         let mut governor = Governor::new();
         assert_eq!(orders(&mut governor, 0, &here, IDLE), None);
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_pause_by_hand_what_runs_may_finish_unless_it_is_stopped() {
+    fn manual_pause_lets_running_shards_finish_unless_stopped() {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.pause(None);
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn when_a_rule_pauses_what_runs_has_a_minute() {
+    fn rule_pause_stops_running_shards_after_a_minute() {
         let mut governor = hiding();
         let paused = orders(&mut governor, 0, &hidden(), held(1, 0));
         assert_eq!(paused, Some(GovernorAction::Pause));
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_is_put_to_sleep_hands_everything_back_at_once_and_goes_on_afterwards() {
+    fn frozen_page_hands_back_shards_and_resumes_later() {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.is_frozen = true;
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn going_on_passes_over_the_rule_until_it_has_ended() {
+    fn resume_overrides_a_rule_until_its_condition_ends() {
         let mut governor = hiding();
         orders(&mut governor, 0, &hidden(), IDLE);
         governor.resume();
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn outside_of_the_hours_it_is_known_when_they_begin() {
+    fn pause_outside_allowed_hours_reports_its_end() {
         let mut governor = Governor::new();
         (governor.settings.from, governor.settings.to) = (480, 1_080);
         // `at` begins in the 40th second of a minute.
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn ending_a_pause_by_hand_is_no_word_about_the_rules() {
+    fn ending_a_manual_pause_does_not_override_rules() {
         let mut governor = hiding();
         governor.pause(None);
         orders(&mut governor, 0, &hidden(), IDLE);
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_finishes_leaves_with_the_last_confirmed_result() {
+    fn finish_leaves_after_the_last_result_is_confirmed() {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.finish();
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_that_was_asked_for_while_nothing_ran_hits_nothing_later() {
+    fn stop_request_outside_a_pause_is_discarded() {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.stop();

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_outlasts_the_limit_ends_the_offer() {
+    fn gpu_overrun_withdraws_the_gpu() {
         let mut gpu = busy();
         gpu.report(Millis(9_000), ID, true);
         assert_eq!((gpu.check(Millis(18_999)), gpu.is_offered()), (None, true));
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn terminating_an_executor_ends_the_offer_only_if_its_work_was_slow() {
+    fn terminated_executor_withdraws_gpu_only_after_slow_work() {
         for (at, is_offered) in [(100, true), (UNFINISHED_MS, false)] {
             let mut gpu = busy();
             gpu.terminated(Millis(at), ID);

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answering_frame_is_pinged_every_five_seconds() {
+    fn responsive_frame_is_pinged_every_five_seconds() {
         let mut beat = Heartbeat::new(Millis(0));
         assert_eq!(beat.tick(Millis(4_999)), Beat::Rest);
         for at in [5_000, 10_000, 15_000, 20_000, 25_000] {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_that_was_closed_is_not_waited_for() {
+    fn closed_frame_is_dead_after_half_a_second() {
         let mut beat = Heartbeat::new(Millis(0));
         beat.ended(Millis(100));
         assert_eq!(beat.next_deadline(), Millis(600));
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn sleep_is_not_silence() {
+    fn tab_sleep_restarts_the_frame_timeout() {
         let mut beat = Heartbeat::new(Millis(0));
         assert_eq!(beat.tick(Millis(3_600_000)), Beat::Ping);
         assert_eq!(beat.tick(Millis(3_605_000)), Beat::Ping);

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn details_are_read_and_cut() {
+    fn result_details_are_parsed_and_truncated() {
         let fields = format!(
             "\tt\"undefined\"\tm\"{}\"\tl\"[log] \\n\u{e4}\"\tl\"{}\"\td3",
             "m".repeat(MAX_ERROR_CHARS + 1),
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_executor_of_ours_sends_is_malformed() {
+    fn malformed_reports_are_rejected() {
         let deep = format!("1\t0\t0\t{}{}\n", "[".repeat(129), "]".repeat(129));
         let long = format!("1\t0\t0\t\"{}\"\n", "x".repeat(1000));
         let chatty = format!("1\t0\t0\t1{}\n", "\tl\"x\"".repeat(MAX_LOG_LINES + 1));
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn value_and_texts_together_fit_into_a_frame() {
+    fn value_and_logs_share_a_size_limit() {
         let lines = |count: usize| format!("\tl\"{}\"", "\u{e4}".repeat(250)).repeat(count);
         let value = format!("\"{}\"", "x".repeat(998));
         let fitting = format!("1\t0\t0\t{value}{}\n", lines(98));

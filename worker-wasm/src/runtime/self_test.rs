@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_that_is_open_fails_and_is_named() {
+    fn any_leak_fails_the_self_test_and_is_named() {
         let cases = [
             (
                 run(
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_that_does_not_come_is_asked_for_again_and_condemns_nobody() {
+    fn frame_that_does_not_load_is_retried_without_failing() {
         let mut test = SelfTest::new(Millis(0));
         for due in [1, 3, 6, 10].map(|times| Millis(times * FRAME_MS)) {
             assert_eq!(test.next_deadline(), Some(due));
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_fails_in_the_end() {
+    fn self_test_fails_after_two_timeouts() {
         let mut test = SelfTest::new(Millis(0));
         test.frame_opened(Millis(0), &[]);
         assert_eq!(test.tick(Millis(FIRST_LIMIT_MS)), Step::Reframe);

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_day_begins_with_nothing() {
+    fn traffic_resets_on_a_new_day() {
         let mut traffic = Traffic { day: 7, bytes: 0 };
         traffic.add_bytes(5);
         traffic.turn_to(7);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_only_once_the_limit_is_reached() {
+    fn reported_allowance_is_zero_only_at_the_limit() {
         let left = |bytes| Traffic { day: 7, bytes }.left_of(12);
         assert_eq!(
             [0, 11_999_999, 12_000_000].map(left),
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_downloads_share_what_is_left() {
+    fn concurrent_downloads_share_the_allowance() {
         let allowance = Allowance::default();
         allowance.left.set(Some(25));
         assert_eq!(
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn what_other_tabs_carried_counts_on_the_same_day() {
+    fn traffic_of_other_tabs_counts_only_for_the_same_day() {
         let mut traffic = Traffic { day: 7, bytes: 5 };
         traffic.correct(Traffic { day: 6, bytes: 900 });
         assert_eq!(traffic.bytes, 5);

@@ -80,7 +80,7 @@ mod tests {
     ];
 
     #[test]
-    fn what_comes_in_pieces_is_unpacked_whole() {
+    fn chunked_input_is_decompressed_and_hashed() {
         let mut unpacker = Unpacker::default();
         let pieces = PACKED.chunks(3);
         let parts = pieces.map(|piece| unpacker.feed(piece).unwrap());

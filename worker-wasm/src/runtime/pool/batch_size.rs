@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_carry_ten_milliseconds_of_work_and_up_to_fifty_where_much_waits() {
+    fn batches_hold_10_to_50_ms_depending_on_queue_length() {
         assert_eq!(at(5.0).chunk(0), 100);
         assert_eq!(at(500.0).chunk(0), 20);
         assert_eq!(at(4_000.0).chunk(0), 2);
@@ -69,13 +69,13 @@ mod tests {
     }
 
     #[test]
-    fn long_shards_travel_alone() {
+    fn long_shards_are_not_batched() {
         assert_eq!((at(30_000.0).chunk(99), at(30_000.0).rows_ahead()), (1, 1));
         assert_eq!((at(1e6).chunk(0), at(1e6).rows_ahead()), (1, 0));
     }
 
     #[test]
-    fn the_average_follows_a_change() {
+    fn batch_size_adapts_to_slower_shards() {
         let mut batch_sizer = at(5.0);
         for _ in 0..20 {
             batch_sizer.observe(100_000.0);

@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_job_is_forgotten_first() {
+    fn oldest_job_record_is_evicted_first() {
         let job = |n: usize| JobId::from_random([u8::try_from(n).unwrap(); 16]);
         let mut known = IndexMap::default();
         for n in 0..=CAPACITY {
