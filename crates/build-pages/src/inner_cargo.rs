@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_asked_of_the_outer_build_stays_there() {
+    fn outer_cargo_build_variables_are_not_inherited() {
         for variable in [
             "CARGO_BUILD_TARGET",
             "CARGO_ENCODED_RUSTFLAGS",

@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_demand_is_known_by_its_name() {
+    fn mode_round_trips_through_its_name() {
         for (name, demand) in Mode::ALL {
             assert_eq!(demand.name(), name);
             assert_eq!(Mode::of_name(name), Some(demand));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_has_a_compiler() {
+    fn host_triple_and_wasm_target_are_detected() {
         assert!(host().unwrap().contains('-'));
         assert!(has_wasm_target().unwrap(), "the tests need its pages");
     }

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_changes_with_what_the_asset_refers_to() {
+    fn asset_hash_changes_with_its_dependencies() {
         let name = |leaf| {
             let mut assets = assets(&[
                 ("page.js", "import '{{sibling:leaf.js}}'"),
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_needs_what_its_assets_need() {
+    fn page_dependencies_are_transitive() {
         let mut assets = assets(&[
             ("a.js", "import '{{sibling:b.js}}'"),
             ("b.js", "1"),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_loaded_later_costs_a_visit_nothing() {
+    fn lazy_assets_are_not_page_dependencies() {
         let mut assets = assets(&[("a.js", "import('{{later:b.js}}')"), ("b.js", "1")]);
         let page = assets.page("{{asset:a.js}}").unwrap();
         assert_eq!(page.needs, ["a.js".to_owned()].into());
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn references_that_cannot_be_filled_in_are_errors() {
+    fn circular_missing_and_malformed_references_fail() {
         let mut circle = assets(&[("a.js", "{{sibling:b.js}}"), ("b.js", "{{sibling:a.js}}")]);
         assert!(circle.all().unwrap_err().to_string().contains("itself"));
         for template in ["{{asset:missing.css}}", "{{broker}}", "{{asset:x"] {
@@ -241,14 +241,14 @@ mod tests {
     }
 
     #[test]
-    fn two_sources_of_one_name_are_an_error() {
+    fn duplicate_asset_name_is_an_error() {
         let mut assets = assets(&[("a.css", "")]);
         assert!(assets.add("a.css", "").is_err());
         assert!(assets.add_template("a.css", "").is_err());
     }
 
     #[test]
-    fn a_generated_text_needs_what_it_loads() {
+    fn generated_script_refers_to_its_hashed_module() {
         let mut assets = Assets::default();
         assets.add("a_bg.wasm", [0]).unwrap();
         let text = "let o = {{}}; new URL('a_bg.wasm', import.meta.url)";

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_optimisers_version_is_read() {
+    fn wasm_opt_version_is_parsed() {
         assert_eq!(version("wasm-opt version 108"), Some(108));
         assert_eq!(version("wasm-opt version 123 (version_123)"), Some(123));
         assert_eq!(version("something else"), None);

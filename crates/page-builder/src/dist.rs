@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_over_its_budget_is_refused() {
+    fn page_over_its_size_budget_fails_the_build() {
         let pages = vec![
             ("worker.html".into(), page("w", &["worker.wasm"])),
             ("sandbox.html".into(), page("s", &[])),
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stamp_notices_a_changed_folder() {
+    fn stamp_detects_a_changed_output_directory() {
         let folder = tempfile::tempdir().unwrap();
         let dist = folder.path().join("dist");
         fs::create_dir(&dist).unwrap();
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn assets_lie_beside_their_compressed_form() {
+    fn assets_are_written_with_a_brotli_copy() {
         let folder = tempfile::tempdir().unwrap();
         let dist = folder.path().join("dist");
         let mut assets = Assets::default();

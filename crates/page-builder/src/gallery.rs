@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comment_tells_what_a_program_does_and_how_it_runs() {
+    fn example_header_gives_description_and_request() {
         let source = "// Counts x. It is\n// quick.\n//\n//   cluster run examples/a.js --units 40 \\\n\
                       //     --reducer max:x --arg n=8 --arg to='a b'\n//\n// More.\nreturn 1;\n";
         let header = read(source).unwrap();
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gallery_names_what_it_loads() {
+    fn gallery_cards_refer_to_existing_files() {
         let mut assets = Assets::default();
         add(root(), &mut assets).unwrap();
         let bytes = assets.all().unwrap()[LIST].bytes.clone();

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_notice_is_all_that_is_left_of_the_usual_licence() {
+    fn mit_licence_is_reduced_to_its_copyright_notice() {
         let licence = third_party::mit().replace('\n', " ").replace('"', "``");
         assert_eq!(
             without_mit(&format!("Copyright (c) A\n\n{licence}")),
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_built_in_is_on_the_page_with_a_text() {
+    fn every_package_is_listed_with_a_licence_text() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let packages = third_party::all(&root).unwrap();
         let without: Vec<_> = packages

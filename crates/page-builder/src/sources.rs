@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sandbox_holds_its_scripts() {
+    fn sandbox_page_inlines_its_scripts() {
         let folder = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sandbox_whose_script_ends_elsewhere_or_cannot_be_encoded_is_refused() {
+    fn sandbox_script_with_html_markers_or_non_ascii_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
