@@ -18,14 +18,14 @@ use crate::state::{Awaited, Event, JobEvent, Key, Link, Outcome};
 use crate::store::Store;
 use crate::subscription::{Control, Subscription};
 
-/// How often a server without stream is asked.
+/// The polling interval when the event stream is unavailable.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The server tells how the job stands at once. Where that does not arrive by then, something on the way holds it back.
+/// The server sends a snapshot at once. If none arrives within this time, a proxy is buffering the stream.
 const FIRST_SILENCE: Duration = Duration::from_secs(5);
-/// A stream that is silent for longer is as good as broken: the server sends comments meanwhile.
+/// A stream that is silent for longer counts as broken, since the server sends keep-alive comments.
 const LONGEST_SILENCE: Duration = Duration::from_secs(45);
 
-/// Follows the job `id` from here on, and no other.
+/// Starts following job `id`, and stops following the previous one.
 pub(crate) fn follow(store: Store, id: JobId) {
     let Some(key) = store.key() else { return };
     let (subscription, control) = Subscription::new();
@@ -49,7 +49,7 @@ struct Follower {
     control: Rc<Control>,
     backoff: Backoff,
     has_stream: bool,
-    /// Whether a stream has told anything.
+    /// Whether a stream has ever delivered an event.
     has_received: bool,
 }
 
@@ -76,7 +76,7 @@ impl Follower {
         self.store.peek(|state| state.awaited(self.id))
     }
 
-    /// Waits as long as `error` asks for; false where going on has no use.
+    /// Waits with backoff after a transient error. Returns `false` if the task should end instead.
     async fn recover_from(&mut self, error: CallError) -> bool {
         if !self.control.is_wanted() {
             return false;
@@ -105,7 +105,7 @@ impl Follower {
         true
     }
 
-    /// Reads the stream until it ends or breaks. One that is held back is not tried again.
+    /// Reads the stream until it ends or breaks. Falls back to polling if a proxy seems to buffer it.
     async fn stream(&mut self) -> Result<(), CallError> {
         let begun = browser::now();
         let read = self.read_stream().await;
@@ -122,7 +122,7 @@ impl Follower {
         let opening = api::job_stream(caller, self.id);
         let bytes = match self.within(FIRST_SILENCE, opening).await {
             Ok(bytes) => bytes,
-            // An older server has none, a busy one has no room for another; both can be asked.
+            // An older server has no stream, and a busy one is at its stream limit. Polling works with both.
             Err(CallError::Rejected { .. } | CallError::InvalidResponse) => {
                 self.has_stream = false;
                 return Ok(());
@@ -136,7 +136,7 @@ impl Follower {
             }
         }
         match self.awaited() {
-            // It ended although the job has not.
+            // The stream ended before the job did.
             Some(Awaited::Changes) => Err(CallError::Unreachable),
             Some(Awaited::Outcome) | None => Ok(()),
         }
@@ -146,7 +146,7 @@ impl Follower {
         let into: fn(Members) -> JobEvent = match message.event.as_str() {
             SNAPSHOT_EVENT => JobEvent::Snapshot,
             CHANGE_EVENT => JobEvent::Changed,
-            // A later server may tell more.
+            // A newer server may send other events.
             _ => return Ok(()),
         };
         let members =
@@ -158,7 +158,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Asks once, and waits until it is time to ask again.
+    /// Polls once, then waits for the polling interval.
     async fn poll(&mut self) -> Result<(), CallError> {
         let members = api::job(self.caller(), self.id).await?;
         self.backoff.succeeded();
@@ -191,7 +191,7 @@ impl Follower {
         }
     }
 
-    /// The next bytes of a stream, which is broken if it is silent for too long.
+    /// Reads the next chunk, and fails if the stream is silent for too long.
     async fn next_chunk(&self, bytes: &Bytes) -> Result<Option<Vec<u8>>, CallError> {
         let silence = if self.has_received {
             LONGEST_SILENCE
@@ -202,7 +202,7 @@ impl Follower {
         chunk.map_err(|_| CallError::Unreachable)
     }
 
-    /// What comes of the call that is being made, which ends when the time is over.
+    /// Awaits a future of the current request, and aborts that request after `limit`.
     async fn within<T>(&self, limit: Duration, reply: impl Future<Output = T>) -> T {
         let control = Rc::clone(&self.control);
         let watch = set_timeout_with_handle(move || control.end_call(), limit);

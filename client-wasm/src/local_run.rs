@@ -36,7 +36,7 @@ pub(crate) async fn compile_error(code: &str) -> Option<String> {
     Some(run.error?.to_string())
 }
 
-/// Adds results computed in this tab to a job's body, as known results against which devices are checked.
+/// Adds the results of a trial run of the same body, if any, as known results against which devices are checked.
 pub(crate) async fn with_known(body: String) -> String {
     let known = call_lazy("withKnown", &[body.as_str().into()]).await;
     known.and_then(|it| it.as_string()).unwrap_or(body)

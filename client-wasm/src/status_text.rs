@@ -6,7 +6,7 @@ use shared::ids::{Digest32, WorkerId};
 use crate::format;
 use crate::state::{Awaited, FollowedJob, Link, Outcome, State};
 
-/// The title of the tab: how far the job is, for who looks elsewhere meanwhile, or else which view it shows.
+/// Returns the tab's title: the progress of a running job, or else the view's name.
 pub fn title(state: &State) -> String {
     let shards = state.job.as_ref().and_then(FollowedJob::shards);
     let is_going = state.job.as_ref().and_then(FollowedJob::awaited) == Some(Awaited::Changes);
@@ -20,13 +20,13 @@ pub fn title(state: &State) -> String {
     }
 }
 
-/// Completed shards in whole percent; 100 only when all are.
+/// Returns the completed shards in percent, rounded down so that 100 means all.
 pub fn percent(shards: ShardCounts) -> u64 {
     u64::try_from(u128::from(shards.completed) * 100 / u128::from(shards.total.max(1)))
         .unwrap_or(100)
 }
 
-/// How the job is, in a sentence.
+/// Describes the job's status in a sentence.
 pub fn status(job: &FollowedJob) -> String {
     if let Some(why) = &job.lost {
         return why.clone();
@@ -76,7 +76,6 @@ fn going(state: &JobState, shards: Option<ShardCounts>) -> String {
     }
 }
 
-/// The Python packages of a job; `None` without any.
 pub fn packages(names: &[String]) -> Option<String> {
     let shown = names.iter().map(|name| match name.parse::<Digest32>() {
         Ok(_) => format!("uploaded wheel {name:.8}"),
@@ -86,7 +85,7 @@ pub fn packages(names: &[String]) -> Option<String> {
     (!shown.is_empty()).then(|| format!("Python packages: {}.", shown.join(", ")))
 }
 
-/// Why a job cannot go on; `why` as the server says it.
+/// Turns the `waiting` field of a job's state into a sentence.
 fn waiting(why: &str) -> String {
     match why {
         "no worker" => "Waiting for a device: none is connected. Add one to start the job.".into(),
@@ -100,7 +99,7 @@ fn waiting(why: &str) -> String {
     }
 }
 
-/// What shards amount to that have no result of the job yet, or never will.
+/// Returns the heading for the partial aggregate.
 pub fn partial_title(job: &FollowedJob) -> &'static str {
     if job.is_over() {
         "Before it ended"
@@ -109,13 +108,13 @@ pub fn partial_title(job: &FollowedJob) -> &'static str {
     }
 }
 
-/// What to do about a script that returned nothing; `None` where it returned something.
+/// Returns a hint if the script returned `undefined`.
 pub fn nothing_returned(run: &RunEnvelope) -> Option<&'static str> {
     let is_nothing = run.ok && run.return_value.is_none() && run.return_type == "undefined";
     is_nothing.then_some("Nothing was returned. The script is the body of a function: end it with return …, and call the functions that it defines.")
 }
 
-/// What came of comparing answers, in a sentence: the worst first.
+/// Summarises the redundancy checks of a job.
 pub fn checks(checked: &Checked) -> String {
     let number = format::grouped;
     if checked.is_unrepeatable {
@@ -159,7 +158,7 @@ pub fn checks(checked: &Checked) -> String {
     text + "."
 }
 
-/// Why what is shown of the job may be late; `None` where it is not.
+/// Explains why updates may be delayed; `None` if they are not.
 pub fn link(link: Link) -> Option<&'static str> {
     match link {
         Link::Opening | Link::Live => None,
@@ -168,7 +167,7 @@ pub fn link(link: Link) -> Option<&'static str> {
     }
 }
 
-/// Why a job failed; `error` as the server says it. `None` where its status says all.
+/// Turns a job's `error` field into a message; `None` if the status text already says it.
 pub fn job_error(error: &str) -> Option<String> {
     if error == "stopped_by_client" {
         return None;
@@ -179,7 +178,7 @@ pub fn job_error(error: &str) -> Option<String> {
     })
 }
 
-/// What an exit code that is not 0 means.
+/// Describes a run's exit code.
 pub fn exit(run: &RunEnvelope) -> &'static str {
     match run.exit_code {
         0 => "returned",
@@ -190,7 +189,7 @@ pub fn exit(run: &RunEnvelope) -> &'static str {
     }
 }
 
-/// What a run says of itself besides its value.
+/// Summarises a run's duration, exit code, result size and dropped console lines.
 pub fn run_facts(run: &RunEnvelope) -> String {
     let mut facts = vec![format!(
         "{} on the device",
