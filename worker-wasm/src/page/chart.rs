@@ -2,17 +2,15 @@
 
 use crate::page::format::grouped;
 
-/// Length of a stretch, in seconds.
 const STRETCH_S: u32 = 5;
-/// Stretches that are shown: five minutes.
+/// The number of intervals shown: five minutes.
 const SHOWN: usize = 60;
-/// Units of the drawing between two stretches.
+/// The width of an interval, in SVG units.
 const STEP: u64 = 2;
-/// Units of the drawing from the line of zero to that of the largest number, and above it.
+/// The height of the peak, and the margin above it, in SVG units.
 const HEIGHT: u64 = 30;
 const MARGIN: u64 = 1;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Chart {
     counts: Vec<u64>,
@@ -21,7 +19,7 @@ pub(super) struct Chart {
 }
 
 impl Chart {
-    /// Takes in how many pieces were done by then.
+    /// Records the total of finished shards at this uptime.
     pub(super) fn observe(&mut self, uptime_s: u32, done: u64) {
         let stretch = uptime_s / STRETCH_S;
         let passed = stretch.saturating_sub(self.stretch) as usize;
@@ -34,7 +32,7 @@ impl Chart {
         self.counts.drain(..surplus);
     }
 
-    /// The corners of the line, the latest at the right.
+    /// Returns the `points` attribute of the SVG polyline, with the latest interval at the right.
     pub(super) fn points(&self) -> String {
         let most = self.most().max(1);
         let first = (SHOWN - self.counts.len()) as u64;
@@ -49,7 +47,7 @@ impl Chart {
         points
     }
 
-    /// What the line shows; nothing before there is a line.
+    /// Returns the chart's text alternative; empty until the first interval has ended.
     pub(super) fn words(&self) -> String {
         match self.counts.last() {
             None => String::new(),

@@ -33,25 +33,23 @@ use executor::{Executor, KEEP_IDLE_MS, Overdue, Unreported};
 use failure::Failure;
 use placement::Placement;
 
-/// A terminated busy loop spins on for this long in Chromium, in milliseconds.
+/// In Chromium, a terminated busy loop keeps running for this long.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
-/// An executor, or a frame, that is not ready by then never will be, in milliseconds.
+/// The time limit for an executor or a frame to become ready.
 const START_TIMEOUT_MS: u64 = 15_000;
 /// Executors in a row that fail to start before the frame is blamed.
 const MAX_FAILED_STARTS: u32 = 3;
 
-/// Names an executor towards the frame. Never used twice.
+/// An executor's id in messages to the frame. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutorId(pub(crate) u32);
 
-/// What is to be done.
+/// An effect that the driver must carry out.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Command {
-    /// Let the frame start an executor.
     Spawn(ExecutorId),
-    /// Let the frame terminate it.
     Kill(ExecutorId),
-    /// Send rows to it; the first time for a job with what they share.
+    /// Send rows to an executor, with the job's payload if the executor does not have it yet.
     Post {
         executor: ExecutorId,
         load: Option<Rc<JobPayload>>,
@@ -60,11 +58,11 @@ pub(crate) enum Command {
     },
     /// Ask an idle executor whether job code still runs there.
     Ping(ExecutorId),
-    /// Replace the frame, and every executor with it. Answered by [`Pool::frame_opened`].
+    /// Replace the frame, and every executor with it. The driver then calls [`Pool::frame_opened`].
     RebuildFrame,
     /// Results for the session.
     Finished(Vec<(AttemptId, ShardResult)>),
-    /// Attempts that lost their executor through no fault that is known to be theirs.
+    /// Attempts that lost their executor, and are not blamed for it.
     Interrupted(Vec<AttemptId>),
     /// This job has killed too many executors.
     RefuseJob(JobId),
@@ -77,7 +75,7 @@ enum Frame {
     Closed,
 }
 
-/// The executors of a tab: see the module.
+/// The executors of one tab.
 #[derive(Debug)]
 pub(crate) struct Pool {
     slots: usize,
@@ -86,17 +84,17 @@ pub(crate) struct Pool {
     frame: Frame,
     executors: BTreeMap<ExecutorId, Executor>,
     next_id: u32,
-    /// Until when terminated executors may still burn a processor.
+    /// For each terminated executor, the time until which it may still use a CPU core.
     spinning: Vec<Millis>,
-    /// Executors that were terminated while they may have been in WebAssembly.
+    /// The number of executors that were terminated while they may have been running WebAssembly.
     ended_in_wasm: u16,
     duty_cycle: DutyCycle,
     units: u64,
     current: CurrentJobs,
     failed_starts: u32,
-    /// When an interpreter was last started only for that.
+    /// When an interpreter was last restarted just to get a fresh one.
     renewed: Option<Millis>,
-    /// What the start of one took last, in milliseconds.
+    /// The duration of the latest interpreter start.
     start_ms: u64,
     batch_sizers: IndexMap<JobId, BatchSizer>,
     crashes: IndexMap<JobId, Crashes>,
@@ -104,7 +102,7 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
-    /// A pool of `slots` that waits for its frame.
+    /// Creates a pool, which takes no work until [`Pool::frame_opened`].
     pub(crate) fn new(slots: u16) -> Self {
         Self {
             slots: usize::from(slots),
@@ -126,43 +124,43 @@ impl Pool {
         }
     }
 
-    /// What to do next; call it until it is `None` after every other call.
+    /// Returns the next command. Drain these after every other call.
     pub(crate) fn next_command(&mut self) -> Option<Command> {
         self.commands.pop_front()
     }
 
-    /// Executors that have work.
+    /// Returns the number of busy executors.
     fn busy(&self) -> usize {
         self.executors.values().filter(|it| it.is_busy()).count()
     }
 
-    /// Shards that may run at the same time.
     pub(crate) fn slots(&self) -> u16 {
         u16::try_from(self.slots).expect("slots come as u16")
     }
 
-    /// Changes the number of slots. What runs is not stopped.
+    /// Changes the number of slots. Running shards are not stopped.
     pub(crate) fn set_slots(&mut self, slots: u16) {
         self.slots = usize::from(slots);
     }
 
-    /// Lets slots work for `duty` percent of their time, 1 to 100: after a shard they rest in
-    /// proportion. What rests by another share goes on at once.
+    /// Lets slots work for `duty` percent of their time, 1 to 100: after a shard they rest in proportion. A change ends
+    /// all current rests.
     pub(crate) fn set_duty(&mut self, duty: u8) {
         self.duty_cycle.set_duty(duty);
     }
 
-    /// Executors that were terminated while they may have been in WebAssembly, which some browsers go on with.
+    /// Returns how many executors were terminated while they may have been running WebAssembly, which WebKit does not
+    /// stop.
     pub(crate) const fn ended_in_wasm(&self) -> u16 {
         self.ended_in_wasm
     }
 
-    /// Units of all shards that returned.
+    /// Returns the total units of the shards that returned a value.
     pub(crate) const fn units(&self) -> u64 {
         self.units
     }
 
-    /// The jobs at work, in the order in which they came, each with the shards that run.
+    /// Returns the current jobs in order of arrival, each with the indices of its running shards.
     pub(crate) fn current(&self, now: Millis) -> Vec<(JobId, Vec<u64>)> {
         let jobs = self.current.at(now, |job| self.is_running(job));
         let with_shards = jobs.map(|job| {
@@ -173,18 +171,18 @@ impl Pool {
         with_shards.collect()
     }
 
-    /// What runs of `job`, while it does or has lately.
+    /// Returns the payload of a job that is running or ran recently.
     pub(crate) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
         self.current.payload_of(job)
     }
 
-    /// Keeps nothing of `job` warm.
+    /// Terminates the job's idle executors, and drops its payload.
     pub(crate) fn forget_job(&mut self, job: JobId) {
         self.remove_idle(|it| it == job);
         self.current.forget(job);
     }
 
-    /// Keeps nothing warm: code may go on there after it has answered.
+    /// Terminates all warm idle executors, because job code may keep running in them after it has returned.
     pub(crate) fn cool_down(&mut self) {
         self.remove_idle(|_| true);
     }
@@ -194,19 +192,19 @@ impl Pool {
         let idle = idle.filter(|(_, it)| it.job().is_some_and(&matches) && !it.has_wanted_rows());
         let idle: Vec<ExecutorId> = idle.map(|(id, _)| *id).collect();
         for id in idle {
-            // It may be loading, or running revoked shards. Nothing of that is reported.
+            // The executor may be loading, or running revoked shards. Neither is reported.
             self.remove(id);
         }
     }
 
-    /// The frame takes commands.
+    /// Records that the frame accepts commands.
     pub(crate) fn frame_opened(&mut self, now: Millis) {
         self.frame = Frame::Open;
         self.failed_starts = 0;
         self.keep_spare(now);
     }
 
-    /// The frame does not answer: it is dead, and its executors with it. A shard is blamed only if nothing else ran.
+    /// Handles a dead frame, which takes all executors with it. A shard is blamed only if nothing else was running.
     pub(crate) fn frame_lost(&mut self, now: Millis) {
         let jobs: Vec<JobId> = self.busy_jobs();
         let is_clear = self.busy() == 1;
@@ -221,7 +219,7 @@ impl Pool {
         self.rebuild_frame(now);
     }
 
-    /// Attempts that can be taken in, of so many that are `queued`; `None` where there is no room for them.
+    /// Returns how many of the `queued` attempts to take at once; `None` if no executor is available.
     pub(crate) fn capacity_for(&self, purpose: Purpose, queued: usize) -> Option<usize> {
         self.placement_for(purpose)?;
         let job = purpose.job;
@@ -232,7 +230,7 @@ impl Pool {
         })
     }
 
-    /// Takes in work, for which [`Pool::capacity_for`] and [`Pool::has_memory_for`] must have found room.
+    /// Assigns work to an executor. [`Pool::capacity_for`] and [`Pool::has_memory_for`] must have allowed it.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
         let purpose = work.purpose();
         let used_mb = self
@@ -306,12 +304,12 @@ impl Pool {
         }
     }
 
-    /// The program of an executor in which no other has been loaded, while it loads.
+    /// Returns an executor's payload only while that is the first one it loads, so no job code has run in it.
     pub(crate) fn first_load(&self, id: ExecutorId) -> Option<&JobPayload> {
         self.executors.get(&id).filter(|it| it.is_cold())?.payload()
     }
 
-    /// Takes in what an executor says.
+    /// Handles an executor's report.
     pub(crate) fn reported(&mut self, now: Millis, id: ExecutorId, report: Report) {
         let Some(executor) = self.executors.get_mut(&id) else {
             return;
@@ -368,7 +366,7 @@ impl Pool {
         }
     }
 
-    /// An executor broke, or said something that none of ours says.
+    /// Handles an executor that crashed or violated the protocol.
     pub(crate) fn died(&mut self, now: Millis, id: ExecutorId, reason: &str) {
         let Some(executor) = self.remove(id) else {
             return;
@@ -393,7 +391,8 @@ impl Pool {
         }
     }
 
-    /// Forgets attempts, and stops them where nothing else runs beside them.
+    /// Revokes attempts. Their executor is terminated if its running message has no other rows, unless a session needs
+    /// it.
     pub(crate) fn stop(&mut self, now: Millis, attempts: &[AttemptId]) {
         let mut idle_work = Vec::new();
         for (&id, executor) in &mut self.executors {
@@ -410,7 +409,7 @@ impl Pool {
         self.keep_spare(now);
     }
 
-    /// Acts on deadlines that have come.
+    /// Handles the deadlines that have passed.
     pub(crate) fn tick(&mut self, now: Millis) {
         self.spinning.retain(|until| *until > now);
         self.duty_cycle.end(now);
@@ -518,7 +517,7 @@ impl Pool {
         id
     }
 
-    /// One executor without a job is kept ready: it saves a new job most of the start.
+    /// Keeps one executor without a job ready, which saves a new job most of the start-up time.
     fn keep_spare(&mut self, now: Millis) {
         let has_spare = self.executors.values().any(|it| it.job().is_none());
         if self.frame == Frame::Open && !has_spare {
@@ -550,8 +549,8 @@ impl Pool {
             .collect()
     }
 
-    /// Kills an executor that is busy. In Chromium it may spin on; when all slots do, only a new
-    /// frame gives them back.
+    /// Kills a busy executor. In Chromium it may keep spinning; once that blocks all slots, the frame is rebuilt to
+    /// free them.
     fn terminate(&mut self, now: Millis, id: ExecutorId, cause: Option<Failure<'_>>) {
         let Some(executor) = self.remove(id) else {
             return;
@@ -581,8 +580,8 @@ impl Pool {
         self.commands.push_back(Command::RebuildFrame);
     }
 
-    /// Reports what an executor that is gone had not. With a cause, the shard that was alone in the
-    /// message that ran is blamed for it; everything else goes back without blame. Returns whether one was blamed.
+    /// Reports the pending attempts of a dead executor. With a `cause`, a shard that was alone in the running message
+    /// is blamed; all others go back without blame. Returns whether a shard was blamed.
     fn settle(&mut self, executor: Executor, cause: Option<Failure<'_>>) -> bool {
         let timeout_ms = executor.timeout_ms();
         let Unreported { culprit, others } = executor.into_unreported();

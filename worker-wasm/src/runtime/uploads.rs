@@ -39,7 +39,7 @@ pub(super) struct Parts {
     pub(super) delivery: Delivery,
 }
 
-/// The place that results go to, and the largest JSON that a frame may carry.
+/// The upload's base URL and token, and the largest JSON that a frame may carry.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Destination<'a> {
     pub(super) contents_url: &'a str,

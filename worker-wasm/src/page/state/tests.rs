@@ -53,7 +53,7 @@ fn status(link: LinkView) -> RuntimeStatus {
     }
 }
 
-/// The server answered what it was asked.
+/// A successful admission check.
 const fn asked(is_full: bool) -> Event {
     Event::Asked {
         is_there: true,
@@ -111,7 +111,7 @@ fn a_server_whose_time_comes_under_another_key_is_not_believed() {
     let mut state = working(status(LinkView::Joined));
     for event in [refused(), told(true), told(false)] {
         state.apply(event);
-        assert!(!state.is_blocked(), "a stranger's doing");
+        assert!(!state.is_blocked(), "an unknown key alone proves nothing");
     }
     state.apply(refused());
     state.apply(told(false));
@@ -178,7 +178,7 @@ fn a_sandbox_that_was_not_tested_to_the_end_can_be_tested_again() {
     );
     let (headline, again) = after("fetch: open");
     assert!(headline.contains("cannot take part"));
-    assert_eq!(again, "", "it would come out the same");
+    assert_eq!(again, "", "a retry would find the same leak");
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn before_it_has_joined_there_is_nothing_to_pause_or_finish() {
     let view = state.view();
     assert!(view.can_leave && !view.can_pause && !view.can_finish);
     let lost = working(status(waiting(1))).view();
-    assert!(lost.can_pause && lost.can_finish, "what runs goes on");
+    assert!(lost.can_pause && lost.can_finish, "running shards continue");
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn a_server_without_room_is_told_apart_from_one_that_does_not_answer() {
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
     state.apply(refused());
-    assert_ne!(told(&state).1, strings::FULL, "it had room since");
+    assert_ne!(told(&state).1, strings::FULL, "the worker has joined since");
     let sent_away = status(LinkView::Waiting {
         retry_in_ms: 4_000,
         reason: Some(ByeReason::Full),
@@ -309,7 +309,7 @@ fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_no
     assert_ne!(
         state.view().explanation,
         strings::FILTERED,
-        "it came through"
+        "a connection has succeeded since"
     );
 }
 
@@ -450,7 +450,7 @@ fn jobs_are_named_with_the_pieces_that_run() {
     let shards = |shards: std::ops::Range<u64>| {
         line_of(&JobView {
             job: JobId::from_bytes([0xab; 16]),
-            // In the order of their slots, which is any.
+            // Shards come in the order of their executors, not sorted.
             shards: shards.rev().collect(),
             progress: None,
         })

@@ -10,20 +10,19 @@ use crate::page::source::{Source, SourceView};
 use crate::page::{format, leaks, strings};
 use crate::rules::PauseCause;
 
-/// Shards of a job that are named.
+/// The maximum number of shard indices listed per job.
 const MAX_NAMED: usize = 8;
 
-/// How the page looks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::page) struct View {
     pub(in crate::page) state: &'static str,
     /// The cause of a pause, or `banned`, which ends `cluster join`; else empty.
     pub(in crate::page) cause: &'static str,
-    /// What is going on, in a few words. Announced when it changes.
+    /// The status in a few words. Screen readers announce changes.
     pub(in crate::page) headline: String,
-    /// What that means, or what to do. Announced when it changes.
+    /// Details or advice for the headline. Screen readers announce changes.
     pub(in crate::page) explanation: String,
-    /// Changes too often to be announced.
+    /// Separate from `explanation`, because it changes too often to be announced.
     pub(in crate::page) countdown: String,
     pub(in crate::page) self_test: String,
     pub(in crate::page) fingerprint: String,
@@ -33,9 +32,9 @@ pub(in crate::page) struct View {
     pub(in crate::page) can_leave: bool,
     pub(in crate::page) can_pause: bool,
     pub(in crate::page) can_finish: bool,
-    /// What runs can be handed back.
+    /// Whether the button that hands back the running shards is shown.
     pub(in crate::page) can_stop: bool,
-    /// What the button says that ends a pause; empty for none.
+    /// The label of the button that ends a pause; empty hides it.
     pub(in crate::page) resume_label: &'static str,
     pub(in crate::page) are_settings_shown: bool,
     pub(in crate::page) is_slowed: bool,
@@ -43,11 +42,11 @@ pub(in crate::page) struct View {
     pub(in crate::page) has_gpu_overrun: bool,
     /// The notice that the daily data limit is reached; empty for none.
     pub(in crate::page) data_limit: String,
-    /// What was done here is worth showing.
+    /// Whether the work statistics are shown.
     pub(in crate::page) is_work_shown: bool,
-    /// There is a field to type an invite into.
+    /// Whether the input for an invite is shown.
     pub(in crate::page) is_invite_asked: bool,
-    /// What the button says that loads the page anew; empty for none.
+    /// The label of the button that reloads the page; empty hides it.
     pub(in crate::page) again_label: &'static str,
     pub(in crate::page) done: String,
     pub(in crate::page) running: String,
@@ -66,7 +65,7 @@ pub(in crate::page) struct View {
     pub(in crate::page) refusals: Vec<String>,
 }
 
-/// A job at work.
+/// An entry in the list of current jobs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::page) struct JobLine {
     pub(in crate::page) job: JobId,
@@ -74,7 +73,6 @@ pub(in crate::page) struct JobLine {
 }
 
 impl State {
-    /// How the page looks.
     pub(in crate::page) fn view(&self) -> View {
         let mode = self.mode();
         let (headline, explanation) = self.words(mode);
@@ -87,9 +85,9 @@ impl State {
         let pause = self.pause().filter(|_| can_leave);
         let is_by_hand = pause.is_some_and(|it| it.cause == PauseCause::Hand);
         let is_finishing = status.is_some_and(|it| it.is_finishing);
-        // What has just ended stays listed only where more of it may start.
+        // A job without running shards stays listed only if more of them may start.
         let is_open = pause.is_none() && !is_finishing;
-        // Who has not joined has nothing to pause or to finish.
+        // There is nothing to pause or finish before the worker has joined.
         let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
         View {
             state: mode.word(),
@@ -176,7 +174,7 @@ impl State {
         }
     }
 
-    /// Whether another invite is the only way on.
+    /// Whether the volunteer needs a new invite to continue.
     fn needs_invite(&self, mode: Mode) -> bool {
         match mode {
             Mode::Blocked => matches!(
@@ -324,7 +322,6 @@ impl State {
         }
     }
 
-    /// Why there is no connection.
     fn why_lost(&self) -> &'static str {
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Waiting {
@@ -366,7 +363,7 @@ impl State {
         format!("Sandbox tested on this device: all {probes} attempts to get out were blocked.")
     }
 
-    /// Nothing that the headline says already.
+    /// Lists the rejected assignments, unless the headline already reports a changed key.
     fn refusal_lines(&self) -> Vec<String> {
         if self.blocked_reason == Some(BlockedReason::KeyChanged) {
             return Vec::new();

@@ -108,7 +108,8 @@ impl Runtime {
         complete
     }
 
-    /// Every key reads this cache. So it takes only what was derived from the server's own wheels, before job code ran.
+    /// Caches data that a language runtime derived from a file. Jobs of all API keys share the cache, so it accepts
+    /// only data from the server's own wheels, produced before any job code ran.
     fn cache_derived(&mut self, id: ExecutorId, name: &str) -> Option<()> {
         let buffer = self.sandbox.take_buffers(id, 1)?.pop()?;
         let list = self.pool.first_load(id)?.files.as_deref()?;

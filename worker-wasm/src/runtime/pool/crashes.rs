@@ -12,7 +12,7 @@ pub(super) const FIRST_ISOLATION: u64 = 8;
 #[derive(Debug, Default)]
 pub(super) struct Crashes {
     total: u32,
-    /// Since the job's last result.
+    /// Consecutive crashes since the job's last result, with and without a blamed shard.
     blamed: u32,
     unblamed: u32,
     /// Results that are still needed to end the isolation.

@@ -29,7 +29,7 @@ struct Tab {
     refused: Vec<JobId>,
     rebuilds: usize,
     pinged: Vec<ExecutorId>,
-    /// The executor that was sent anything last.
+    /// The executor that received the latest message.
     target: ExecutorId,
 }
 
@@ -134,12 +134,12 @@ impl Tab {
         }
     }
 
-    /// For shards that nobody was given before.
+    /// Returns the pool's capacity for first attempts.
     fn capacity_for(&self, job: JobId) -> Option<usize> {
         self.pool.capacity_for(first_attempts_of(job), 0)
     }
 
-    /// Gives shards that others were given before.
+    /// Gives second attempts, and returns their executor.
     fn give_again(&mut self, shards: usize, is_alone: bool) -> ExecutorId {
         let mut work = self.work(ONE, shards, 0, 2);
         work.is_alone = is_alone;
@@ -148,7 +148,7 @@ impl Tab {
         self.posts.last().expect("it was posted").0
     }
 
-    /// Lets the newest posts be answered, the last `count` of them.
+    /// Reports results for all rows of the last `count` posts.
     fn answer_last(&mut self, count: usize) {
         for place in self.posts.len() - count..self.posts.len() {
             let rows = self.posts[place].1.clone();
@@ -157,7 +157,7 @@ impl Tab {
     }
 
     fn give(&mut self, job: JobId, shards: usize, timeout_ms: u64) {
-        assert!(self.capacity_for(job).is_some(), "no room");
+        assert!(self.capacity_for(job).is_some(), "no capacity");
         let work = self.work(job, shards, timeout_ms, 1);
         self.pool.give(Millis(self.now), work);
         self.collect();
@@ -168,7 +168,7 @@ impl Tab {
         self.try_python(job, timeout_ms, 1)
     }
 
-    /// The same for the try of this number.
+    /// Like `give_python`, for attempt `number`.
     fn try_python(&mut self, job: JobId, timeout_ms: u64, number: u32) -> ExecutorId {
         let mut work = self.work(job, 1, timeout_ms, number);
         let load = Rc::make_mut(&mut work.load);
@@ -194,7 +194,7 @@ impl Tab {
         self.collect();
     }
 
-    /// Lets the executor of post `place` answer `rows` of it.
+    /// Reports results for `rows` from the executor of post `index`.
     fn answer(&mut self, place: usize, rows: &[u64]) {
         let (id, _) = self.posts[place];
         let outcomes = rows.iter().map(|id| Outcome {
@@ -264,7 +264,7 @@ fn an_interpreter_that_does_not_start_is_no_shards_fault() {
     }
     assert_eq!(tab.interrupted, [0, 1, 2]);
     assert!(tab.finished.is_empty());
-    assert_eq!(tab.refused, [ONE], "others may have what it takes");
+    assert_eq!(tab.refused, [ONE], "other devices may have enough memory");
 }
 
 #[test]
@@ -380,7 +380,7 @@ fn a_lone_shard_that_exceeds_its_time_is_blamed() {
     tab.wait(10);
     assert_eq!(tab.killed, [tab.posts[0].0]);
     assert_eq!(tab.finished, [(0, ResultStatus::TimedOut)]);
-    assert!(tab.refused.is_empty(), "a timeout is no death");
+    assert!(tab.refused.is_empty(), "a timeout is not a crash");
 }
 
 #[test]
