@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_checked_job_says_how_many_wrong_results_it_may_have() {
+    fn checks_summary_estimates_wrong_results() {
         let mut checked = Checked {
             wrong: Some(WrongResults {
                 expected: JsNumber(0.5),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_waits_says_why() {
+    fn waiting_job_status_gives_the_reason() {
         assert!(said(json!({"waiting": "no worker"})).contains("none is connected"));
         assert!(said(json!({"waiting": "no secure context"})).contains("HTTPS"));
         assert_eq!(
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_told_by_its_kind() {
+    fn status_distinguishes_failed_cancelled_and_done() {
         assert_eq!(said(json!({"status": "failed"})), "Failed.");
         assert_eq!(
             said(json!({"status": "failed", "controlState": "cancelled"})),
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn all_is_done_only_when_all_is() {
+    fn percent_is_100_only_when_all_shards_are_done() {
         let percent_of = |completed, total| {
             percent(ShardCounts {
                 total,
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_for_programs_become_sentences() {
+    fn job_error_codes_become_messages() {
         assert_eq!(job_error("stopped_by_client"), None);
         assert_eq!(
             job_error("reducer_error:sum reducer field 'x' must be numeric.").unwrap(),
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_script_that_returned_nothing_is_told_how_to() {
+    fn undefined_return_value_gets_a_hint() {
         let run = |kind: &str, value: serde_json::Value| -> RunEnvelope {
             serde_json::from_value(json!({
                 "ok": true, "exitCode": 0, "durationMs": 1, "returnType": kind,
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_tells_its_time_size_and_losses() {
+    fn run_summary_has_duration_size_and_dropped_lines() {
         let run: RunEnvelope = serde_json::from_value(json!({
             "ok": true, "exitCode": 0, "durationMs": 1234, "returnType": "number",
             "returnValue": 1, "argsType": "object", "logs": [],
