@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_ends_at_the_right_and_its_peak_at_the_top() {
+    fn chart_is_right_aligned_and_scaled_to_its_peak() {
         let mut chart = Chart::default();
         chart.observe(4, 9);
         assert_eq!((chart.points(), chart.words()), Default::default());
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_was_held_up_shows_a_gap_and_no_more_than_five_minutes() {
+    fn chart_fills_gaps_with_zeros_and_keeps_five_minutes() {
         let mut chart = Chart::default();
         chart.observe(16, 7);
         assert_eq!(chart.counts, [7, 0, 0]);

@@ -95,7 +95,7 @@ fn working(status: RuntimeStatus) -> State {
 }
 
 #[test]
-fn a_server_whose_time_comes_under_another_key_is_not_believed() {
+fn unknown_key_with_unverified_time_blocks_the_page() {
     let refused = || {
         Event::Runtime(FromRuntime::Refused {
             reason: RefusalReason::UnknownKey,
@@ -149,7 +149,7 @@ fn without_an_invite_the_page_asks_for_one() {
 }
 
 #[test]
-fn an_open_sandbox_blocks_for_good_and_says_what_was_open() {
+fn sandbox_leak_blocks_the_page_and_is_named() {
     let mut state = opened();
     let failed = SelfTestOutcome::Failed(vec!["fetch: open".into()]);
     state.apply(Event::Runtime(FromRuntime::SelfTested(failed)));
@@ -163,7 +163,7 @@ fn an_open_sandbox_blocks_for_good_and_says_what_was_open() {
 }
 
 #[test]
-fn a_sandbox_that_was_not_tested_to_the_end_can_be_tested_again() {
+fn only_an_unfinished_self_test_offers_a_retry() {
     let after = |open: &str| {
         let mut state = opened();
         let failed = SelfTestOutcome::Failed(vec![open.into()]);
@@ -190,7 +190,7 @@ fn the_first_blocked_reason_is_the_one_that_is_shown() {
 }
 
 #[test]
-fn an_unreachable_server_is_said_until_it_answers() {
+fn unreachable_server_is_shown_until_it_responds() {
     let mut state = opened();
     state.apply(Event::ServerUnreachable);
     assert!(state.view().headline.contains("is not responding"));
@@ -201,7 +201,7 @@ fn an_unreachable_server_is_said_until_it_answers() {
 }
 
 #[test]
-fn the_state_follows_the_link() {
+fn page_mode_follows_the_connection_status() {
     let mut busy = status(LinkView::Joined);
     busy.running = 2;
     let mut untimed = status(LinkView::Joined);
@@ -221,7 +221,7 @@ fn the_state_follows_the_link() {
 }
 
 #[test]
-fn before_it_has_joined_it_connects() {
+fn mode_is_connecting_until_the_first_join() {
     let mut state = ready();
     state.apply(Event::Started);
     assert_eq!(state.view().state, "connecting");
@@ -231,7 +231,7 @@ fn before_it_has_joined_it_connects() {
 }
 
 #[test]
-fn who_joins_reads_of_no_lost_connection() {
+fn first_join_does_not_show_reconnecting() {
     let mut state = ready();
     state.apply(Event::Started);
     let connecting = FromRuntime::Status(status(LinkView::Connecting));
@@ -242,7 +242,7 @@ fn who_joins_reads_of_no_lost_connection() {
 }
 
 #[test]
-fn before_it_has_joined_there_is_nothing_to_pause_or_finish() {
+fn pause_and_finish_are_hidden_before_joining() {
     let mut state = ready();
     state.apply(Event::Started);
     let view = state.view();
@@ -252,7 +252,7 @@ fn before_it_has_joined_there_is_nothing_to_pause_or_finish() {
 }
 
 #[test]
-fn a_server_without_room_is_told_apart_from_one_that_does_not_answer() {
+fn full_server_is_distinguished_from_unreachable_server() {
     let told = |state: &State| {
         let view = state.view();
         (view.state, view.headline, view.countdown)
@@ -285,7 +285,7 @@ fn a_server_without_room_is_told_apart_from_one_that_does_not_answer() {
 }
 
 #[test]
-fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_not_answer() {
+fn blocked_websocket_is_distinguished_from_unreachable_server() {
     let refused = || Event::Runtime(FromRuntime::Status(status(waiting(4_000))));
     let mut state = ready();
     state.apply(asked(false));
@@ -314,7 +314,7 @@ fn a_filter_that_lets_no_lasting_connection_through_is_not_a_server_that_does_no
 }
 
 #[test]
-fn who_comes_back_to_a_page_that_slept_is_told_why_nothing_ran() {
+fn resumed_page_explains_that_it_was_frozen() {
     let mut state = working(status(LinkView::Joined));
     state.apply(Event::Frozen(false));
     assert_ne!(
@@ -328,7 +328,7 @@ fn who_comes_back_to_a_page_that_slept_is_told_why_nothing_ran() {
 }
 
 #[test]
-fn whoever_is_banned_is_told_so_by_the_headline() {
+fn ban_is_shown_in_the_headline() {
     let view = working(status(LinkView::Dismissed(ByeReason::Banned))).view();
     assert!(view.headline.contains("banned"));
     assert_eq!(view.cause, "banned");
@@ -336,7 +336,7 @@ fn whoever_is_banned_is_told_so_by_the_headline() {
 }
 
 #[test]
-fn a_job_that_nothing_runs_of_is_listed_only_while_more_may_start() {
+fn idle_job_is_unlisted_while_paused_or_finishing() {
     let jobs = |change: fn(&mut RuntimeStatus)| {
         let mut status = status(LinkView::Joined);
         status.jobs = vec![JobView {
@@ -364,7 +364,7 @@ fn a_job_that_nothing_runs_of_is_listed_only_while_more_may_start() {
 }
 
 #[test]
-fn the_countdown_is_apart_from_what_is_announced() {
+fn countdown_does_not_change_screen_reader_text() {
     let at = |retry_in_ms| working(status(waiting(retry_in_ms))).view();
     let (early, late) = (at(4_200), at(1_000));
     assert_eq!(early.countdown, "Next try in 5 s.");
@@ -374,7 +374,7 @@ fn the_countdown_is_apart_from_what_is_announced() {
 }
 
 #[test]
-fn every_pause_names_its_cause_and_offers_to_go_on() {
+fn pause_shows_its_cause_and_a_resume_button() {
     let by_hand = paused(PauseCause::Hand, 0);
     assert_eq!((by_hand.state, by_hand.cause), ("paused", "hand"));
     assert_eq!((by_hand.resume_label, by_hand.can_pause), ("Resume", false));
@@ -386,7 +386,7 @@ fn every_pause_names_its_cause_and_offers_to_go_on() {
 }
 
 #[test]
-fn what_runs_can_be_handed_back_only_in_a_pause() {
+fn stop_button_needs_a_pause_and_running_shards() {
     assert!(paused(PauseCause::Hand, 1).can_stop);
     assert!(!paused(PauseCause::Hand, 0).can_stop);
     let mut busy = status(LinkView::Joined);
@@ -406,7 +406,7 @@ fn a_pause_with_an_end_counts_down() {
 }
 
 #[test]
-fn who_is_finishing_can_still_leave_at_once_and_nothing_else() {
+fn finishing_offers_only_leave_and_stop() {
     let mut finishing = status(LinkView::Joined);
     finishing.is_finishing = true;
     finishing.running = 1;
@@ -418,7 +418,7 @@ fn who_is_finishing_can_still_leave_at_once_and_nothing_else() {
 }
 
 #[test]
-fn a_rest_between_pieces_or_a_moment_between_jobs_is_no_lack_of_work() {
+fn mode_stays_running_with_queued_shards_or_recent_jobs() {
     let mut resting = status(LinkView::Joined);
     resting.queued = 3;
     assert_eq!(working(resting).view().state, "running");
@@ -432,7 +432,7 @@ fn a_rest_between_pieces_or_a_moment_between_jobs_is_no_lack_of_work() {
 }
 
 #[test]
-fn the_reason_for_reconnecting_is_told() {
+fn reconnecting_page_shows_the_reason() {
     let told = |state: &State| state.view().explanation;
     let mut state = working(status(waiting(1)));
     assert!(told(&state).starts_with("The connection was lost."));
@@ -446,7 +446,7 @@ fn the_reason_for_reconnecting_is_told() {
 }
 
 #[test]
-fn jobs_are_named_with_the_pieces_that_run() {
+fn job_line_lists_running_shards_in_order() {
     let shards = |shards: std::ops::Range<u64>| {
         line_of(&JobView {
             job: JobId::from_bytes([0xab; 16]),
@@ -463,7 +463,7 @@ fn jobs_are_named_with_the_pieces_that_run() {
 }
 
 #[test]
-fn a_job_shows_the_progress_of_its_pieces() {
+fn job_line_shows_shard_progress() {
     let line = line_of(&JobView {
         job: JobId::from_bytes([0xab; 16]),
         shards: vec![7],
@@ -473,7 +473,7 @@ fn a_job_shows_the_progress_of_its_pieces() {
 }
 
 #[test]
-fn leaving_shows_at_once_and_cannot_be_asked_twice() {
+fn leave_shows_at_once_and_hides_its_button() {
     let mut state = working(status(LinkView::Joined));
     assert!(state.view().can_leave);
     state.apply(Event::LeaveAsked);
@@ -482,7 +482,7 @@ fn leaving_shows_at_once_and_cannot_be_asked_twice() {
 }
 
 #[test]
-fn a_dead_invite_is_told_before_anything_is_asked() {
+fn invalid_invite_blocks_start_and_asks_for_another() {
     let mut state = ready();
     let reason = BlockedReason::DeadInvite("stale_token".into());
     state.apply(Event::Blocked(reason));
@@ -492,7 +492,7 @@ fn a_dead_invite_is_told_before_anything_is_asked() {
 }
 
 #[test]
-fn every_end_has_a_way_on() {
+fn leaving_or_dismissal_offers_retry_or_invite_input() {
     let shown = |link| working(status(link)).view();
     let ended = |reason| shown(LinkView::Dismissed(reason));
     let left = shown(LinkView::Left);
@@ -512,7 +512,7 @@ fn every_end_has_a_way_on() {
 }
 
 #[test]
-fn nothing_done_is_not_shown_as_a_score() {
+fn statistics_are_hidden_after_leaving_without_results() {
     let after = |done| {
         let mut left = status(LinkView::Left);
         left.done = done;
@@ -523,7 +523,7 @@ fn nothing_done_is_not_shown_as_a_score() {
 }
 
 #[test]
-fn refusals_are_counted_by_reason_the_latest_first() {
+fn rejections_are_counted_by_reason_latest_first() {
     let mut state = working(status(LinkView::Joined));
     for reason in [
         RefusalReason::Expired,

@@ -243,7 +243,7 @@ fn attempt(index: u32) -> AttemptId {
 }
 
 #[test]
-fn loading_an_interpreter_is_no_shards_time() {
+fn interpreter_loading_does_not_count_towards_shard_timeout() {
     let mut tab = Tab::new(2);
     let id = tab.give_python(ONE, 100);
     tab.wait(30_000);
@@ -256,7 +256,7 @@ fn loading_an_interpreter_is_no_shards_time() {
 }
 
 #[test]
-fn an_interpreter_that_does_not_start_is_no_shards_fault() {
+fn failed_interpreter_start_blames_no_shard() {
     let mut tab = Tab::new(2);
     for _ in 0..MAX_UNBLAMED {
         let id = tab.give_python(ONE, 0);
@@ -268,7 +268,7 @@ fn an_interpreter_that_does_not_start_is_no_shards_fault() {
 }
 
 #[test]
-fn there_are_no_more_interpreters_than_memory_bears() {
+fn interpreters_are_limited_by_memory() {
     let mut tab = Tab::new(4);
     tab.pool.set_memory(250);
     let first = tab.give_python(ONE, 0);
@@ -285,7 +285,7 @@ fn there_are_no_more_interpreters_than_memory_bears() {
 }
 
 #[test]
-fn in_a_pause_no_executor_is_left_to_code_that_has_answered() {
+fn cool_down_terminates_only_idle_executors() {
     let mut tab = Tab::new(2);
     tab.warm_up(ONE);
     tab.give(TWO, 1, 0);
@@ -304,7 +304,7 @@ fn a_spare_is_ready_before_any_work_and_is_replaced_when_taken() {
 }
 
 #[test]
-fn an_unknown_job_gets_one_shard_a_slot_and_no_more() {
+fn job_of_unknown_speed_gets_one_shard_per_slot() {
     let mut tab = Tab::new(2);
     assert_eq!(tab.capacity_for(ONE), Some(1));
     tab.give(ONE, 1, 0);
@@ -314,7 +314,7 @@ fn an_unknown_job_gets_one_shard_a_slot_and_no_more() {
 }
 
 #[test]
-fn short_shards_travel_together_and_the_next_message_waits_behind() {
+fn short_shards_are_batched_with_one_message_queued() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     assert_eq!(tab.capacity_for(ONE), Some(100));
@@ -334,7 +334,7 @@ fn jobs_without_a_session_never_share_an_executor() {
 }
 
 #[test]
-fn what_checks_answers_of_others_has_one_executor_apart_from_other_shards() {
+fn repeated_attempts_share_a_separate_executor() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let used = tab.posts[0].0;
@@ -351,7 +351,7 @@ fn what_checks_answers_of_others_has_one_executor_apart_from_other_shards() {
 }
 
 #[test]
-fn a_shard_that_comes_again_by_itself_runs_where_nothing_ran_before() {
+fn lone_retried_shard_gets_a_fresh_executor() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let first = tab.give_again(1, false);
@@ -384,7 +384,7 @@ fn a_lone_shard_that_exceeds_its_time_is_blamed() {
 }
 
 #[test]
-fn a_timed_out_result_says_what_clients_expect() {
+fn timeout_result_has_the_limit_and_standard_message() {
     let result = Failure::TimedOut.blamed(250);
     assert_eq!(result.duration_us, 250_000);
     let error = result.details.unwrap().error.unwrap();
@@ -392,7 +392,7 @@ fn a_timed_out_result_says_what_clients_expect() {
 }
 
 #[test]
-fn among_several_shards_nobody_is_blamed_and_nothing_runs_again() {
+fn batch_timeout_interrupts_shards_without_blame_or_rerun() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 3, 1_000);
@@ -404,7 +404,7 @@ fn among_several_shards_nobody_is_blamed_and_nothing_runs_again() {
 }
 
 #[test]
-fn every_report_gives_the_next_shard_its_whole_time() {
+fn each_report_restarts_the_shard_timeout() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 3, 1_000);
@@ -417,7 +417,7 @@ fn every_report_gives_the_next_shard_its_whole_time() {
 }
 
 #[test]
-fn a_shard_behind_the_culprit_is_not_blamed() {
+fn shard_queued_behind_a_timeout_is_not_blamed() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 1, 1_000);
@@ -428,7 +428,7 @@ fn a_shard_behind_the_culprit_is_not_blamed() {
 }
 
 #[test]
-fn shards_that_were_tried_before_go_alone() {
+fn retried_shards_are_not_batched() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let work = tab.work(ONE, 3, 1_000, 2);
@@ -441,7 +441,7 @@ fn shards_that_were_tried_before_go_alone() {
 }
 
 #[test]
-fn time_that_was_slept_through_counts_for_nobody() {
+fn device_sleep_restarts_the_shard_timeout() {
     let mut tab = Tab::new(1);
     tab.give(ONE, 1, 1_000);
     tab.wait(3_600_000);
@@ -462,7 +462,7 @@ fn a_killed_slot_counts_as_used_while_it_may_spin() {
 }
 
 #[test]
-fn what_ends_in_webassembly_is_counted() {
+fn executors_terminated_in_webassembly_are_counted() {
     let mut tab = Tab::new(2);
     tab.give(ONE, 1, 1_000);
     tab.wait(1_020);
@@ -490,7 +490,7 @@ fn when_all_slots_spin_the_frame_is_rebuilt() {
 }
 
 #[test]
-fn a_frame_that_does_not_come_is_asked_for_again() {
+fn frame_that_does_not_open_is_rebuilt_again() {
     let mut tab = Tab::new(1);
     tab.give(ONE, 1, 1_000);
     tab.wait(1_020);
@@ -499,7 +499,7 @@ fn a_frame_that_does_not_come_is_asked_for_again() {
 }
 
 #[test]
-fn a_dead_executor_is_a_result_for_the_shard_it_ran() {
+fn executor_crash_fails_its_running_shard() {
     let mut tab = Tab::new(1);
     tab.give(ONE, 1, 0);
     tab.die(ExecutorId(1));
@@ -577,7 +577,7 @@ fn a_lost_frame_blames_only_a_shard_that_ran_alone() {
 }
 
 #[test]
-fn an_executor_that_answers_what_it_was_not_asked_is_dead() {
+fn executor_reporting_an_unexpected_row_is_killed() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 2, 0);
@@ -613,7 +613,7 @@ fn stopping_the_shard_that_runs_frees_its_slot() {
 }
 
 #[test]
-fn stopping_one_of_several_only_drops_its_result() {
+fn stopping_one_shard_of_a_batch_only_drops_its_result() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 3, 0);
@@ -638,7 +638,7 @@ fn executors_that_never_start_are_blamed_on_the_frame() {
 }
 
 #[test]
-fn a_worn_executor_is_replaced() {
+fn executor_is_replaced_after_max_rows() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let worn = tab.posts[0].0;
@@ -654,7 +654,7 @@ fn a_worn_executor_is_replaced() {
 }
 
 #[test]
-fn a_slot_rests_in_proportion_to_what_it_did() {
+fn duty_cycle_rest_is_proportional_to_work() {
     for (duty, rest_ms) in [(100, 0), (50, 600), (25, 1_800), (10, 5_400)] {
         let mut tab = Tab::new(1);
         tab.pool.set_duty(duty);
@@ -672,7 +672,7 @@ fn a_slot_rests_in_proportion_to_what_it_did() {
 }
 
 #[test]
-fn shards_that_are_too_short_for_a_rest_each_earn_one_together() {
+fn sub_millisecond_rests_accumulate() {
     let mut tab = Tab::new(1);
     tab.pool.set_duty(80);
     for place in 0..4 {
@@ -702,7 +702,7 @@ fn one_slot_rests_while_the_other_works() {
 }
 
 #[test]
-fn where_slots_rest_nothing_waits_behind_what_runs() {
+fn duty_cycle_disables_queueing_in_executors() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.pool.set_duty(50);
@@ -711,7 +711,7 @@ fn where_slots_rest_nothing_waits_behind_what_runs() {
 }
 
 #[test]
-fn more_duty_ends_a_rest_at_once() {
+fn raising_the_duty_cycle_ends_a_rest() {
     let mut tab = Tab::new(1);
     tab.pool.set_duty(10);
     tab.give(ONE, 1, 0);
@@ -723,7 +723,7 @@ fn more_duty_ends_a_rest_at_once() {
 }
 
 #[test]
-fn a_shard_that_was_stopped_has_worked_too() {
+fn timed_out_shard_counts_towards_the_duty_cycle() {
     let mut tab = Tab::new(1);
     tab.pool.set_duty(10);
     tab.give(ONE, 1, 1_000);
@@ -766,7 +766,7 @@ fn a_job_is_current_while_it_runs_and_shortly_after() {
 }
 
 #[test]
-fn a_refused_job_is_kept_nowhere() {
+fn forgetting_a_job_drops_its_executor_and_payload() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.pool.forget_job(ONE);
@@ -776,7 +776,7 @@ fn a_refused_job_is_kept_nowhere() {
 }
 
 #[test]
-fn what_others_have_answered_seldom_gets_an_interpreter_of_its_own() {
+fn fresh_interpreters_for_retries_are_rate_limited() {
     let mut tab = Tab::new(1);
     let used = tab.give_python(ONE, 0);
     tab.ready(used, &[]);
@@ -793,7 +793,7 @@ fn what_others_have_answered_seldom_gets_an_interpreter_of_its_own() {
 }
 
 #[test]
-fn where_interpreters_start_slowly_they_are_started_for_checks_more_seldom() {
+fn slow_interpreter_start_lengthens_the_renewal_interval() {
     let mut tab = Tab::new(1);
     let used = tab.give_python(ONE, 0);
     tab.wait(4_000);
@@ -817,7 +817,7 @@ fn where_interpreters_start_slowly_they_are_started_for_checks_more_seldom() {
 }
 
 #[test]
-fn nothing_is_due_while_nothing_runs() {
+fn idle_pool_has_no_deadline() {
     let tab = Tab::new(2);
     assert_eq!(tab.pool.next_deadline(), None);
 }
