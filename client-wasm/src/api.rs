@@ -61,8 +61,12 @@ pub(crate) async fn submit(
     ))
 }
 
-pub(crate) async fn order(key: &Key, id: JobId, order: JobAction) -> Result<(), CallError> {
-    let path = match order {
+pub(crate) async fn post_job_action(
+    key: &Key,
+    id: JobId,
+    action: JobAction,
+) -> Result<(), CallError> {
+    let path = match action {
         JobAction::Pause => "pause",
         JobAction::Resume => "resume",
         JobAction::Stop => "cancel",

@@ -27,22 +27,22 @@ pub(crate) fn App() -> impl IntoView {
     provide_context(store);
     let typed = Inputs::default();
     provide_context(typed);
-    store.apply(Event::Moved(Route::of(&browser::fragment())));
+    store.apply(Event::Navigated(Route::of(&browser::fragment())));
     if !session::sign_in_from_address(store, typed)
         && let Some(key) = storage::load_key()
     {
         spawn_local(session::resume_with(store, typed, key));
     }
     set_interval(move || store.tick(), TICK);
-    window_event_listener_untyped("hashchange", move |_| session::moved(store, typed));
+    window_event_listener_untyped("hashchange", move |_| session::on_navigation(store, typed));
     // The JavaScript views dispatch this event when the server rejects the key.
     window_event_listener_untyped("refused", move |event| {
         let why = event.unchecked_into::<CustomEvent>().detail().as_string();
-        store.refuse(why.unwrap_or_default());
+        store.discard_key(why.unwrap_or_default());
     });
     let is_in = store.select(|state| state.key().map(|_| String::new()));
     let is_returning = store.select(|state| (state.access == Access::Returning).then(String::new));
-    let trouble = store.select(|state| state.trouble.clone());
+    let background_error = store.select(|state| state.background_error.clone());
     let sign_out = move |_| {
         store.sign_out();
         typed.forget();
@@ -72,6 +72,6 @@ pub(crate) fn App() -> impl IntoView {
             (false, true) => view! { <main><p class="hint center" prop:textContent="Signing in …"></p></main> }.into_any(),
             (false, false) => view! { <SignIn/> }.into_any(),
         }}
-        <div id="trouble" role="status"><p prop:textContent=trouble></p></div>
+        <div id="trouble" role="status"><p prop:textContent=background_error></p></div>
     }
 }

@@ -19,12 +19,12 @@ impl Backoff {
 
     /// Counts a failure and returns the delay: 50 to 100 % of a ceiling that doubles up to 10 s. `random`, in 0..1,
     /// adds jitter so that pages do not all retry at once.
-    pub fn delay(&mut self, draw: f64) -> Duration {
+    pub fn delay(&mut self, random: f64) -> Duration {
         let longest = FIRST_MS
             .saturating_mul(1 << self.failures.min(16))
             .min(LONGEST_MS);
         self.failures = self.failures.saturating_add(1);
-        Duration::from_millis(longest / 2 + (longest as f64 / 2.0 * draw) as u64)
+        Duration::from_millis(longest / 2 + (longest as f64 / 2.0 * random) as u64)
     }
 }
 

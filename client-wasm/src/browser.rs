@@ -18,7 +18,7 @@ pub(crate) fn now() -> UnixMillis {
 }
 
 /// Returns a random number in 0..1. It is not cryptographically secure.
-pub(crate) fn draw() -> f64 {
+pub(crate) fn random() -> f64 {
     js_sys::Math::random()
 }
 

@@ -14,21 +14,21 @@ use crate::browser;
 /// to write it.
 pub(crate) async fn save(
     name: &str,
-    answer: impl Future<Output = Result<Response, CallError>>,
+    response: impl Future<Output = Result<Response, CallError>>,
 ) -> Result<bool, CallError> {
     // The file picker needs a recent click, so it opens before the request is sent.
     let chosen = match file_to_write(name) {
-        Some(asked) => match JsFuture::from(asked).await {
+        Some(picker) => match JsFuture::from(picker).await {
             Ok(file) => Some(file),
             // The user cancelled the dialog.
             Err(_) => return Ok(true),
         },
         None => None,
     };
-    let answer = answer.await?;
+    let response = response.await?;
     let saved = match chosen {
-        Some(file) => write(&answer, &file).await,
-        None => hand_over(&answer, name).await,
+        Some(file) => write(&response, &file).await,
+        None => save_as_blob(&response, name).await,
     };
     Ok(saved.is_ok())
 }
@@ -41,15 +41,15 @@ fn file_to_write(name: &str) -> Option<Promise> {
     call(window.as_ref(), "showSaveFilePicker", &options).ok()
 }
 
-async fn write(answer: &Response, file: &JsValue) -> Result<(), JsValue> {
+async fn write(response: &Response, file: &JsValue) -> Result<(), JsValue> {
     let writable = JsFuture::from(call(file, "createWritable", &JsValue::UNDEFINED)?).await?;
-    let body = answer.body().ok_or(JsValue::NULL)?;
+    let body = response.body().ok_or(JsValue::NULL)?;
     JsFuture::from(body.pipe_to(writable.unchecked_ref())).await?;
     Ok(())
 }
 
-async fn hand_over(answer: &Response, name: &str) -> Result<(), JsValue> {
-    browser::save(&api::read_blob(answer).await.ok_or(JsValue::NULL)?, name)
+async fn save_as_blob(response: &Response, name: &str) -> Result<(), JsValue> {
+    browser::save(&api::read_blob(response).await.ok_or(JsValue::NULL)?, name)
 }
 
 /// Calls a method that not every browser has.

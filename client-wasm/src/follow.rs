@@ -83,7 +83,7 @@ impl Follower {
         }
         match error {
             CallError::Unauthorized(_) => {
-                self.store.refuse(error.message());
+                self.store.discard_key(error.message());
                 return false;
             }
             CallError::Rejected { status: 404, .. } => {
@@ -99,7 +99,7 @@ impl Follower {
             }
             CallError::Rejected { .. } | CallError::Unreachable | CallError::InvalidResponse => {
                 self.emit(JobEvent::Linked(Link::Broken));
-                browser::sleep(self.backoff.delay(browser::draw())).await;
+                browser::sleep(self.backoff.delay(browser::random())).await;
             }
         }
         true
@@ -149,20 +149,19 @@ impl Follower {
             // A newer server may send other events.
             _ => return Ok(()),
         };
-        let members =
-            serde_json::from_str(&message.data).map_err(|_| CallError::InvalidResponse)?;
+        let fields = serde_json::from_str(&message.data).map_err(|_| CallError::InvalidResponse)?;
         self.has_received = true;
         self.backoff.succeeded();
-        self.emit(into(members));
+        self.emit(into(fields));
         self.emit(JobEvent::Linked(Link::Live));
         Ok(())
     }
 
     /// Polls once, then waits for the polling interval.
     async fn poll(&mut self) -> Result<(), CallError> {
-        let members = api::job(self.caller(), self.id).await?;
+        let fields = api::job(self.caller(), self.id).await?;
         self.backoff.succeeded();
-        self.emit(JobEvent::Snapshot(members));
+        self.emit(JobEvent::Snapshot(fields));
         self.emit(JobEvent::Linked(Link::Polling));
         if self.awaited() == Some(Awaited::Changes) {
             browser::sleep(POLL_INTERVAL).await;
@@ -171,10 +170,10 @@ impl Follower {
     }
 
     async fn fetch_outcome(&mut self) -> Result<(), CallError> {
-        let reply = api::job_with_result(self.caller(), self.id).await?;
+        let body = api::job_with_result(self.caller(), self.id).await?;
         let read = self.store.peek(|state| {
             let job = state.job.as_ref().filter(|job| job.id == self.id)?;
-            Some(Outcome::read(job.state.as_ref()?, &reply))
+            Some(Outcome::read(job.state.as_ref()?, &body))
         });
         match read {
             Some(Ok(outcome)) => self.emit(JobEvent::Ended(Arc::new(outcome))),
@@ -203,14 +202,14 @@ impl Follower {
     }
 
     /// Awaits a future of the current request, and aborts that request after `limit`.
-    async fn within<T>(&self, limit: Duration, reply: impl Future<Output = T>) -> T {
+    async fn within<T>(&self, limit: Duration, future: impl Future<Output = T>) -> T {
         let control = Rc::clone(&self.control);
         let watch = set_timeout_with_handle(move || control.end_call(), limit);
-        let reply = reply.await;
+        let output = future.await;
         if let Ok(watch) = watch {
             watch.clear();
         }
-        reply
+        output
     }
 
     fn emit(&self, event: JobEvent) {

@@ -16,7 +16,7 @@ pub(crate) struct Inputs {
     /// The chosen file's dataset, once it is uploaded.
     pub(crate) table: RwSignal<Option<Arc<Table>>>,
     /// The upload's progress or error, shown while there is no table.
-    pub(crate) told: RwSignal<String>,
+    pub(crate) upload_status: RwSignal<String>,
     /// Whether the forms have received the job that the address names for cloning.
     pub(crate) is_cloned: RwSignal<bool>,
     /// Counts the choices of an input, so that the upload of an earlier one is ignored.
@@ -31,7 +31,7 @@ impl Default for Inputs {
         Self {
             kind: RwSignal::default(),
             table: RwSignal::new(None),
-            told: RwSignal::default(),
+            upload_status: RwSignal::default(),
             is_cloned: RwSignal::new(false),
             choices: RwSignal::new(0),
             fields: Field::ALL.map(|field| RwSignal::new(draft[field].clone())),
@@ -81,7 +81,7 @@ impl Inputs {
     pub(crate) fn clear_input(self) {
         self.choices.update(|count| *count += 1);
         self.table.set(None);
-        self.told.set(String::new());
+        self.upload_status.set(String::new());
     }
 
     /// Identifies the current input.

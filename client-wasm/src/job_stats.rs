@@ -33,7 +33,7 @@ impl JobStats {
             (None, false) if job.progress().is_some() => (String::new(), LEFT, left(job, now)),
             (None, false) => (
                 String::new(),
-                going_for(job),
+                elapsed_label(job),
                 elapsed.map_or_else(unknown, format::clock),
             ),
             (None, true) => (String::new(), TOOK, took(elapsed)),
@@ -49,13 +49,13 @@ impl JobStats {
     }
 
     /// Whether the elapsed time is unknown, because the page did not see the job start or end.
-    pub fn is_unseen(&self) -> bool {
+    pub fn is_time_unknown(&self) -> bool {
         self.time_label != LEFT && self.time == UNKNOWN
     }
 }
 
 /// Returns the label for the elapsed time of an unfinished job without shards.
-fn going_for(job: &FollowedJob) -> &'static str {
+fn elapsed_label(job: &FollowedJob) -> &'static str {
     let state = job.state.as_ref();
     match state.map(|state| (state.status, state.waiting.is_some())) {
         Some((_, true)) => "Waiting for a device",

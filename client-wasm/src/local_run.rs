@@ -20,9 +20,9 @@ pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Result<Run
         item: &'a str,
         key: &'a str,
     }
-    let given =
+    let arguments =
         serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).map_err(|_| NO_SANDBOX)?;
-    let run = run("runShard", &[request.into(), given]).await;
+    let run = run("runShard", &[request.into(), arguments]).await;
     let run = run.ok_or(NO_SANDBOX)?;
     match &run.error {
         Some(error) if run.exit_code == NOT_RUN => Err(error.message.clone()),
@@ -44,11 +44,11 @@ pub(crate) async fn with_known(body: String) -> String {
 
 /// Adds the server's packages that a Python program imports to its job's body.
 pub(crate) async fn with_packages(body: String, key: &Key) -> String {
-    let given = [body.as_str().into(), (&*key.0).into()];
-    let completed = call_lazy("withPackages", &given).await;
+    let arguments = [body.as_str().into(), (&*key.0).into()];
+    let completed = call_lazy("withPackages", &arguments).await;
     completed.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
-async fn run(name: &str, given: &[JsValue]) -> Option<RunEnvelope> {
-    serde_json::from_str(&call_lazy(name, given).await?.as_string()?).ok()
+async fn run(name: &str, arguments: &[JsValue]) -> Option<RunEnvelope> {
+    serde_json::from_str(&call_lazy(name, arguments).await?.as_string()?).ok()
 }

@@ -13,7 +13,7 @@ pub enum Route {
     /// The forms for a new job.
     New,
     /// The forms for a new job, filled in from this earlier one.
-    Like(JobId),
+    CloneJob(JobId),
     Jobs,
     Job(JobId),
     Devices,
@@ -38,7 +38,7 @@ impl Route {
         let path = path.split('?').next().unwrap_or_default();
         let (name, id) = path.split_once('/').unwrap_or((path, ""));
         match (name, JobId::from_str(id)) {
-            ("new", Ok(id)) => Self::Like(id),
+            ("new", Ok(id)) => Self::CloneJob(id),
             ("jobs", Ok(id)) => Self::Job(id),
             ("new", Err(_)) => Self::New,
             ("jobs", Err(_)) => Self::Jobs,
@@ -53,7 +53,7 @@ impl Route {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Home => "Home",
-            Self::New | Self::Like(_) => "New job",
+            Self::New | Self::CloneJob(_) => "New job",
             Self::Jobs => "Jobs",
             Self::Job(_) => "Job",
             Self::Devices => "Devices",
@@ -65,7 +65,7 @@ impl Route {
     /// Returns the entry of [`Self::MAIN`] that is highlighted for this route.
     pub const fn main(self) -> Self {
         match self {
-            Self::Like(_) => Self::New,
+            Self::CloneJob(_) => Self::New,
             Self::Job(_) => Self::Jobs,
             Self::Room => Self::Invites,
             Self::Home | Self::New | Self::Jobs | Self::Devices | Self::Invites => self,
@@ -79,7 +79,7 @@ impl fmt::Display for Route {
         match self {
             Self::Home => f.write_str("home"),
             Self::New => f.write_str("new"),
-            Self::Like(id) => write!(f, "new/{id}"),
+            Self::CloneJob(id) => write!(f, "new/{id}"),
             Self::Jobs => f.write_str("jobs"),
             Self::Job(id) => write!(f, "jobs/{id}"),
             Self::Devices => f.write_str("devices"),
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn routes_round_trip_through_the_url_fragment() {
         let id = ID.parse().unwrap();
-        let others = [Route::Like(id), Route::Job(id), Route::Room];
+        let others = [Route::CloneJob(id), Route::Job(id), Route::Room];
         for route in Route::MAIN.into_iter().chain(others) {
             assert_eq!(Route::of(&format!("#{route}")), route);
             assert!(Route::MAIN.contains(&route.main()));

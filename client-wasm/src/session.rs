@@ -52,10 +52,10 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     while store.peek(|state| state.access == Access::Returning) {
         match api::check_key(&key).await {
             Ok(()) => return complete_sign_in(store, typed, key).await,
-            Err(error @ CallError::Unauthorized(_)) => return store.refuse(error.message()),
-            Err(error) => store.apply(Event::Troubled(error.message())),
+            Err(error @ CallError::Unauthorized(_)) => return store.discard_key(error.message()),
+            Err(error) => store.apply(Event::BackgroundFailed(error.message())),
         }
-        browser::sleep(backoff.delay(browser::draw())).await;
+        browser::sleep(backoff.delay(browser::random())).await;
     }
 }
 
@@ -63,31 +63,31 @@ async fn complete_sign_in(store: Store, typed: Inputs, key: Key) {
     storage::save_key(&key);
     store.apply(Event::Recovered);
     store.apply(Event::SignedIn(key));
-    arrive(store, typed).await;
+    prepare_view(store, typed).await;
 }
 
 /// Shows the view that the address names.
-pub(crate) fn moved(store: Store, typed: Inputs) {
+pub(crate) fn on_navigation(store: Store, typed: Inputs) {
     if sign_in_from_address(store, typed) {
         return;
     }
     let route = Route::of(&browser::fragment());
     if store.peek(|state| state.route != route) {
         typed.is_cloned.set(false);
-        store.apply(Event::Moved(route));
+        store.apply(Event::Navigated(route));
         if store.key().is_some() {
             browser::scroll_up();
-            spawn_local(arrive(store, typed));
+            spawn_local(prepare_view(store, typed));
         }
     }
 }
 
 /// Prepares the current view: starts following its job or fills its forms, then moves the focus.
-async fn arrive(store: Store, typed: Inputs) {
+async fn prepare_view(store: Store, typed: Inputs) {
     let route = store.peek(|state| state.route);
     if let Route::Job(id) = route {
         show(store, id);
-    } else if let Route::Like(id) = route {
+    } else if let Route::CloneJob(id) = route {
         let is_wanted =
             || store.peek(|state| state.route == route) && !typed.is_cloned.get_untracked();
         fill(store, typed, id, is_wanted).await;
@@ -100,7 +100,7 @@ async fn arrive(store: Store, typed: Inputs) {
     // Yields, so that the view is rendered first.
     browser::sleep(Duration::ZERO).await;
     match route {
-        Route::New | Route::Like(_) => browser::focus("new-job"),
+        Route::New | Route::CloneJob(_) => browser::focus("new-job"),
         Route::Job(_) => browser::focus("job-title"),
         // JavaScript views move the focus themselves after rendering.
         Route::Home | Route::Jobs | Route::Devices | Route::Invites | Route::Room => {}
@@ -130,7 +130,7 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
         Ok(request) => request,
         Err(error) => {
             if let Some(why) = store.failed(error) {
-                store.apply(Event::Troubled(why));
+                store.apply(Event::BackgroundFailed(why));
             }
             return;
         }
@@ -148,9 +148,11 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
         }
         Err(CallError::Rejected { status: 404, .. }) => {
             let gone = "The dataset of that job was deleted. Choose it again.";
-            typed.told.set(gone.to_owned());
+            typed.upload_status.set(gone.to_owned());
         }
-        Err(error) => typed.told.set(store.failed(error).unwrap_or_default()),
+        Err(error) => typed
+            .upload_status
+            .set(store.failed(error).unwrap_or_default()),
     }
 }
 

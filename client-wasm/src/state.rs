@@ -30,7 +30,7 @@ pub struct State {
     pub job: Option<FollowedJob>,
     pub route: Route,
     /// The error of a background request, which means that the views may be out of date.
-    pub trouble: Option<String>,
+    pub background_error: Option<String>,
 }
 
 /// The sign-in state.
@@ -68,7 +68,7 @@ pub enum Event {
     /// The user opened a job that was submitted earlier.
     JobReopened(JobId),
     /// The user navigated to another view.
-    Moved(Route),
+    Navigated(Route),
     /// An update of a job. It is ignored unless that job is being followed.
     Job {
         id: JobId,
@@ -76,7 +76,7 @@ pub enum Event {
         event: JobEvent,
     },
     /// A background request failed.
-    Troubled(String),
+    BackgroundFailed(String),
     /// A background request succeeded.
     Recovered,
 }
@@ -88,7 +88,7 @@ impl State {
             Event::SignedIn(key) => self.access = Access::In(key),
             Event::SignInRejected(why) => {
                 self.access = Access::Out(Some(why));
-                self.trouble = None;
+                self.background_error = None;
             }
             Event::SignedOut => {
                 *self = Self {
@@ -100,10 +100,10 @@ impl State {
                 self.job = Some(FollowedJob::submitted(id, note, at));
             }
             Event::JobReopened(id) => self.job = Some(FollowedJob::found(id)),
-            Event::Moved(route) => self.route = route,
+            Event::Navigated(route) => self.route = route,
             Event::Job { id, at, event } => self.job_event(id, at, event),
-            Event::Troubled(why) => self.trouble = Some(why),
-            Event::Recovered => self.trouble = None,
+            Event::BackgroundFailed(why) => self.background_error = Some(why),
+            Event::Recovered => self.background_error = None,
         }
     }
 
@@ -165,12 +165,12 @@ mod tests {
             "jobId": A, "status": "done", "controlState": "running", "executionModel": "single",
             "task": {"op": "add", "a": 1, "b": 2}, "result": null, "error": null,
         }));
-        let call_lazy = Event::Job {
+        let stale_event = Event::Job {
             id: id(A),
             at: UnixMillis(0),
             event: JobEvent::Snapshot(done),
         };
-        let state = after([submitted(A), submitted(B), call_lazy]);
+        let state = after([submitted(A), submitted(B), stale_event]);
         assert_eq!(state.awaited(id(A)), None);
         assert_eq!(state.awaited(id(B)), Some(Awaited::Changes));
     }
@@ -188,10 +188,20 @@ mod tests {
 
     #[test]
     fn rejected_key_clears_the_connection_error() {
-        let trouble = || Event::Troubled("The server cannot be reached.".into());
-        let state = after([signed_in(), trouble(), Event::SignInRejected("No.".into())]);
-        assert_eq!(state.trouble, None);
-        assert_eq!(after([signed_in(), trouble()]).trouble.unwrap().len(), 29);
+        let background_error = || Event::BackgroundFailed("The server cannot be reached.".into());
+        let state = after([
+            signed_in(),
+            background_error(),
+            Event::SignInRejected("No.".into()),
+        ]);
+        assert_eq!(state.background_error, None);
+        assert_eq!(
+            after([signed_in(), background_error()])
+                .background_error
+                .unwrap()
+                .len(),
+            29
+        );
     }
 
     #[test]
@@ -223,7 +233,11 @@ mod tests {
 
     #[test]
     fn sign_out_keeps_the_route() {
-        let state = after([signed_in(), Event::Moved(Route::Devices), Event::SignedOut]);
+        let state = after([
+            signed_in(),
+            Event::Navigated(Route::Devices),
+            Event::SignedOut,
+        ]);
         assert_eq!(state.route, Route::Devices);
     }
 

@@ -35,7 +35,7 @@ pub fn status(job: &FollowedJob) -> String {
         return "Submitted.".to_owned();
     };
     match state.status {
-        JobStatus::Queued | JobStatus::Running => going(state, job.shards()),
+        JobStatus::Queued | JobStatus::Running => unfinished_status(state, job.shards()),
         JobStatus::Failed if state.control_state == ControlState::Cancelled => {
             "Stopped by a client.".to_owned()
         }
@@ -58,7 +58,7 @@ pub fn status(job: &FollowedJob) -> String {
     }
 }
 
-fn going(state: &JobState, shards: Option<ShardCounts>) -> String {
+fn unfinished_status(state: &JobState, shards: Option<ShardCounts>) -> String {
     if let Some(why) = &state.waiting {
         return waiting(why);
     }
@@ -222,17 +222,17 @@ mod tests {
 
     const ID: &str = "0b1e0000-0000-4000-8000-000000000001";
 
-    fn said(changes: serde_json::Value) -> String {
-        let mut members = Members::of(&json!({
+    fn status_of(changes: serde_json::Value) -> String {
+        let mut fields = Members::of(&json!({
             "jobId": ID, "status": "running", "controlState": "running",
             "executionModel": "single", "task": {"op": "add", "a": 1, "b": 2},
             "result": null, "error": null,
         }));
-        members.apply(Members::of(&changes));
+        fields.apply(Members::of(&changes));
         let (id, at) = (ID.parse().unwrap(), UnixMillis(0));
         let mut state = State::default();
         state.apply(Event::JobReopened(id));
-        let event = JobEvent::Snapshot(members);
+        let event = JobEvent::Snapshot(fields);
         state.apply(Event::Job { id, at, event });
         status(&state.job.unwrap())
     }
@@ -248,36 +248,36 @@ mod tests {
         };
         assert!(!checks(&checked).contains("wrong"), "nothing is known yet");
         checked.checked = 40;
-        let said = checks(&checked);
+        let summary = checks(&checked);
         assert!(
-            said.ends_with(": 0.5 on average, no more than 3.1 in 19 of 20 jobs."),
-            "{said}"
+            summary.ends_with(": 0.5 on average, no more than 3.1 in 19 of 20 jobs."),
+            "{summary}"
         );
     }
 
     #[test]
     fn waiting_job_status_gives_the_reason() {
-        assert!(said(json!({"waiting": "no worker"})).contains("none is connected"));
-        assert!(said(json!({"waiting": "no secure context"})).contains("HTTPS"));
+        assert!(status_of(json!({"waiting": "no worker"})).contains("none is connected"));
+        assert!(status_of(json!({"waiting": "no secure context"})).contains("HTTPS"));
         assert_eq!(
-            said(json!({"waiting": "another device"})),
+            status_of(json!({"waiting": "another device"})),
             "Waiting for another device."
         );
         assert_eq!(
-            said(json!({"status": "queued"})),
+            status_of(json!({"status": "queued"})),
             "Waiting for a free slot."
         );
-        assert!(said(json!({"controlState": "paused"})).starts_with("Paused"));
+        assert!(status_of(json!({"controlState": "paused"})).starts_with("Paused"));
     }
 
     #[test]
     fn status_distinguishes_failed_cancelled_and_done() {
-        assert_eq!(said(json!({"status": "failed"})), "Failed.");
+        assert_eq!(status_of(json!({"status": "failed"})), "Failed.");
         assert_eq!(
-            said(json!({"status": "failed", "controlState": "cancelled"})),
+            status_of(json!({"status": "failed", "controlState": "cancelled"})),
             "Stopped by a client."
         );
-        assert!(said(json!({"status": "done"})).starts_with("Done."));
+        assert!(status_of(json!({"status": "done"})).starts_with("Done."));
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl Store {
     }
 
     /// Discards a key that the server has rejected, and shows the sign-in form with the error.
-    pub(crate) fn refuse(self, why: String) {
+    pub(crate) fn discard_key(self, why: String) {
         storage::forget_key();
         self.reject(why);
     }
@@ -101,7 +101,7 @@ impl Store {
     pub(crate) fn failed(self, error: CallError) -> Option<String> {
         match error {
             CallError::Unauthorized(why) => {
-                self.refuse(why);
+                self.discard_key(why);
                 None
             }
             CallError::Rejected { .. } | CallError::Unreachable | CallError::InvalidResponse => {

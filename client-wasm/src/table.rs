@@ -107,9 +107,9 @@ fn cells(item: &RawValue, columns: &[&str]) -> Vec<String> {
     if columns.is_empty() {
         return vec![shown(item)];
     }
-    let members: BTreeMap<String, Box<RawValue>> =
+    let fields: BTreeMap<String, Box<RawValue>> =
         serde_json::from_str(item.get()).unwrap_or_default();
-    let cell = |name: &&str| members.get(*name).map_or_else(String::new, |it| shown(it));
+    let cell = |name: &&str| fields.get(*name).map_or_else(String::new, |it| shown(it));
     columns.iter().map(cell).collect()
 }
 

@@ -109,8 +109,8 @@ mod tests {
 
     fn totals(reducer: Value, more: Value) -> Totals {
         let mut result = json!({"reducer": reducer, "completedShards": 2, "totalShards": 2});
-        let members = more.as_object().unwrap().clone();
-        result.as_object_mut().unwrap().extend(members);
+        let fields = more.as_object().unwrap().clone();
+        result.as_object_mut().unwrap().extend(fields);
         Totals::of(&serde_json::from_value(result).unwrap(), true)
     }
 

@@ -48,8 +48,8 @@ impl<'a> From<&'a Key> for Caller<'a> {
     }
 }
 
-pub(super) fn parse_response<T: DeserializeOwned>(reply: &str) -> Result<T, CallError> {
-    serde_json::from_str(reply).map_err(|_| CallError::InvalidResponse)
+pub(super) fn parse_response<T: DeserializeOwned>(body: &str) -> Result<T, CallError> {
+    serde_json::from_str(body).map_err(|_| CallError::InvalidResponse)
 }
 
 #[derive(Debug)]
@@ -73,8 +73,8 @@ pub(super) async fn fetch_text(
     path: &str,
     body: Option<Body>,
 ) -> Result<String, CallError> {
-    let reply = send(caller, path, body).await?;
-    text_of(&reply).await.ok_or(CallError::Unreachable)
+    let response = send(caller, path, body).await?;
+    text_of(&response).await.ok_or(CallError::Unreachable)
 }
 
 /// Sends a GET request, or a POST request if there is a `body`. Any status other than 2xx is an error.
@@ -106,10 +106,10 @@ struct ErrorBody {
 }
 
 fn error_from(status: u16, body: Option<String>) -> CallError {
-    let fetch_text: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
-    let (text, hint) = fetch_text.map_or_else(
+    let parsed: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
+    let (text, hint) = parsed.map_or_else(
         || (format!("The server responded with status {status}."), None),
-        |fetch_text| (fetch_text.error, fetch_text.hint),
+        |parsed| (parsed.error, parsed.hint),
     );
     match status {
         401 => CallError::Unauthorized(hint.unwrap_or_else(|| NOT_ACCEPTED.to_owned())),

@@ -28,10 +28,10 @@ pub(crate) async fn upload_file(
         let mut from = 0.0;
         while from < size {
             let to = (from + CHUNK_BYTES).min(size);
-            let piece = file.slice_with_f64_and_f64(from, to);
+            let chunk = file.slice_with_f64_and_f64(from, to);
             // The browser cannot read a file that has changed since it was chosen.
-            let piece = piece.map_err(|_| CallError::Unreachable)?;
-            files.push(upload_chunk(key, &piece).await?);
+            let chunk = chunk.map_err(|_| CallError::Unreachable)?;
+            files.push(upload_chunk(key, &chunk).await?);
             from = to;
             progress((100.0 * from / size) as u64);
         }
@@ -46,13 +46,13 @@ pub(crate) async fn upload_file(
 }
 
 /// Stores a blob on the server, retrying on network errors. Returns its hash.
-pub(crate) async fn upload_chunk(key: &Key, piece: &Blob) -> Result<String, CallError> {
+pub(crate) async fn upload_chunk(key: &Key, chunk: &Blob) -> Result<String, CallError> {
     let mut backoff = Backoff::default();
     let mut tries = 1;
     loop {
-        match fetch_text(key.into(), "api/files", Some(bytes(piece))).await {
+        match fetch_text(key.into(), "api/files", Some(bytes(chunk))).await {
             Err(CallError::Unreachable) if tries < TRIES => {
-                browser::sleep(backoff.delay(browser::draw())).await;
+                browser::sleep(backoff.delay(browser::random())).await;
                 tries += 1;
             }
             stored => {

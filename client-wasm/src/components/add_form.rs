@@ -17,8 +17,8 @@ pub(crate) fn AddForm() -> impl IntoView {
     let is_busy = RwSignal::new(false);
     let fields = Fields {
         typed: expect_context::<Inputs>(),
-        wrong: FormErrors::default(),
-        answer: "add-error",
+        errors: FormErrors::default(),
+        error_id: "add-error",
     };
     let send = move |event: SubmitEvent| {
         event.prevent_default();
@@ -31,7 +31,7 @@ pub(crate) fn AddForm() -> impl IntoView {
                 {fields.line(Field::SecondOperand, "Second number", "")}
             </div>
             <div class="actions">{busy_button("submit-add", "Add", is_busy)}</div>
-            {fields.answer()}
+            {fields.general_error()}
         </form>
     }
 }

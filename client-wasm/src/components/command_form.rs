@@ -18,7 +18,7 @@ pub(crate) fn command_fields(store: Store, fields: Fields) -> AnyView {
             return;
         };
         program.set(String::new());
-        fields.wrong.nothing();
+        fields.errors.clear();
         spawn_local(async move {
             let uploaded = api::upload_chunk(&key, &file).await;
             if browser::chosen_file(FILE).is_some_and(|latest| latest != file) {
@@ -26,7 +26,7 @@ pub(crate) fn command_fields(store: Store, fields: Fields) -> AnyView {
             }
             match uploaded {
                 Ok(hash) => program.set(format!("{} {hash}", file.name())),
-                Err(error) => fields.wrong.refused(store.failed(error)),
+                Err(error) => fields.errors.set_general(store.failed(error)),
             }
         });
     };

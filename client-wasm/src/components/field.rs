@@ -35,16 +35,16 @@ pub(crate) fn truth(is_true: impl Fn() -> bool + Send + Sync + 'static) -> Text 
 pub(crate) struct FormErrors(RwSignal<Option<(Option<Field>, String)>>);
 
 impl FormErrors {
-    pub(crate) fn nothing(self) {
+    pub(crate) fn clear(self) {
         self.0.set(None);
     }
 
-    pub(crate) fn field(self, error: FieldError) {
+    pub(crate) fn set_field(self, error: FieldError) {
         self.0.try_set(Some((Some(error.field), error.text)));
     }
 
     /// Sets or clears an error that concerns no field. Does nothing if the form is no longer shown.
-    pub(crate) fn refused(self, why: Option<String>) {
+    pub(crate) fn set_general(self, why: Option<String>) {
         self.0.try_set(why.map(|why| (None, why)));
     }
 
@@ -56,18 +56,18 @@ impl FormErrors {
     /// Returns the error of `field`, or with `None` the error that concerns no field.
     fn text_at(self, field: Option<Field>) -> Text {
         text(move || {
-            self.0.with(|wrong| {
-                let (at, text) = wrong.as_ref()?;
+            self.0.with(|errors| {
+                let (at, text) = errors.as_ref()?;
                 (*at == field).then(|| text.clone())
             })
         })
     }
 
     /// Clears the error if it concerns `field`, which the user is editing.
-    fn corrected(self, field: Field) {
-        let at = self.0.with_untracked(|wrong| wrong.as_ref()?.0);
+    fn clear_field(self, field: Field) {
+        let at = self.0.with_untracked(|errors| errors.as_ref()?.0);
         if at == Some(field) {
-            self.nothing();
+            self.clear();
         }
     }
 }
@@ -75,9 +75,9 @@ impl FormErrors {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields {
     pub(crate) typed: Inputs,
-    pub(crate) wrong: FormErrors,
+    pub(crate) errors: FormErrors,
     /// The id of the element that shows the error.
-    pub(crate) answer: &'static str,
+    pub(crate) error_id: &'static str,
 }
 
 impl Fields {
@@ -91,9 +91,9 @@ impl Fields {
                 spellcheck="false"
                 autocapitalize="off"
                 autocomplete="off"
-                aria-invalid=self.is_wrong(field)
+                aria-invalid=self.is_invalid(field)
                 aria-describedby=self.description(field)
-                on:input=move |_| self.wrong.corrected(field)
+                on:input=move |_| self.errors.clear_field(field)
                 bind:value=self.typed.field(field)
             />
         };
@@ -109,9 +109,9 @@ impl Fields {
                 spellcheck="false"
                 autocapitalize="off"
                 autocomplete="off"
-                aria-invalid=self.is_wrong(field)
+                aria-invalid=self.is_invalid(field)
                 aria-describedby=self.description(field)
-                on:input=move |_| self.wrong.corrected(field)
+                on:input=move |_| self.errors.clear_field(field)
                 bind:value=self.typed.field(field)
             ></textarea>
         };
@@ -154,8 +154,8 @@ impl Fields {
         hint: &'static str,
         input: AnyView,
     ) -> AnyView {
-        let wrong = self.wrong.text_at(Some(field));
-        let told = move || wrong.get().map(|_| answer(self.answer, wrong));
+        let error = self.errors.text_at(Some(field));
+        let error_view = move || error.get().map(|_| error_message(self.error_id, error));
         let hint = (!hint.is_empty()).then(|| {
             view! { <p class="hint" id=hint_id(field) prop:textContent=hint></p> }.into_any()
         });
@@ -163,32 +163,33 @@ impl Fields {
             <div>
                 <label for=field.id() prop:textContent=label></label>
                 {hint}
-                {told}
+                {error_view}
                 {input}
             </div>
         }
         .into_any()
     }
 
-    fn is_wrong(self, field: Field) -> Text {
-        let wrong = self.wrong.text_at(Some(field));
-        truth(move || wrong.with(Option::is_some))
+    fn is_invalid(self, field: Field) -> Text {
+        let error = self.errors.text_at(Some(field));
+        truth(move || error.with(Option::is_some))
     }
 
     /// Returns the ids for `aria-describedby`: the error and the hint.
     fn description(self, field: Field) -> String {
-        format!("{} {}", self.answer, hint_id(field))
+        format!("{} {}", self.error_id, hint_id(field))
     }
 
     /// Renders the error that concerns no field. It goes below the submit button, so that the button never moves.
-    pub(crate) fn answer(self) -> AnyView {
-        let wrong = self.wrong;
-        let is_at_field = flag(move || wrong.0.with(|wrong| matches!(wrong, Some((Some(_), _)))));
-        let told = move || {
+    pub(crate) fn general_error(self) -> AnyView {
+        let errors = self.errors;
+        let is_at_field =
+            flag(move || errors.0.with(|errors| matches!(errors, Some((Some(_), _)))));
+        let error_view = move || {
             let is_elsewhere = is_at_field.with(Option::is_none);
-            is_elsewhere.then(|| answer(self.answer, wrong.text()))
+            is_elsewhere.then(|| error_message(self.error_id, errors.text()))
         };
-        told.into_any()
+        error_view.into_any()
     }
 }
 
@@ -196,6 +197,6 @@ fn hint_id(field: Field) -> String {
     format!("{}-hint", field.id())
 }
 
-pub(crate) fn answer(id: &'static str, text: Text) -> AnyView {
+pub(crate) fn error_message(id: &'static str, text: Text) -> AnyView {
     view! { <p class="error answer" id=id role="alert" prop:textContent=text></p> }.into_any()
 }

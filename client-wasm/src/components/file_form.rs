@@ -33,8 +33,8 @@ pub(crate) fn FileForm() -> impl IntoView {
     let is_busy = RwSignal::new(false);
     let fields = Fields {
         typed,
-        wrong: FormErrors::default(),
-        answer: "file-error",
+        errors: FormErrors::default(),
+        error_id: "file-error",
     };
     let take = move || {
         if let Some(file) = browser::chosen_file(FILE) {
@@ -52,7 +52,7 @@ pub(crate) fn FileForm() -> impl IntoView {
     };
     let state = text(move || {
         let table = typed.table.get();
-        Some(table.map_or_else(|| typed.told.get(), |table| table.summary.clone()))
+        Some(table.map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()))
     });
     let chosen = move || {
         typed
@@ -78,38 +78,38 @@ pub(crate) fn FileForm() -> impl IntoView {
             <div prop:id="directory-field"></div>
             <p class="hint" id="file-state" role="status" prop:textContent=state></p>
             {chosen}
-            {fields.answer()}
+            {fields.general_error()}
         </form>
     }
 }
 
 /// Uploads `file` as a dataset. The result is dropped if the user has chosen another input meanwhile.
 async fn send(store: Store, fields: Fields, file: File) {
-    let told = fields.typed.told;
+    let upload_status = fields.typed.upload_status;
     let Some(key) = store.key() else { return };
     let name = file.name();
     let sending = format!("Sending {name} …");
     fields.typed.clear_input();
     let choice = fields.typed.choice();
     let is_current = || fields.typed.choice() == choice;
-    fields.wrong.nothing();
-    told.set(sending.clone());
+    fields.errors.clear();
+    upload_status.set(sending.clone());
     let sent = api::upload_file(&key, &file, |percent| {
         if is_current() {
-            told.set(format!("{sending} {percent} %"));
+            upload_status.set(format!("{sending} {percent} %"));
         }
     })
     .await;
     if !is_current() {
         return;
     }
-    told.set(String::new());
+    upload_status.set(String::new());
     match sent {
         Ok(view) => fields
             .typed
             .table
             .set(Some(Arc::new(Table::of(view, &name)))),
-        Err(error) => fields.wrong.refused(store.failed(error)),
+        Err(error) => fields.errors.set_general(store.failed(error)),
     }
 }
 
@@ -127,13 +127,13 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         };
         let request = match over_items(fields.typed) {
             Ok(request) => request,
-            Err(error) => return fields.wrong.field(error),
+            Err(error) => return fields.errors.set_field(error),
         };
         is_trying.set(true);
-        fields.wrong.nothing();
+        fields.errors.clear();
         spawn_local(async move {
             let tried = run_item(&request, &item, &key).await;
-            fields.wrong.refused(tried.as_ref().err().cloned());
+            fields.errors.set_general(tried.as_ref().err().cloned());
             run.try_set(tried.ok().map(Arc::new));
             is_trying.try_set(false);
         });

@@ -22,7 +22,7 @@ pub(crate) fn open(fields: Fields) {
 #[wasm_bindgen]
 pub fn load_request(request: &str) {
     if let Some(fields) = SHOWN.get() {
-        fields.wrong.nothing();
+        fields.errors.clear();
         fields.typed.load_request(request);
     }
 }
@@ -42,10 +42,10 @@ pub fn current_request(is_quiet: bool) -> Option<String> {
     let fields = SHOWN.get()?;
     let draft = fields.typed.peek();
     match draft.program() {
-        Ok(request) => Some(draft.written(&request)),
+        Ok(request) => Some(draft.to_json(&request)),
         Err(error) => {
             if !is_quiet {
-                fields.wrong.field(error);
+                fields.errors.set_field(error);
             }
             None
         }
@@ -58,7 +58,7 @@ pub fn check_args() {
     if let Some(fields) = SHOWN.get()
         && let Err(error) = fields.typed.peek().args(Field::Args)
     {
-        fields.wrong.field(error);
+        fields.errors.set_field(error);
     }
 }
 
@@ -67,6 +67,6 @@ pub fn check_args() {
 pub fn show_code_error(text: String) {
     if let Some(fields) = SHOWN.get() {
         let field = Field::Code;
-        fields.wrong.field(FieldError { field, text });
+        fields.errors.set_field(FieldError { field, text });
     }
 }

@@ -8,7 +8,7 @@ use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::browser;
-use crate::components::field::{FormErrors, Text, answer, flag, text};
+use crate::components::field::{FormErrors, Text, error_message, flag, text};
 use crate::download;
 use crate::lazy::call_lazy;
 use crate::route::Route;
@@ -35,31 +35,35 @@ enum Action {
 pub(crate) fn JobActions() -> impl IntoView {
     let store = expect_context::<Store>();
     let is_busy = RwSignal::new(false);
-    let is_asked = RwSignal::new(false);
+    let is_confirming_stop = RwSignal::new(false);
     let is_copied = RwSignal::new(false);
-    let wrong = FormErrors::default();
+    let errors = FormErrors::default();
     let act = move |action| {
         let job = store.peek(|state| state.job.as_ref().map(|job| job.id));
         let Some((key, id)) = store.key().zip(job).filter(|_| !is_busy.get_untracked()) else {
             return;
         };
         is_busy.set(true);
-        wrong.nothing();
+        errors.clear();
         spawn_local(async move {
-            let why_not = done(store, key, id, action).await;
-            is_copied.try_set(matches!(action, Action::Copy) && why_not.is_none());
-            wrong.refused(why_not);
+            let error_text = perform(store, key, id, action).await;
+            is_copied.try_set(matches!(action, Action::Copy) && error_text.is_none());
+            errors.set_general(error_text);
             is_busy.try_set(false);
         });
     };
     let stop = move || {
-        if is_asked.get_untracked() {
+        if is_confirming_stop.get_untracked() {
             act(Action::Job(JobAction::Stop));
         }
-        is_asked.update(|it| *it = !*it);
+        is_confirming_stop.update(|it| *it = !*it);
     };
     let stop_label = text(move || {
-        let label = if is_asked.get() { STOP_FOR_GOOD } else { STOP };
+        let label = if is_confirming_stop.get() {
+            STOP_FOR_GOOD
+        } else {
+            STOP
+        };
         Some(label.to_owned())
     });
     let copy_label = text(move || {
@@ -99,9 +103,9 @@ pub(crate) fn JobActions() -> impl IntoView {
                 act(action);
             }
         };
-        let hidden = nothing_to(store, action);
+        let hidden = hidden_unless_available(store, action);
         let forget = move |_| {
-            is_asked.set(false);
+            is_confirming_stop.set(false);
             is_copied.set(false);
         };
         view! {
@@ -112,7 +116,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     .collect();
     let clone = store.select(|state| {
         let id = state.job.as_ref()?.id;
-        Some(browser::address(Route::Like(id)))
+        Some(browser::address(Route::CloneJob(id)))
     });
     let script = store.select(|state| state.job.as_ref()?.is_script().then(String::new));
     let is_addition = flag(move || script.with(Option::is_none));
@@ -121,12 +125,12 @@ pub(crate) fn JobActions() -> impl IntoView {
             <a class="button" id="clone" hidden=is_addition href=clone>"Change and run"</a>
             {buttons}
         </div>
-        {answer("job-actions-error", wrong.text())}
+        {error_message("job-actions-error", errors.text())}
     }
 }
 
 /// Returns the `hidden` attribute of the action's button: set while the action does not apply.
-fn nothing_to(store: Store, action: Action) -> Text {
+fn hidden_unless_available(store: Store, action: Action) -> Text {
     let can: fn(&State) -> Option<String> = match action {
         Action::Job(JobAction::Pause) => |state| can(state, JobAction::Pause),
         Action::Job(JobAction::Resume) => |state| can(state, JobAction::Resume),
@@ -149,17 +153,17 @@ fn nothing_to(store: Store, action: Action) -> Text {
     flag(move || can.with(Option::is_none))
 }
 
-fn can(state: &State, order: JobAction) -> Option<String> {
-    let orders = state.job.as_ref()?.orders();
-    orders.contains(&order).then(String::new)
+fn can(state: &State, job_action: JobAction) -> Option<String> {
+    let actions = state.job.as_ref()?.actions();
+    actions.contains(&job_action).then(String::new)
 }
 
 /// Performs the action. Returns the error message, if there is one to show.
-async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
+async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
     let failed = match action {
-        Action::Job(order) => {
-            let done = api::order(&key, id, order).await;
-            if order == JobAction::Retry && done.is_ok() {
+        Action::Job(job_action) => {
+            let done = api::post_job_action(&key, id, job_action).await;
+            if job_action == JobAction::Retry && done.is_ok() {
                 session::job_resumed(store, id);
             }
             done.err()
@@ -174,10 +178,10 @@ async fn done(store: Store, key: Key, id: JobId, action: Action) -> Option<Strin
         Action::Copy => {
             let job = |state: &State| state.job.as_ref().map(FollowedJob::has_results);
             let is_table = store.peek(job).unwrap_or_default();
-            let given = [id.to_string().into(), (&*key.0).into(), is_table.into()];
-            let why_not = call_lazy("copyResult", &given).await;
-            let why_not = why_not.and_then(|why_not| why_not.as_string());
-            return Some(why_not.unwrap_or_else(|| NOT_COPIED.to_owned()))
+            let arguments = [id.to_string().into(), (&*key.0).into(), is_table.into()];
+            let error_text = call_lazy("copyResult", &arguments).await;
+            let error_text = error_text.and_then(|error_text| error_text.as_string());
+            return Some(error_text.unwrap_or_else(|| NOT_COPIED.to_owned()))
                 .filter(|it| !it.is_empty());
         }
         Action::SaveResults(format) => {

@@ -133,8 +133,10 @@ fn Progress() -> impl IntoView {
     let figures = store.select_at(figures);
     let is_whole = flag(move || counts(figures).is_none());
     // The duration is unknown if the page was opened after the job had ended.
-    let is_unseen = flag(move || figures.with(|it| it.as_ref().is_none_or(JobStats::is_unseen)));
-    let has_no_speed = flag(move || counts(figures).is_none() || is_unseen.with(Option::is_some));
+    let is_time_unknown =
+        flag(move || figures.with(|it| it.as_ref().is_none_or(JobStats::is_time_unknown)));
+    let has_no_speed =
+        flag(move || counts(figures).is_none() || is_time_unknown.with(Option::is_some));
     let figure = move |part: fn(&JobStats) -> String| {
         text(move || figures.with(|figures| figures.as_ref().map(part)))
     };
@@ -155,7 +157,7 @@ fn Progress() -> impl IntoView {
                 <dt prop:textContent="Speed"></dt>
                 <dd id="job-rate" prop:textContent={figure(|figures| figures.rate.clone())}></dd>
             </div>
-            <div hidden=is_unseen>
+            <div hidden=is_time_unknown>
                 <dt prop:textContent={figure(|figures| figures.time_label.to_owned())}></dt>
                 <dd id="job-time" prop:textContent={figure(|figures| figures.time.clone())}></dd>
             </div>

@@ -26,8 +26,8 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
     let plan = text(move || Some(plan(&typed.draft())));
     let fields = Fields {
         typed,
-        wrong: FormErrors::default(),
-        answer: "form-error",
+        errors: FormErrors::default(),
+        error_id: "form-error",
     };
     let send = move || submit(Submission::Script, store, fields, is_busy);
     let on_submit = move |event: SubmitEvent| {
@@ -91,7 +91,7 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
                 {busy_button("submit", "Run", is_busy)}
                 <span class="hint keys" prop:textContent="or Ctrl+Enter"></span>
             </div>
-            {fields.answer()}
+            {fields.general_error()}
             <div prop:id="tried" aria-live="polite"></div>
             {more(fields)}
             <div prop:id="commands"></div>

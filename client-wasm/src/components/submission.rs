@@ -15,15 +15,15 @@ use crate::store::Store;
 
 /// Submits the form, unless a field is invalid or a submission is in progress.
 pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: RwSignal<bool>) {
-    let wrong = fields.wrong;
+    let errors = fields.errors;
     let (path, body) = match request(what, fields.typed) {
         Ok(request) => request,
         Err(error) => {
             browser::focus(error.field.id());
-            return wrong.field(error);
+            return errors.set_field(error);
         }
     };
-    wrong.nothing();
+    errors.clear();
     let Some(key) = store.key().filter(|_| !is_busy.get_untracked()) else {
         return;
     };
@@ -46,7 +46,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         {
             is_busy.try_set(false);
             browser::focus(field.id());
-            return wrong.field(FieldError { field, text });
+            return errors.set_field(FieldError { field, text });
         }
         let body = match what {
             Submission::Script => with_known(body).await,
@@ -58,7 +58,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         };
         match api::submit(&key, path, &body).await {
             Ok((job, note)) => session::job_submitted(store, job, note),
-            Err(error) => wrong.refused(store.failed(error)),
+            Err(error) => errors.set_general(store.failed(error)),
         }
         is_busy.try_set(false);
     });

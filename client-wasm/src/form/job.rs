@@ -113,7 +113,7 @@ impl Draft {
         let mut request = self.program()?;
         let units = request.units.zip(request.units_per_shard);
         let Some((total, each)) = units.filter(|_| self.may_run_whole()) else {
-            return Ok((PROGRAMS, self.written(&request)));
+            return Ok((PROGRAMS, self.to_json(&request)));
         };
         // Only `run-js` supports `allowDowngrade`, and it takes the units as `shardConfig`.
         request = RunRequest {
@@ -122,7 +122,7 @@ impl Draft {
             name: None,
             ..request
         };
-        let mut body = written(&request);
+        let mut body = to_json(&request);
         body.pop();
         body.push_str(&format!(
             r#","executionModel":"sharded","shardConfig":{{"totalUnits":{total},"unitsPerShard":{each}}},"allowDowngrade":true}}"#
@@ -148,12 +148,12 @@ impl Draft {
             name: Some(name.chars().take(MAX_NAME_CHARS).collect()),
             ..source
         };
-        Ok(with_fields(self.written(&request), &command))
+        Ok(with_fields(self.to_json(&request), &command))
     }
 
     /// Serializes `request`, adding the fields copied from a cloned job and the GPU requirement.
-    pub fn written(&self, request: &RunRequest) -> String {
-        with_fields(written(request), &self.other_fields(request))
+    pub fn to_json(&self, request: &RunRequest) -> String {
+        with_fields(to_json(request), &self.other_fields(request))
     }
 
     /// Parses the operands of an `add` job: integers of at most [`MAX_ADD_OPERAND`] in magnitude.
@@ -281,7 +281,7 @@ impl Draft {
     }
 }
 
-fn written(request: &RunRequest) -> String {
+fn to_json(request: &RunRequest) -> String {
     serde_json::to_string(request).expect("a request has no unserialisable part")
 }
 
@@ -318,7 +318,7 @@ mod tests {
         serde_json::to_value(form.program().unwrap()).unwrap()
     }
 
-    fn wrong(typed: &[(Field, &str)]) -> Field {
+    fn invalid_field(typed: &[(Field, &str)]) -> Field {
         form(typed).program().unwrap_err().field
     }
 
@@ -350,7 +350,7 @@ mod tests {
             json!({"language": "wasm", "program": "abcd", "args": {}, "redundancy": "quorum",
                 "name": "Queens", "timeoutMs": 50})
         );
-        assert_eq!(wrong(&[(Field::Language, "wasm")]), Field::Program);
+        assert_eq!(invalid_field(&[(Field::Language, "wasm")]), Field::Program);
     }
 
     #[test]
@@ -405,12 +405,12 @@ mod tests {
         assert_eq!(request["onShardError"], "skip");
         assert_eq!(request["speculation"], false);
 
-        let drawn = sent(&form(&[
+        let unseeded = sent(&form(&[
             (Field::Random, "system"),
             (Field::Seed, "left over"),
         ]));
         assert_eq!(
-            (&drawn["random"], &drawn["seed"]),
+            (&unseeded["random"], &unseeded["seed"]),
             (&json!("system"), &Value::Null)
         );
     }
@@ -460,7 +460,7 @@ mod tests {
             (Field::Priority, "101"),
             (Field::Seed, "18446744073709551616"),
         ] {
-            assert_eq!(wrong(&[(field, text)]), field);
+            assert_eq!(invalid_field(&[(field, text)]), field);
         }
         for (field, text) in [
             (Field::From, ""),
@@ -468,12 +468,12 @@ mod tests {
             (Field::Bins, "ten"),
         ] {
             assert_eq!(
-                wrong(&[(Field::Reducer, "histogram"), (field, text)]),
+                invalid_field(&[(Field::Reducer, "histogram"), (field, text)]),
                 field
             );
         }
         assert_eq!(
-            wrong(&[(Field::Reducer, "min"), (Field::ExtremeField, "")]),
+            invalid_field(&[(Field::Reducer, "min"), (Field::ExtremeField, "")]),
             Field::ExtremeField
         );
     }
@@ -486,14 +486,14 @@ mod tests {
             serde_json::from_str::<Value>(&request.unwrap()).unwrap(),
             json!({"code": "return item", "items": "ab", "name": "\u{e9}".repeat(120)})
         );
-        let wrong = |field, text| {
+        let invalid_field = |field, text| {
             form(&[(field, text)])
                 .over_items("ab", "a")
                 .unwrap_err()
                 .field
         };
-        assert_eq!(wrong(Field::ItemCode, " "), Field::ItemCode);
-        assert_eq!(wrong(Field::ItemArgs, "{"), Field::ItemArgs);
+        assert_eq!(invalid_field(Field::ItemCode, " "), Field::ItemCode);
+        assert_eq!(invalid_field(Field::ItemArgs, "{"), Field::ItemArgs);
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl RawFields {
     }
 
     /// Serializes the fields as JSON without braces.
-    fn written(&self) -> String {
+    fn to_json(&self) -> String {
         let fields = self.0.iter();
         let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
         fields.collect::<Vec<_>>().join(",")
@@ -98,12 +98,12 @@ fn gpu_field(is_over_items: bool) -> Field {
 impl Draft {
     /// Converts a body of `POST /api/jobs/run` to a draft; `None` if it is not such a body.
     pub fn of_request(request: &str) -> Option<LoadedRequest> {
-        let mut asked = RawFields::of(request)?;
-        let is_over_items = asked.0.contains_key("items");
+        let mut parsed = RawFields::of(request)?;
+        let is_over_items = parsed.0.contains_key("items");
         let mut draft = if is_over_items {
-            Self::of_items(&asked, request)
+            Self::of_items(&parsed, request)
         } else {
-            Self::of_script(&asked)?
+            Self::of_script(&parsed)?
         };
         let is_shown = |name: &str| {
             let others: &[&str] = if is_over_items {
@@ -114,14 +114,14 @@ impl Draft {
             SHOWN_OF_ITEMS.contains(&name) || others.contains(&name)
         };
         let source = is_over_items.then(|| Source {
-            dataset: asked.typed("items"),
-            file: asked.typed("name"),
+            dataset: parsed.typed("items"),
+            file: parsed.typed("name"),
         });
-        if asked.replace_gpu(false) {
+        if parsed.replace_gpu(false) {
             draft[gpu_field(is_over_items)] = "yes".to_owned();
         }
-        asked.0.retain(|name, _| !is_shown(name));
-        draft[Field::Kept] = asked.written();
+        parsed.0.retain(|name, _| !is_shown(name));
+        draft[Field::Kept] = parsed.to_json();
         Some(LoadedRequest { draft, source })
     }
 
@@ -132,20 +132,20 @@ impl Draft {
         };
         let is_chosen = !self[gpu_field(request.items.is_some())].is_empty();
         kept.replace_gpu(is_chosen && request.language.is_none());
-        kept.written()
+        kept.to_json()
     }
 
     fn kept_fields(&self) -> Option<RawFields> {
         RawFields::of(&format!("{{{}}}", self[Field::Kept]))
     }
 
-    fn of_items(asked: &RawFields, request: &str) -> Self {
+    fn of_items(parsed: &RawFields, request: &str) -> Self {
         let mut draft = Self::default();
-        draft[Field::ItemCode] = asked.typed("code");
-        draft[Field::ItemArgs] = asked.typed("args");
-        let language = asked.typed("language");
+        draft[Field::ItemCode] = parsed.typed("code");
+        draft[Field::ItemArgs] = parsed.typed("args");
+        let language = parsed.typed("language");
         if language == "wasm" {
-            draft[Field::ItemProgram] = asked.typed("program");
+            draft[Field::ItemProgram] = parsed.typed("program");
             draft.load_command(&serde_json::from_str(request).unwrap_or_default());
         }
         if !language.is_empty() {
@@ -154,28 +154,28 @@ impl Draft {
         draft
     }
 
-    fn of_script(asked: &RawFields) -> Option<Self> {
-        let (shards, reducer) = (asked.object("shardConfig"), asked.object("reducer"));
+    fn of_script(parsed: &RawFields) -> Option<Self> {
+        let (shards, reducer) = (parsed.object("shardConfig"), parsed.object("reducer"));
         let mut draft = Self::default();
         for field in [Field::Code, Field::TotalUnits, Field::UnitsPerShard] {
             draft[field].clear();
         }
         for (field, raw_fields, name) in [
-            (Field::Code, asked, "code"),
-            (Field::Language, asked, "language"),
-            (Field::Program, asked, "program"),
-            (Field::Args, asked, "args"),
-            (Field::TotalUnits, asked, "units"),
+            (Field::Code, parsed, "code"),
+            (Field::Language, parsed, "language"),
+            (Field::Program, parsed, "program"),
+            (Field::Args, parsed, "args"),
+            (Field::TotalUnits, parsed, "units"),
             (Field::TotalUnits, &shards, "totalUnits"),
-            (Field::UnitsPerShard, asked, "unitsPerShard"),
+            (Field::UnitsPerShard, parsed, "unitsPerShard"),
             (Field::UnitsPerShard, &shards, "unitsPerShard"),
-            (Field::TimeoutMs, asked, "timeoutMs"),
-            (Field::Priority, asked, "priority"),
-            (Field::Random, asked, "random"),
-            (Field::Seed, asked, "seed"),
-            (Field::OnShardError, asked, "onShardError"),
-            (Field::Redundancy, asked, "redundancy"),
-            (Field::Name, asked, "name"),
+            (Field::TimeoutMs, parsed, "timeoutMs"),
+            (Field::Priority, parsed, "priority"),
+            (Field::Random, parsed, "random"),
+            (Field::Seed, parsed, "seed"),
+            (Field::OnShardError, parsed, "onShardError"),
+            (Field::Redundancy, parsed, "redundancy"),
+            (Field::Name, parsed, "name"),
             (Field::Reducer, &reducer, "type"),
             (Field::ExtremeField, &reducer, "field"),
             (Field::From, &reducer, "from"),
@@ -201,10 +201,10 @@ impl Draft {
                 draft[field].clear();
             }
         }
-        if asked.typed("speculation") == "false" {
+        if parsed.typed("speculation") == "false" {
             draft[Field::Speculation] = "no".to_owned();
         }
-        if asked.typed("allowDowngrade") == "true" {
+        if parsed.typed("allowDowngrade") == "true" {
             draft[Field::AllowDowngrade] = "yes".to_owned();
         }
         if !draft[Field::TotalUnits].is_empty() && draft[Field::UnitsPerShard].is_empty() {
@@ -240,10 +240,10 @@ mod tests {
 
     use super::*;
 
-    fn again(request: &Value) -> Value {
-        let asked = Draft::of_request(&request.to_string()).unwrap();
-        let program = asked.draft.program().unwrap();
-        serde_json::from_str(&asked.draft.written(&program)).unwrap()
+    fn round_trip(request: &Value) -> Value {
+        let parsed = Draft::of_request(&request.to_string()).unwrap();
+        let program = parsed.draft.program().unwrap();
+        serde_json::from_str(&parsed.draft.to_json(&program)).unwrap()
     }
 
     #[test]
@@ -262,7 +262,7 @@ mod tests {
             json!({"code": "x", "args": {}, "files": {"a.bin": "ab"}, "packages": ["numpy"],
                 "redundancy": "quorum", "quorum": 3}),
         ] {
-            assert_eq!(again(&request), request);
+            assert_eq!(round_trip(&request), request);
         }
     }
 
@@ -270,7 +270,7 @@ mod tests {
     fn gpu_choice_preserves_other_requirements() {
         let requires = json!({"memoryMb": 600, "gpu": true, "features": ["simd"]});
         let request = json!({"code": "x", "args": {}, "requires": requires});
-        assert_eq!(again(&request), request);
+        assert_eq!(round_trip(&request), request);
         let requires_with = |field: Field, typed: &str| {
             let mut draft = Draft::of_request(&request.to_string()).unwrap().draft;
             draft[field] = typed.into();
@@ -285,36 +285,39 @@ mod tests {
         let request = json!({"code": "x", "items": "ab", "name": "a", "requires": {"gpu": true}});
         let draft = Draft::of_request(&request.to_string()).unwrap().draft;
         assert_eq!([&*draft[Field::ItemGpu], &*draft[Field::Gpu]], ["yes", ""]);
-        let again = draft.over_items("ab", "a").unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), request);
+        let round_tripped = draft.over_items("ab", "a").unwrap();
+        assert_eq!(
+            serde_json::from_str::<Value>(&round_tripped).unwrap(),
+            request
+        );
     }
 
     #[test]
     fn server_defaults_are_dropped_from_a_cloned_request() {
-        let told = json!({"code": "x", "args": {}, "units": 2500, "random": "seeded", "timeoutMs": 0,
+        let with_defaults = json!({"code": "x", "args": {}, "units": 2500, "random": "seeded", "timeoutMs": 0,
             "reducer": {"type": "count"}, "onShardError": "fold", "redundancy": "none"});
-        let asked = json!({"code": "x", "args": {}, "units": 2500, "unitsPerShard": 3,
+        let expected = json!({"code": "x", "args": {}, "units": 2500, "unitsPerShard": 3,
             "reducer": {"type": "count"}});
-        assert_eq!(again(&told), asked);
+        assert_eq!(round_trip(&with_defaults), expected);
         let script = json!({"code": "x", "args": {}, "executionModel": "sharded",
             "shardConfig": {"totalUnits": 2500, "unitsPerShard": 3}, "reducer": {"type": "count"}});
-        assert_eq!(again(&script), asked);
+        assert_eq!(round_trip(&script), expected);
     }
 
     #[test]
     fn dataset_request_round_trips_through_the_items_form() {
         let request = json!({"language": "python", "code": "def run(it): pass", "items": "ab",
             "args": {"n": 1}, "name": "a.csv", "files": {"a.bin": "cd", "b.bin": "ef"}, "seed": "7"});
-        let asked = Draft::of_request(&request.to_string()).unwrap();
-        let Source { dataset, file } = asked.source.unwrap();
+        let parsed = Draft::of_request(&request.to_string()).unwrap();
+        let Source { dataset, file } = parsed.source.unwrap();
         assert_eq!(
-            [&*dataset, &*file, &*asked.draft[Field::Name]],
+            [&*dataset, &*file, &*parsed.draft[Field::Name]],
             ["ab", "a.csv", ""]
         );
-        assert_eq!(asked.draft.kept(), "the files a.bin, b.bin");
-        let again = asked.draft.over_items(&dataset, &file).unwrap();
-        let again: Value = serde_json::from_str(&again).unwrap();
-        assert_eq!(again, request);
+        assert_eq!(parsed.draft.kept(), "the files a.bin, b.bin");
+        let round_tripped = parsed.draft.over_items(&dataset, &file).unwrap();
+        let round_tripped: Value = serde_json::from_str(&round_tripped).unwrap();
+        assert_eq!(round_tripped, request);
         assert!(Draft::of_request("[1]").is_none());
     }
 
@@ -335,8 +338,11 @@ mod tests {
                 request[name] = value.into();
             }
             let draft = Draft::of_request(&request.to_string()).unwrap().draft;
-            let again = draft.over_items("cd", "in/").unwrap();
-            assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), request);
+            let round_tripped = draft.over_items("cd", "in/").unwrap();
+            assert_eq!(
+                serde_json::from_str::<Value>(&round_tripped).unwrap(),
+                request
+            );
         }
         for (field, typed) in [(Field::Argv, "'a"), (Field::Env, "A"), (Field::OkExit, "x")] {
             let mut draft = Draft::default();
@@ -347,8 +353,8 @@ mod tests {
 
     #[test]
     fn items_example_loads_without_a_dataset() {
-        let asked = Draft::of_request(r#"{"code": "return item", "items": null}"#).unwrap();
-        assert_eq!(asked.source.unwrap().dataset, "");
-        assert_eq!(asked.draft[Field::ItemCode], "return item");
+        let parsed = Draft::of_request(r#"{"code": "return item", "items": null}"#).unwrap();
+        assert_eq!(parsed.source.unwrap().dataset, "");
+        assert_eq!(parsed.draft[Field::ItemCode], "return item");
     }
 }

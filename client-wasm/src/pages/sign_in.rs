@@ -6,7 +6,7 @@ use leptos::task::spawn_local;
 
 use crate::browser;
 use crate::components::busy::busy_button;
-use crate::components::field::{answer, text, truth};
+use crate::components::field::{error_message, text, truth};
 use crate::form::typed_key;
 use crate::inputs::Inputs;
 use crate::session;
@@ -90,7 +90,7 @@ pub(crate) fn SignIn() -> impl IntoView {
                     <div class="actions">
                         {busy_button("sign-in", "Sign in", is_busy)}
                     </div>
-                    {answer("key-error", error)}
+                    {error_message("key-error", error)}
                 </form>
             </section>
         </main>

@@ -15,7 +15,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
     match route {
         Route::Home => alone("home"),
         Route::New => view! { <main><NewJob/></main> }.into_any(),
-        Route::Like(_) => {
+        Route::CloneJob(_) => {
             // The job replaces all fields, so they appear only once it has arrived.
             let is_cloned = expect_context::<Inputs>().is_cloned;
             let is_cloned = flag(move || is_cloned.get());

@@ -25,7 +25,7 @@ pub struct FollowedJob {
     pub outcome: Option<Arc<Outcome>>,
     /// The error that ended the updates, if any.
     pub lost: Option<String>,
-    members: Members,
+    fields: Members,
     throughput: Throughput,
     /// The rate of the progress that shards report, in [`PARTS`].
     reported: Throughput,
@@ -101,7 +101,7 @@ impl FollowedJob {
             link: Link::default(),
             outcome: None,
             lost: None,
-            members: Members::default(),
+            fields: Members::default(),
             throughput: Throughput::default(),
             reported: Throughput::default(),
             submitted_at: None,
@@ -114,12 +114,12 @@ impl FollowedJob {
         match event {
             // A response that arrives after the job's end is stale.
             JobEvent::Snapshot(_) | JobEvent::Changed(_) if self.is_over() => {}
-            JobEvent::Snapshot(members) => {
-                self.members = members;
+            JobEvent::Snapshot(fields) => {
+                self.fields = fields;
                 self.read(at);
             }
             JobEvent::Changed(changes) => {
-                self.members.apply(changes);
+                self.fields.apply(changes);
                 self.read(at);
             }
             JobEvent::Linked(link) => {
@@ -135,7 +135,7 @@ impl FollowedJob {
     }
 
     fn read(&mut self, at: UnixMillis) {
-        let Some(state) = state_of(&self.members) else {
+        let Some(state) = state_of(&self.fields) else {
             self.lost = Some("The server's response is invalid. Reload the page.".into());
             return;
         };
@@ -145,7 +145,7 @@ impl FollowedJob {
             self.ended_at = Some(at);
         }
         let before = self.state.replace(state);
-        if before.iter().chain(&self.state).any(is_held) {
+        if before.iter().chain(&self.state).any(is_paused_or_waiting) {
             self.reset_estimate();
         }
         if let Some(shards) = self.shards() {
@@ -280,7 +280,7 @@ impl FollowedJob {
     }
 
     /// Returns the available actions: pause or resume, and stop; after the end, retry if shards have failed.
-    pub fn orders(&self) -> Vec<JobAction> {
+    pub fn actions(&self) -> Vec<JobAction> {
         let Some(state) = &self.state else {
             return Vec::new();
         };
@@ -302,12 +302,12 @@ impl FollowedJob {
 }
 
 /// Deserializes a job's state from its JSON fields.
-pub fn state_of(members: &Members) -> Option<JobState> {
-    serde_json::from_str(&serde_json::to_string(members).ok()?).ok()
+pub fn state_of(fields: &Members) -> Option<JobState> {
+    serde_json::from_str(&serde_json::to_string(fields).ok()?).ok()
 }
 
 /// Whether the job is paused or waiting, so that the time must not count towards its rate.
-fn is_held(state: &JobState) -> bool {
+fn is_paused_or_waiting(state: &JobState) -> bool {
     state.waiting.is_some() || state.control_state == ControlState::Paused
 }
 
@@ -319,13 +319,13 @@ mod tests {
 
     const ID: &str = "0b1e0000-0000-4000-8000-000000000001";
 
-    fn members(changes: Value) -> Members {
-        let mut members = Members::of(&json!({
+    fn fields(changes: Value) -> Members {
+        let mut fields = Members::of(&json!({
             "jobId": ID, "status": "running", "controlState": "running",
             "executionModel": "sharded", "task": task(0), "result": null, "error": null,
         }));
-        members.apply(Members::of(&changes));
-        members
+        fields.apply(Members::of(&changes));
+        fields
     }
 
     fn task(completed: u64) -> Value {
@@ -359,7 +359,7 @@ mod tests {
     }
 
     fn snapshot(changes: Value) -> JobEvent {
-        JobEvent::Snapshot(members(changes))
+        JobEvent::Snapshot(fields(changes))
     }
 
     #[test]
@@ -422,16 +422,16 @@ mod tests {
 
     #[test]
     fn unfinished_jobs_can_stop_and_sharded_ones_can_pause() {
-        let orders = |changes| followed([(0, snapshot(changes))]).orders();
-        assert_eq!(orders(json!({})), [JobAction::Pause, JobAction::Stop]);
+        let actions = |changes| followed([(0, snapshot(changes))]).actions();
+        assert_eq!(actions(json!({})), [JobAction::Pause, JobAction::Stop]);
         assert_eq!(
-            orders(json!({"controlState": "paused"})),
+            actions(json!({"controlState": "paused"})),
             [JobAction::Resume, JobAction::Stop]
         );
         let single = json!({"executionModel": "single", "task": {"op": "add", "a": 1, "b": 2}});
-        assert_eq!(orders(single), [JobAction::Stop]);
-        assert_eq!(orders(json!({"status": "failed"})), []);
-        assert_eq!(followed([]).orders(), [], "nothing is known of it");
+        assert_eq!(actions(single), [JobAction::Stop]);
+        assert_eq!(actions(json!({"status": "failed"})), []);
+        assert_eq!(followed([]).actions(), [], "nothing is known of it");
     }
 
     #[test]

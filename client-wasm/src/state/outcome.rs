@@ -38,14 +38,14 @@ pub struct NotReadable;
 impl Outcome {
     /// Parses the result of a finished job from the body of `GET /api/jobs/:id`. The body may be truncated only if the
     /// job collects results. O(n) in the body.
-    pub fn read(state: &JobState, reply: &[u8]) -> Result<Self, NotReadable> {
-        let reply = whole_characters(reply);
-        let done = serde_json::from_str::<JobState>(reply).map_err(|_| NotReadable);
+    pub fn read(state: &JobState, body: &[u8]) -> Result<Self, NotReadable> {
+        let body = whole_characters(body);
+        let done = serde_json::from_str::<JobState>(body).map_err(|_| NotReadable);
         if done.as_ref().is_ok_and(keeps_results_apart) {
             return Ok(Self::Items);
         }
         if let Some(total) = collected_by(&state.task) {
-            return first_rows(reply, total).map(Self::Collected);
+            return first_rows(body, total).map(Self::Collected);
         }
         let done = done?;
         let result = done.result.as_ref().ok_or(NotReadable)?.get();
@@ -86,15 +86,15 @@ fn whole_characters(bytes: &[u8]) -> &str {
     valid.map_or("", |chunk| chunk.valid())
 }
 
-fn first_rows(reply: &str, total: u64) -> Result<Collected, NotReadable> {
+fn first_rows(body: &str, total: u64) -> Result<Collected, NotReadable> {
     let mut rows = Vec::new();
     let at_rows = At {
         path: &["result", "aggregate"],
         rows: &mut rows,
     };
     // serde_json reports a number that is cut after one of these as invalid, not as cut.
-    let reply = reply.trim_end_matches(['-', '+', '.', 'e', 'E']);
-    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(reply)) {
+    let body = body.trim_end_matches(['-', '+', '.', 'e', 'E']);
+    match at_rows.deserialize(&mut serde_json::Deserializer::from_str(body)) {
         Err(error) if !error.is_eof() => Err(NotReadable),
         Ok(()) | Err(_) => Ok(Collected { rows, total }),
     }
@@ -125,17 +125,17 @@ impl<'de> Visitor<'de> for At<'_> {
         f.write_str("collected results")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
         let (name, rest) = self
             .path
             .split_first()
             .ok_or_else(|| A::Error::custom("a list was expected"))?;
-        while let Some(member) = members.next_key::<String>()? {
-            if member == *name {
+        while let Some(field) = fields.next_key::<String>()? {
+            if field == *name {
                 let rows = &mut *self.rows;
-                members.next_value_seed(At { path: rest, rows })?;
+                fields.next_value_seed(At { path: rest, rows })?;
             } else {
-                members.next_value::<IgnoredAny>()?;
+                fields.next_value::<IgnoredAny>()?;
             }
         }
         Ok(())
@@ -192,9 +192,9 @@ mod tests {
         done(Some(json!({"type": "collect"})), result)
     }
 
-    fn read(reply: &Value, length: usize) -> Result<Outcome, NotReadable> {
-        let state = serde_json::from_value(reply.clone()).unwrap();
-        let text = reply.to_string();
+    fn read(body: &Value, length: usize) -> Result<Outcome, NotReadable> {
+        let state = serde_json::from_value(body.clone()).unwrap();
+        let text = body.to_string();
         Outcome::read(&state, &text.as_bytes()[..length.min(text.len())])
     }
 
