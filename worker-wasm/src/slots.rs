@@ -11,14 +11,14 @@ const LOW_BATTERY: (f64, f64) = (0.3, 0.15);
 /// Returns a device's slots, 1 to [`MAX_SLOTS`]: its CPU cores, one fewer on a phone, capped by memory, network speed,
 /// Save-Data and a low battery. An unknown number of cores gives 1.
 pub(crate) fn slots_of(device: &DeviceFacts) -> u16 {
-    let processors = device.hardware_concurrency.map_or(1, |count| {
+    let cores = device.hardware_concurrency.map_or(1, |count| {
         let usable = count.saturating_sub(u32::from(device.mobile));
         u16::try_from(usable).unwrap_or(MAX_SLOTS)
     });
     [by_memory(device), by_network(device), by_battery(device)]
         .into_iter()
         .flatten()
-        .fold(processors, u16::min)
+        .fold(cores, u16::min)
         .clamp(1, MAX_SLOTS)
 }
 
@@ -51,8 +51,8 @@ fn by_network(device: &DeviceFacts) -> Option<u16> {
         Some("3g") => Some(2),
         _ => None,
     };
-    let by_wish = device.save_data.filter(|wish| *wish).map(|_| 2);
-    [by_type, by_wish].into_iter().flatten().min()
+    let by_save_data = device.save_data.filter(|is_on| *is_on).map(|_| 2);
+    [by_type, by_save_data].into_iter().flatten().min()
 }
 
 fn by_battery(device: &DeviceFacts) -> Option<u16> {

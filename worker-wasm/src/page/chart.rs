@@ -2,7 +2,7 @@
 
 use crate::page::format::grouped;
 
-const STRETCH_S: u32 = 5;
+const INTERVAL_S: u32 = 5;
 /// The number of intervals shown: five minutes.
 const SHOWN: usize = 60;
 /// The width of an interval, in SVG units.
@@ -14,20 +14,20 @@ const MARGIN: u64 = 1;
 #[derive(Debug, Default)]
 pub(super) struct Chart {
     counts: Vec<u64>,
-    stretch: u32,
+    interval: u32,
     done: u64,
 }
 
 impl Chart {
     /// Records the total of finished shards at this uptime.
     pub(super) fn observe(&mut self, uptime_s: u32, done: u64) {
-        let stretch = uptime_s / STRETCH_S;
-        let passed = stretch.saturating_sub(self.stretch) as usize;
+        let interval = uptime_s / INTERVAL_S;
+        let passed = interval.saturating_sub(self.interval) as usize;
         for _ in 0..passed.min(SHOWN) {
             self.counts.push(done.saturating_sub(self.done));
             self.done = done;
         }
-        self.stretch = stretch;
+        self.interval = interval;
         let surplus = self.counts.len().saturating_sub(SHOWN);
         self.counts.drain(..surplus);
     }
@@ -37,9 +37,9 @@ impl Chart {
         let most = self.most().max(1);
         let first = (SHOWN - self.counts.len()) as u64;
         let mut points = String::new();
-        for (place, count) in (first..).zip(&self.counts) {
+        for (index, count) in (first..).zip(&self.counts) {
             let height = MARGIN + HEIGHT - count * HEIGHT / most;
-            points += &(place * STEP).to_string();
+            points += &(index * STEP).to_string();
             points += ",";
             points += &height.to_string();
             points += " ";

@@ -69,8 +69,8 @@ pub(super) fn facts(window: &Window, battery: Option<&JsValue>) -> DeviceFacts {
 
 /// Whether the device is a phone. Tablets that identify as desktops count as desktops, since they have the CPU cores.
 fn is_mobile(navigator: &JsValue) -> bool {
-    let said = property(navigator, "userAgentData").and_then(|it| property(&it, "mobile"));
-    said.and_then(|it| it.as_bool())
+    let hint = property(navigator, "userAgentData").and_then(|it| property(&it, "mobile"));
+    hint.and_then(|it| it.as_bool())
         .unwrap_or_else(|| is_one_of(navigator, &["Mobi", "Android", "iPhone", "iPad"]))
 }
 

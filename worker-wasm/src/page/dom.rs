@@ -100,15 +100,15 @@ impl Dom {
         self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
         self.set_hidden("current", new.jobs.is_empty() && new.source.is_none());
-        self.set_hidden("refused", new.refusals.is_empty());
+        self.set_hidden("refused", new.rejections.is_empty());
         if let Some(start) = self.element("start") {
             let start: HtmlButtonElement = start.unchecked_into();
             if start.disabled() == new.can_start {
                 start.set_disabled(!new.can_start);
             }
         }
-        if old.refusals != new.refusals {
-            self.set_lines("refusals", &new.refusals);
+        if old.rejections != new.rejections {
+            self.set_lines("refusals", &new.rejections);
         }
         if old.jobs != new.jobs {
             self.show_jobs(&old.jobs, &new.jobs);

@@ -23,7 +23,7 @@ const FIELDS: [&str; COUNT] = [
 const THREADS: usize = 0;
 const DATA_CAP: usize = 7;
 /// The id of each slider, and of the element that shows its value.
-const TOLD: [(&str, &str); 2] = [("threads", "threads-now"), ("duty", "duty-now")];
+const SLIDER_OUTPUTS: [(&str, &str); 2] = [("threads", "threads-now"), ("duty", "duty-now")];
 const VALUE: &str = "value";
 const VALUE_AS_NUMBER: &str = "valueAsNumber";
 pub(super) const MINUTE_MS: f64 = 60_000.0;
@@ -31,22 +31,22 @@ pub(super) const MINUTE_MS: f64 = 60_000.0;
 /// Fills the form for a device that allows at most `slots`.
 pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
     let numbers = settings.numbers();
-    for (place, (id, number)) in FIELDS.into_iter().zip(numbers).enumerate() {
+    for (index, (id, number)) in FIELDS.into_iter().zip(numbers).enumerate() {
         let Some(field) = dom.element(id) else {
             continue;
         };
-        if place == THREADS {
+        if index == THREADS {
             put(&field, "max", slots);
         }
         match kind(&field) {
             Kind::Check => put(&field, "checked", number > 0),
             Kind::Time => put(&field, VALUE_AS_NUMBER, f64::from(number) * MINUTE_MS),
-            Kind::Number if place == DATA_CAP && number == 0 => put(&field, VALUE, ""),
-            Kind::Number if place == THREADS && number == 0 => put(&field, VALUE, slots),
+            Kind::Number if index == DATA_CAP && number == 0 => put(&field, VALUE, ""),
+            Kind::Number if index == THREADS && number == 0 => put(&field, VALUE, slots),
             Kind::Number => put(&field, VALUE, number),
         }
     }
-    tell(dom);
+    show_slider_values(dom);
 }
 
 /// Reads the form. `before` are the previous settings.
@@ -58,12 +58,12 @@ pub(super) fn read(dom: &Dom, before: &Settings, slots: u16) -> Settings {
 }
 
 /// Shows the sliders' current values as text.
-pub(super) fn tell(dom: &Dom) {
-    for (id, told) in TOLD {
+pub(super) fn show_slider_values(dom: &Dom) {
+    for (id, output_id) in SLIDER_OUTPUTS {
         let value = dom
             .element(id)
             .and_then(|it| property(&it, VALUE)?.as_string());
-        dom.set_text(told, &value.unwrap_or_default());
+        dom.set_text(output_id, &value.unwrap_or_default());
     }
 }
 

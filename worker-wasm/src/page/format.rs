@@ -16,8 +16,8 @@ pub(super) fn duration(seconds: u64) -> String {
 pub(super) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push('\u{202f}');
         }
         text.push(digit);
@@ -37,8 +37,8 @@ pub(super) fn bytes(bytes: u64) -> String {
 /// Hex in groups of four, so that people can compare it.
 pub(super) fn group_hex(hex: &str) -> String {
     let mut groups = String::new();
-    for (place, digit) in hex.chars().enumerate() {
-        if place > 0 && place.is_multiple_of(4) {
+    for (index, digit) in hex.chars().enumerate() {
+        if index > 0 && index.is_multiple_of(4) {
             groups.push(' ');
         }
         groups.push(digit);

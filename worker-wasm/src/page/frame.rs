@@ -61,7 +61,7 @@ impl SandboxFrame {
         let loaded = Closure::<dyn FnMut()>::new(move || {
             // A second load would mean that the frame has navigated elsewhere, so only the first gets a port.
             if !is_open.replace(true)
-                && let Some(port) = hand_over(&frame)
+                && let Some(port) = open_channel(&frame)
             {
                 opened(port);
             }
@@ -77,7 +77,7 @@ impl SandboxFrame {
 
 /// Posts one end of a new channel to the frame, and returns the other. The target is `*` because an opaque origin
 /// cannot be named. That is safe: the frame was loaded from this server, under a CSP that forbids navigating elsewhere.
-fn hand_over(frame: &HtmlIFrameElement) -> Option<MessagePort> {
+fn open_channel(frame: &HtmlIFrameElement) -> Option<MessagePort> {
     let channel = MessageChannel::new().ok()?;
     frame
         .content_window()?

@@ -106,8 +106,8 @@ struct Host {
     settings: Settings,
     /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,
-    awake: ScreenLock,
-    wakeful: WebLock,
+    screen_lock: ScreenLock,
+    web_lock: WebLock,
     is_working: bool,
     /// The last arguments of `set_gpu_state`.
     gpu_state: (bool, bool),
@@ -128,8 +128,8 @@ impl Host {
             persisted: PersistedState::new(tab, device),
             settings: Settings::default(),
             slots: 1,
-            awake: ScreenLock::default(),
-            wakeful: WebLock::default(),
+            screen_lock: ScreenLock::default(),
+            web_lock: WebLock::default(),
             is_working: false,
             gpu_state: (false, false),
             traffic_today: (0, 0),
@@ -180,7 +180,7 @@ impl Host {
             HostEvent::Frame(port) => self.post_with_ports(&ToRuntime::Frame, &[port]),
             HostEvent::Runtime(message) => self.on_runtime_message(message),
             HostEvent::RuntimeBroke => self.runtime_broke(),
-            HostEvent::Config(answer) => self.on_config_response(answer.as_deref()),
+            HostEvent::Config(body) => self.on_config_response(body.as_deref()),
             HostEvent::RetryConfig => self.fetch_config(),
             HostEvent::Battery(battery) => {
                 self.dom.set_hidden("battery", battery.is_none());
@@ -196,11 +196,11 @@ impl Host {
             HostEvent::PausePressed(minutes) => self.pause(minutes),
             HostEvent::ResumePressed => self.resume(),
             HostEvent::MoreDataPressed => self.allow_more_data(),
-            HostEvent::StopPressed => self.answer(&ToRuntime::StopRunning),
-            HostEvent::FinishPressed => self.answer(&ToRuntime::Finish),
+            HostEvent::StopPressed => self.send_from_button(&ToRuntime::StopRunning),
+            HostEvent::FinishPressed => self.send_from_button(&ToRuntime::Finish),
             HostEvent::JobPressed(name, job) if name == dom::REFUSE => {
                 self.state.apply(Event::SourceClosed);
-                self.answer(&ToRuntime::RefuseJob(job));
+                self.send_from_button(&ToRuntime::RefuseJob(job));
             }
             HostEvent::JobPressed(_, job) => self.notify(&ToRuntime::ShowJob(job)),
             HostEvent::SourceWanted => self.state.apply(Event::SourceWanted),
@@ -208,11 +208,11 @@ impl Host {
                 self.state.apply(Event::SourceClosed);
                 self.dom.focus("headline");
             }
-            HostEvent::SettingsMoved => form::tell(&self.dom),
+            HostEvent::SettingsMoved => form::show_slider_values(&self.dom),
             HostEvent::SettingsChanged => self.settings_changed(),
             HostEvent::GpuOffered(is_offered) => self.notify(&ToRuntime::Gpu(is_offered)),
             HostEvent::InviteTyped => self.follow_typed(),
-            HostEvent::Entry(answer) => self.on_entry_response(answer.as_deref()),
+            HostEvent::Entry(body) => self.on_entry_response(body.as_deref()),
             HostEvent::Closing => self.notify(&ToRuntime::Leave),
             HostEvent::Frozen(is_frozen) => {
                 self.notify(&ToRuntime::Frozen(is_frozen));

@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn trailing_punctuation_is_stripped_from_an_invite() {
-        for behind in [
+        for suffix in [
             "",
             ".",
             ")",
@@ -44,7 +44,7 @@ mod tests {
             ">, see you",
             "&amp;x=1",
         ] {
-            assert_eq!(tidy(&format!("v1.a-_b.c{behind}")), "v1.a-_b.c");
+            assert_eq!(tidy(&format!("v1.a-_b.c{suffix}")), "v1.a-_b.c");
         }
     }
 

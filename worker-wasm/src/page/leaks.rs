@@ -61,11 +61,11 @@ mod tests {
 
     #[test]
     fn leak_message_explains_and_lists_the_probes() {
-        let said = of(&["fetch: open", "frame storage", "WebSocket", "USB"]);
+        let message = of(&["fetch: open", "frame storage", "WebSocket", "USB"]);
         for words in ["reach ", "the network", "stored data", REST] {
-            assert!(said.contains(words), "{said}");
+            assert!(message.contains(words), "{message}");
         }
-        assert!(said.contains("fetch: open, frame storage, WebSocket, USB"));
+        assert!(message.contains("fetch: open, frame storage, WebSocket, USB"));
         assert!(!of(&["fetch: open"]).contains(REST));
     }
 
@@ -76,9 +76,9 @@ mod tests {
             "fetch: no answer",
             "the executor did not probe",
         ] {
-            let said = of(&[failure]);
-            assert!(said.contains("could not be tested"), "{said}");
-            assert!(said.contains(failure));
+            let message = of(&[failure]);
+            assert!(message.contains("could not be tested"), "{message}");
+            assert!(message.contains(failure));
         }
     }
 

@@ -16,7 +16,7 @@ use crate::page::blocked::BlockedReason;
 use mode::Mode;
 
 /// The number of distinct rejection reasons that are listed, latest first.
-const MAX_REFUSALS: usize = 8;
+const MAX_REJECTIONS: usize = 8;
 /// After this many successful admission checks in a row without a connection, a proxy is assumed to block it. The first
 /// check precedes any connection attempt.
 const FILTERED: u32 = 3;
@@ -44,8 +44,8 @@ pub(super) enum Event {
     /// The value of `navigator.onLine`.
     Online(bool),
     /// The result of an admission check.
-    Asked {
-        is_there: bool,
+    EntryChecked {
+        has_responded: bool,
         /// The server has reached its limit of workers.
         is_full: bool,
     },
@@ -57,7 +57,7 @@ pub(super) enum Event {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Refusal {
+struct Rejection {
     reason: RefusalReason,
     detail: String,
     times: u32,
@@ -80,13 +80,13 @@ pub(super) struct State {
     is_offline: bool,
     is_full: bool,
     /// Successful admission checks in a row while the worker was not connected.
-    unheard: u32,
+    checks_without_connection: u32,
     is_frozen: bool,
     was_asleep: bool,
     status: Option<RuntimeStatus>,
     chart: Chart,
     source: Option<Source>,
-    refusals: Vec<Refusal>,
+    rejections: Vec<Rejection>,
 }
 
 impl State {
@@ -118,9 +118,16 @@ impl State {
             Event::LeaveAsked => self.is_leaving = true,
             Event::Runtime(message) => self.on_runtime_message(message),
             Event::Online(is_online) => self.is_offline = !is_online,
-            Event::Asked { is_there, is_full } => {
+            Event::EntryChecked {
+                has_responded,
+                is_full,
+            } => {
                 self.is_full = is_full;
-                self.unheard = if is_there { self.unheard + 1 } else { 0 };
+                self.checks_without_connection = if has_responded {
+                    self.checks_without_connection + 1
+                } else {
+                    0
+                };
             }
             Event::Frozen(is_frozen) => {
                 self.was_asleep |= self.is_frozen;
@@ -163,13 +170,13 @@ impl State {
             }
             FromRuntime::Refused { reason, detail } => {
                 self.is_key_unknown |= reason == RefusalReason::UnknownKey;
-                self.note_refusal(reason, detail);
+                self.note_rejection(reason, detail);
             }
             FromRuntime::Status(status) => {
                 self.chart.observe(status.uptime_s, status.done);
-                self.judge_key(&status);
+                self.detect_key_change(&status);
                 if status.link == LinkView::Joined {
-                    (self.is_full, self.unheard) = (false, 0);
+                    (self.is_full, self.checks_without_connection) = (false, 0);
                 }
                 self.status = Some(status);
             }
@@ -179,7 +186,7 @@ impl State {
 
     /// Blocks the page if the server's signing key has changed. One message with an unknown key may come from an
     /// attacker, so that is concluded only if the server's signed time cannot be verified either.
-    fn judge_key(&mut self, status: &RuntimeStatus) {
+    fn detect_key_change(&mut self, status: &RuntimeStatus) {
         self.is_key_unknown &= !status.is_time_known;
         if self.is_key_unknown && status.link == LinkView::Joined {
             self.block(BlockedReason::KeyChanged);
@@ -190,14 +197,14 @@ impl State {
         self.blocked_reason.is_some()
     }
 
-    fn note_refusal(&mut self, reason: RefusalReason, detail: String) {
-        let known = self.refusals.iter().position(|it| it.reason == reason);
-        let times = known.map_or(0, |place| self.refusals.remove(place).times);
-        self.refusals.truncate(MAX_REFUSALS - 1);
+    fn note_rejection(&mut self, reason: RefusalReason, detail: String) {
+        let known = self.rejections.iter().position(|it| it.reason == reason);
+        let times = known.map_or(0, |index| self.rejections.remove(index).times);
+        self.rejections.truncate(MAX_REJECTIONS - 1);
         let times = times + 1;
-        self.refusals.insert(
+        self.rejections.insert(
             0,
-            Refusal {
+            Rejection {
                 reason,
                 detail,
                 times,
@@ -266,7 +273,7 @@ impl State {
 
     /// Whether HTTP requests succeed while the connection for work keeps failing, which points to a filtering proxy.
     const fn is_filtered(&self) -> bool {
-        self.unheard >= FILTERED
+        self.checks_without_connection >= FILTERED
     }
 
     /// Returns the reason if the server has dismissed this worker.

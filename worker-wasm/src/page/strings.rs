@@ -67,7 +67,7 @@ pub(super) const WAS_ASLEEP: &str =
     "The browser had put this page to sleep. In a window of its own it stays awake.";
 
 /// Explains why an assignment was rejected.
-pub(super) const fn refusal(reason: RefusalReason) -> &'static str {
+pub(super) const fn rejection(reason: RefusalReason) -> &'static str {
     match reason {
         RefusalReason::Malformed => "not a valid signed message",
         RefusalReason::WrongAlgorithm => "signed in a way that is not accepted",

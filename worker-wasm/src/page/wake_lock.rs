@@ -70,7 +70,7 @@ pub(super) struct WebLock {
 }
 
 impl WebLock {
-    pub(super) fn stay(&self, window: &Window, is_wanted: bool) {
+    pub(super) fn hold_while(&self, window: &Window, is_wanted: bool) {
         let release = self.release.take();
         match release {
             Some(release) if !is_wanted => {

@@ -53,9 +53,9 @@ impl Contention {
 mod tests {
     use super::*;
 
-    fn after(answers: &[u64]) -> Contention {
+    fn after(latencies: &[u64]) -> Contention {
         let mut contention = Contention::default();
-        for took_ms in answers {
+        for took_ms in latencies {
             contention.observe(*took_ms, 3);
         }
         contention
@@ -78,13 +78,13 @@ mod tests {
     #[test]
     fn timely_pings_restore_slots_one_by_one() {
         let mut contention = after(&[300; 60]);
-        for (left, felt) in [(2, true), (3, false), (3, false)] {
+        for (left, is_throttling) in [(2, true), (3, false), (3, false)] {
             for _ in 0..6 {
                 contention.observe(5, 3);
             }
             assert_eq!(
                 (contention.left_of(3), contention.is_throttling()),
-                (left, felt)
+                (left, is_throttling)
             );
         }
     }

@@ -17,7 +17,7 @@ use crate::bearer::request;
 
 /// Blobs are hashed in chunks of this size, so that the event loop stays responsive and WASM memory, which never
 /// shrinks, stays small.
-const PIECE_BYTES: f64 = 1_048_576.0;
+const CHUNK_BYTES: f64 = 1_048_576.0;
 
 /// An item's file up to this size is kept as a buffer. Each access to a blob is a round trip to another process.
 const MAX_BUFFERED_BYTES: u64 = 1 << 20;
@@ -260,10 +260,10 @@ async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
     let mut hasher = Sha256::new();
     let mut at = 0.0;
     while at < file.size() {
-        let piece = file.slice_with_f64_and_f64(at, at + PIECE_BYTES)?;
-        let buffer: ArrayBuffer = JsFuture::from(piece.array_buffer()).await?.unchecked_into();
+        let chunk = file.slice_with_f64_and_f64(at, at + CHUNK_BYTES)?;
+        let buffer: ArrayBuffer = JsFuture::from(chunk.array_buffer()).await?.unchecked_into();
         hasher.update(Uint8Array::new(&buffer).to_vec());
-        at += PIECE_BYTES;
+        at += CHUNK_BYTES;
     }
     Ok(Digest32::from_bytes(hasher.finalize().into()))
 }

@@ -108,14 +108,14 @@ struct Runtime {
     /// Minute of the day, local time.
     minute: u16,
     next_second: Option<Millis>,
-    order: Option<Box<JoinRequest>>,
+    join_request: Option<Box<JoinRequest>>,
     joined_at: Millis,
     /// Why the server closed the last connection.
     bye: Option<ByeReason>,
     session: Option<Session>,
     socket: Option<Socket>,
     /// The last connection attempt used a WebSocket that never opened, so the next one uses the HTTP fallback.
-    is_shut_out: bool,
+    uses_fallback: bool,
     run_us: u64,
     /// Units of shards that needed no executor.
     added: u64,
@@ -153,12 +153,12 @@ impl Runtime {
             worker_status: None,
             minute: 0,
             next_second: None,
-            order: None,
+            join_request: None,
             joined_at: now,
             bye: None,
             session: None,
             socket: None,
-            is_shut_out: false,
+            uses_fallback: false,
             run_us: 0,
             added: 0,
             shown: None,
@@ -220,7 +220,7 @@ impl Runtime {
     fn tick(&mut self, now: Reading) {
         self.timer.fired();
         let step = self.self_test.tick(now.mono);
-        self.follow(now, step);
+        self.run_self_test_step(now, step);
         match self.heartbeat.as_mut().map(|it| it.tick(now.mono)) {
             Some(Beat::Ping) => self.sandbox.ping(),
             Some(Beat::Dead) => {

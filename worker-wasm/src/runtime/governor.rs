@@ -46,7 +46,7 @@ pub(super) struct Governor {
     pub(super) settings: Settings,
     rules: Rules,
     /// The manual pause and its end time; `Some(None)` if it is indefinite.
-    by_hand: Option<Option<UnixMillis>>,
+    manual_pause: Option<Option<UnixMillis>>,
     cause: Option<PauseCause>,
     /// When the current pause ends by itself, if known.
     ends_at: Option<UnixMillis>,
@@ -55,7 +55,7 @@ pub(super) struct Governor {
     is_stop_asked: bool,
     /// The browser is freezing the page, for an unknown time.
     pub(super) is_frozen: bool,
-    stay: Lifecycle,
+    lifecycle: Lifecycle,
 }
 
 impl Governor {
@@ -63,24 +63,24 @@ impl Governor {
         Self {
             settings: Settings::default(),
             rules: Rules::default(),
-            by_hand: None,
+            manual_pause: None,
             cause: None,
             ends_at: None,
             paused: None,
             is_stop_asked: false,
             is_frozen: false,
-            stay: Lifecycle::Open,
+            lifecycle: Lifecycle::Open,
         }
     }
 
     /// Pauses manually, until `until` or indefinitely.
     pub(super) const fn pause(&mut self, until: Option<UnixMillis>) {
-        self.by_hand = Some(until);
+        self.manual_pause = Some(until);
     }
 
     /// Ends a manual pause, or overrides the rule that causes the current one.
     pub(super) fn resume(&mut self) {
-        self.by_hand = None;
+        self.manual_pause = None;
         if let Some(cause) = self.cause {
             self.rules.override_once(cause);
         }
@@ -93,7 +93,7 @@ impl Governor {
 
     /// Starts no new shards, and leaves once all results are confirmed.
     pub(super) const fn finish(&mut self) {
-        self.stay = Lifecycle::Finishing;
+        self.lifecycle = Lifecycle::Finishing;
     }
 
     /// Returns the next command. Call it until it returns `None`, with up-to-date `held` counts each time.
@@ -106,9 +106,10 @@ impl Governor {
         self.cause = self.cause_at(now, conditions);
         self.ends_at = match self.cause {
             Some(PauseCause::Hours) => Some(self.hours_begin(now, conditions)),
-            Some(_) | None => self.by_hand.flatten(),
+            Some(_) | None => self.manual_pause.flatten(),
         };
-        let is_to_pause = self.is_frozen || self.cause.is_some() || self.stay != Lifecycle::Open;
+        let is_to_pause =
+            self.is_frozen || self.cause.is_some() || self.lifecycle != Lifecycle::Open;
         match self.paused {
             None if is_to_pause => {
                 self.paused = Some(now.mono);
@@ -124,8 +125,8 @@ impl Governor {
         if held.running > 0 && self.paused.is_some() {
             return (is_stop_asked || self.is_overdue(now)).then_some(GovernorAction::StopRunning);
         }
-        if self.stay == Lifecycle::Finishing && held.undisposed == 0 {
-            self.stay = Lifecycle::Over;
+        if self.lifecycle == Lifecycle::Finishing && held.undisposed == 0 {
+            self.lifecycle = Lifecycle::Over;
             return Some(GovernorAction::Leave);
         }
         None
@@ -143,19 +144,19 @@ impl Governor {
     }
 
     pub(super) fn is_finishing(&self) -> bool {
-        self.stay != Lifecycle::Open
+        self.lifecycle != Lifecycle::Open
     }
 
     fn cause_at(&mut self, now: Reading, conditions: &Conditions) -> Option<PauseCause> {
         if self
-            .by_hand
+            .manual_pause
             .flatten()
             .is_some_and(|until| until <= now.wall)
         {
-            self.by_hand = None;
+            self.manual_pause = None;
         }
         let by_rule = self.rules.check(&self.settings, conditions);
-        self.by_hand.map(|_| PauseCause::Hand).or(by_rule)
+        self.manual_pause.map(|_| PauseCause::Hand).or(by_rule)
     }
 
     /// Returns when the allowed hours next begin.
@@ -193,18 +194,18 @@ mod tests {
     }
 
     /// Returns the action at time `ms`, and asserts that no second one follows.
-    fn orders(
+    fn action_at(
         governor: &mut Governor,
         ms: u64,
         conditions: &Conditions,
         held: InFlight,
     ) -> Option<GovernorAction> {
-        let order = governor.next_action(at(ms), conditions, held);
-        if order != Some(GovernorAction::StopRunning) {
+        let action = governor.next_action(at(ms), conditions, held);
+        if action != Some(GovernorAction::StopRunning) {
             let next = governor.next_action(at(ms), conditions, held);
-            assert!(order.is_none() || next.is_none(), "{order:?}, {next:?}");
+            assert!(action.is_none() || next.is_none(), "{action:?}, {next:?}");
         }
-        order
+        action
     }
 
     fn hidden() -> Conditions {
@@ -224,23 +225,23 @@ mod tests {
     fn manual_pause_ends_at_its_deadline_or_on_resume() {
         let here = Conditions::default();
         let mut governor = Governor::new();
-        assert_eq!(orders(&mut governor, 0, &here, IDLE), None);
+        assert_eq!(action_at(&mut governor, 0, &here, IDLE), None);
         governor.pause(Some(at(600_000).wall));
         assert_eq!(
-            orders(&mut governor, 0, &here, IDLE),
+            action_at(&mut governor, 0, &here, IDLE),
             Some(GovernorAction::Pause)
         );
         let view = governor.pause_view(at(1)).unwrap();
         assert_eq!((view.cause, view.ends_in_s), (PauseCause::Hand, Some(600)));
-        assert_eq!(orders(&mut governor, 599_999, &here, IDLE), None);
-        let ended = orders(&mut governor, 600_000, &here, IDLE);
+        assert_eq!(action_at(&mut governor, 599_999, &here, IDLE), None);
+        let ended = action_at(&mut governor, 600_000, &here, IDLE);
         assert_eq!(ended, Some(GovernorAction::Resume));
         governor.pause(None);
-        let paused = orders(&mut governor, 700_000, &here, IDLE);
+        let paused = action_at(&mut governor, 700_000, &here, IDLE);
         assert_eq!(paused, Some(GovernorAction::Pause));
         assert_eq!(governor.pause_view(at(0)).unwrap().ends_in_s, None);
         governor.resume();
-        let resumed = orders(&mut governor, 700_000, &here, IDLE);
+        let resumed = action_at(&mut governor, 700_000, &here, IDLE);
         assert_eq!(resumed, Some(GovernorAction::Resume));
     }
 
@@ -249,21 +250,24 @@ mod tests {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.pause(None);
-        orders(&mut governor, 0, &here, held(1, 0));
-        let later = orders(&mut governor, 3_600_000, &here, held(1, 0));
+        action_at(&mut governor, 0, &here, held(1, 0));
+        let later = action_at(&mut governor, 3_600_000, &here, held(1, 0));
         assert_eq!(later, None);
         governor.stop();
-        let stopped = orders(&mut governor, 3_600_000, &here, held(1, 0));
+        let stopped = action_at(&mut governor, 3_600_000, &here, held(1, 0));
         assert_eq!(stopped, Some(GovernorAction::StopRunning));
     }
 
     #[test]
     fn rule_pause_stops_running_shards_after_a_minute() {
         let mut governor = hiding();
-        let paused = orders(&mut governor, 0, &hidden(), held(1, 0));
+        let paused = action_at(&mut governor, 0, &hidden(), held(1, 0));
         assert_eq!(paused, Some(GovernorAction::Pause));
-        assert_eq!(orders(&mut governor, 59_999, &hidden(), held(1, 0)), None);
-        let stopped = orders(&mut governor, 60_000, &hidden(), held(1, 0));
+        assert_eq!(
+            action_at(&mut governor, 59_999, &hidden(), held(1, 0)),
+            None
+        );
+        let stopped = action_at(&mut governor, 60_000, &hidden(), held(1, 0));
         assert_eq!(stopped, Some(GovernorAction::StopRunning));
     }
 
@@ -281,19 +285,22 @@ mod tests {
             ]
         );
         governor.is_frozen = false;
-        let resumed = orders(&mut governor, 9_000_000, &here, IDLE);
+        let resumed = action_at(&mut governor, 9_000_000, &here, IDLE);
         assert_eq!(resumed, Some(GovernorAction::Resume));
     }
 
     #[test]
     fn resume_overrides_a_rule_until_its_condition_ends() {
         let mut governor = hiding();
-        orders(&mut governor, 0, &hidden(), IDLE);
+        action_at(&mut governor, 0, &hidden(), IDLE);
         governor.resume();
-        let resumed = orders(&mut governor, 1, &hidden(), IDLE);
+        let resumed = action_at(&mut governor, 1, &hidden(), IDLE);
         assert_eq!(resumed, Some(GovernorAction::Resume));
-        assert_eq!(orders(&mut governor, 2, &Conditions::default(), IDLE), None);
-        let again = orders(&mut governor, 3, &hidden(), IDLE);
+        assert_eq!(
+            action_at(&mut governor, 2, &Conditions::default(), IDLE),
+            None
+        );
+        let again = action_at(&mut governor, 3, &hidden(), IDLE);
         assert_eq!(again, Some(GovernorAction::Pause));
     }
 
@@ -318,9 +325,9 @@ mod tests {
     fn ending_a_manual_pause_does_not_override_rules() {
         let mut governor = hiding();
         governor.pause(None);
-        orders(&mut governor, 0, &hidden(), IDLE);
+        action_at(&mut governor, 0, &hidden(), IDLE);
         governor.resume();
-        assert_eq!(orders(&mut governor, 1, &hidden(), IDLE), None);
+        assert_eq!(action_at(&mut governor, 1, &hidden(), IDLE), None);
         let view = governor.pause_view(at(1)).unwrap();
         assert_eq!(view.cause, PauseCause::Hidden);
     }
@@ -330,16 +337,16 @@ mod tests {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.finish();
-        let paused = orders(&mut governor, 0, &here, held(1, 0));
+        let paused = action_at(&mut governor, 0, &here, held(1, 0));
         assert_eq!(paused, Some(GovernorAction::Pause));
-        assert_eq!(orders(&mut governor, 1, &here, held(1, 0)), None);
-        assert_eq!(orders(&mut governor, 2, &here, held(0, 1)), None);
+        assert_eq!(action_at(&mut governor, 1, &here, held(1, 0)), None);
+        assert_eq!(action_at(&mut governor, 2, &here, held(0, 1)), None);
         assert!(governor.is_finishing());
         assert_eq!(
-            orders(&mut governor, 3, &here, IDLE),
+            action_at(&mut governor, 3, &here, IDLE),
             Some(GovernorAction::Leave)
         );
-        assert_eq!(orders(&mut governor, 4, &here, IDLE), None);
+        assert_eq!(action_at(&mut governor, 4, &here, IDLE), None);
     }
 
     #[test]
@@ -347,12 +354,12 @@ mod tests {
         let here = Conditions::default();
         let mut governor = Governor::new();
         governor.stop();
-        orders(&mut governor, 0, &here, held(1, 0));
+        action_at(&mut governor, 0, &here, held(1, 0));
         governor.pause(None);
         assert_eq!(
-            orders(&mut governor, 1, &here, IDLE),
+            action_at(&mut governor, 1, &here, IDLE),
             Some(GovernorAction::Pause)
         );
-        assert_eq!(orders(&mut governor, 2, &here, held(1, 0)), None);
+        assert_eq!(action_at(&mut governor, 2, &here, held(1, 0)), None);
     }
 }

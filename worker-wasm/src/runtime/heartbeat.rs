@@ -10,8 +10,8 @@ const CLOSED_MS: u64 = 500;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Heartbeat {
-    asked: Millis,
-    answered: Millis,
+    last_ping: Millis,
+    last_pong: Millis,
     next: Millis,
     is_closed: bool,
 }
@@ -30,8 +30,8 @@ impl Heartbeat {
     /// Starts monitoring a frame that was alive at `now`.
     pub(crate) const fn new(now: Millis) -> Self {
         Self {
-            asked: now,
-            answered: now,
+            last_ping: now,
+            last_pong: now,
             next: now.plus(INTERVAL_MS),
             is_closed: false,
         }
@@ -44,9 +44,9 @@ impl Heartbeat {
     }
 
     /// Records a pong, and returns the ping's latency in milliseconds.
-    pub(crate) const fn answered(&mut self, now: Millis) -> u64 {
-        self.answered = now;
-        now.since(self.asked)
+    pub(crate) const fn record_pong(&mut self, now: Millis) -> u64 {
+        self.last_pong = now;
+        now.since(self.last_ping)
     }
 
     /// Returns the action due at `now`. A very late tick means that the whole tab slept, so the frame's timeout
@@ -61,12 +61,12 @@ impl Heartbeat {
         let has_slept = now.since(self.next) > INTERVAL_MS;
         self.next = now.plus(INTERVAL_MS);
         if has_slept {
-            self.answered = now;
+            self.last_pong = now;
         }
-        if now.since(self.answered) >= DEAD_MS {
+        if now.since(self.last_pong) >= DEAD_MS {
             Beat::Dead
         } else {
-            self.asked = now;
+            self.last_ping = now;
             Beat::Ping
         }
     }
@@ -88,7 +88,7 @@ mod tests {
         for at in [5_000, 10_000, 15_000, 20_000, 25_000] {
             assert_eq!(beat.next_deadline(), Millis(at));
             assert_eq!(beat.tick(Millis(at)), Beat::Ping);
-            assert_eq!(beat.answered(Millis(at + 10)), 10);
+            assert_eq!(beat.record_pong(Millis(at + 10)), 10);
         }
     }
 

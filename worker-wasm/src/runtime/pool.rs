@@ -52,7 +52,7 @@ pub(crate) enum Command {
     /// Send rows to an executor, with the job's payload if the executor does not have it yet.
     Post {
         executor: ExecutorId,
-        load: Option<Rc<JobPayload>>,
+        payload: Option<Rc<JobPayload>>,
         rows: Vec<f64>,
         items: Option<Arc<str>>,
     },
@@ -239,7 +239,7 @@ impl Pool {
             .filter(|it| it.is_busy())
             .map(|it| u64::from(it.memory_mb()));
         let is_memory_full =
-            used_mb.sum::<u64>() + u64::from(work.load.memory_mb) > self.memory_mb.into();
+            used_mb.sum::<u64>() + u64::from(work.payload.memory_mb) > self.memory_mb.into();
         let top_up = self.top_up_for(purpose).filter(|_| is_memory_full);
         let id = match top_up
             .map(Placement::Existing)
@@ -251,7 +251,7 @@ impl Pool {
                         .executors
                         .get(&id)
                         .is_some_and(Executor::may_be_spoiled)
-                    && self.may_renew(now, work.load.language) =>
+                    && self.may_renew(now, work.payload.language) =>
             {
                 self.remove(id);
                 self.spawn(now)
@@ -274,9 +274,9 @@ impl Pool {
     fn post(&mut self, executor: ExecutorId, messages: Vec<Message>) {
         let posts = messages
             .into_iter()
-            .map(|(load, rows, items)| Command::Post {
+            .map(|(payload, rows, items)| Command::Post {
                 executor,
-                load,
+                payload,
                 rows,
                 items,
             });
@@ -330,7 +330,7 @@ impl Pool {
             Report::Outcomes(outcomes) => {
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let reported = executor.take_outcomes(now, outcomes);
-                if let Some((job, per_shard_us)) = reported.batch_sizer {
+                if let Some((job, per_shard_us)) = reported.shard_time {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
                 self.units = self.units.saturating_add(reported.units);
@@ -343,7 +343,7 @@ impl Pool {
                     }
                     self.commands.push_back(Command::Finished(reported.results));
                 }
-                if !reported.is_honest {
+                if !reported.is_valid {
                     self.died(now, id, "it answered what it was not asked");
                 } else if was_busy {
                     self.note_if_idle(now, id);

@@ -134,8 +134,8 @@ fn parse_ready(fields: &str) -> Option<ReadyReport> {
         if let Some(name) = field.strip_prefix('-') {
             report.left.push(name.into());
         } else {
-            let (name, answer) = field.strip_prefix('+')?.split_once(' ')?;
-            report.probes.push((name.into(), answer.into()));
+            let (name, result) = field.strip_prefix('+')?.split_once(' ')?;
+            report.probes.push((name.into(), result.into()));
         }
     }
     Some(report)

@@ -237,7 +237,7 @@ impl Sandbox {
     pub(super) fn post(
         &self,
         id: ExecutorId,
-        load: Option<&JobPayload>,
+        payload: Option<&JobPayload>,
         rows: &[f64],
         items: Option<&str>,
         checkpoint: Option<ArrayBuffer>,
@@ -248,7 +248,7 @@ impl Sandbox {
         let message = record([
             (
                 "load",
-                load.map_or(JsValue::NULL, |load| self.load_record(load)),
+                payload.map_or(JsValue::NULL, |payload| self.load_record(payload)),
             ),
             ("count", ((rows.len() / COLUMNS) as u32).into()),
             ("table", Float64Array::from(rows).into()),
@@ -288,9 +288,9 @@ impl Sandbox {
         list.into()
     }
 
-    fn load_record(&self, load: &JobPayload) -> JsValue {
-        let parent_job_id = load.parent_job_id.as_deref();
-        let list = load.files.as_deref().unwrap_or_default();
+    fn load_record(&self, payload: &JobPayload) -> JsValue {
+        let parent_job_id = payload.parent_job_id.as_deref();
+        let list = payload.files.as_deref().unwrap_or_default();
         let files = read_file_list(list);
         let (hashes, caches) = (Array::new(), Array::new());
         for (name, JobFile { hash, .. }) in read_file_list(list) {
@@ -304,24 +304,24 @@ impl Sandbox {
             }
         }
         record([
-            ("code", (*load.code).into()),
-            ("args", (*load.args).into()),
+            ("code", (*payload.code).into()),
+            ("args", (*payload.args).into()),
             (
                 "parentJobId",
                 parent_job_id.map_or(JsValue::NULL, Into::into),
             ),
-            ("totalShards", (load.total_shards as f64).into()),
-            ("totalUnits", (load.total_units as f64).into()),
-            ("seed", (load.seed as f64).into()),
-            ("isSeeded", load.is_seeded.into()),
-            ("hidesTime", load.hides_time.into()),
-            ("budget", load.budget.into()),
-            ("isProgram", load.is_program.into()),
-            ("reportsReady", load.is_program.into()),
+            ("totalShards", (payload.total_shards as f64).into()),
+            ("totalUnits", (payload.total_units as f64).into()),
+            ("seed", (payload.seed as f64).into()),
+            ("isSeeded", payload.is_seeded.into()),
+            ("hidesTime", payload.hides_time.into()),
+            ("budget", payload.budget.into()),
+            ("isProgram", payload.is_program.into()),
+            ("reportsReady", payload.is_program.into()),
             ("isLive", true.into()),
-            ("needsGpu", load.needs_gpu.into()),
-            ("hasItems", load.has_items.into()),
-            ("maxOutput", (load.max_output_bytes as f64).into()),
+            ("needsGpu", payload.needs_gpu.into()),
+            ("hasItems", payload.has_items.into()),
+            ("maxOutput", (payload.max_output_bytes as f64).into()),
             ("fileList", list.into()),
             ("hashes", hashes.into()),
             ("caches", caches.into()),
@@ -345,9 +345,9 @@ impl Sandbox {
 }
 
 /// Builds an object directly: messages to executors are on the per-shard path.
-pub(super) fn record<const N: usize>(members: [(&str, JsValue); N]) -> JsValue {
+pub(super) fn record<const N: usize>(fields: [(&str, JsValue); N]) -> JsValue {
     let record = Object::new();
-    for (name, value) in members {
+    for (name, value) in fields {
         Reflect::set(&record, &name.into(), &value)
             .expect_throw("a new object accepts any property");
     }

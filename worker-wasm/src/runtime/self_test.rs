@@ -36,7 +36,7 @@ pub(crate) enum Step {
     Spawn,
     /// Send this work to the probing executor.
     Post {
-        load: Rc<JobPayload>,
+        payload: Rc<JobPayload>,
         rows: Vec<f64>,
     },
     /// Terminate the probing executor, and report this outcome.
@@ -86,7 +86,7 @@ impl SelfTest {
         }
         self.note(
             FRAME_PROBES,
-            leaks.iter().map(|door| format!("frame {door}")),
+            leaks.iter().map(|leak| format!("frame {leak}")),
         );
         self.stage = Stage::Probing;
         self.due = now.plus(if self.is_second_run {
@@ -150,15 +150,15 @@ impl SelfTest {
         let unblocked = ready
             .probes
             .iter()
-            .filter(|(_, answer)| *answer != "blocked");
+            .filter(|(_, result)| *result != "blocked");
         self.note(
             ready.probes.len(),
-            unblocked.map(|(name, answer)| format!("{name}: {answer}")),
+            unblocked.map(|(name, result)| format!("{name}: {result}")),
         );
         self.note(1, ready.left);
         self.stage = Stage::Checking;
-        let (load, rows) = check_work();
-        Step::Post { load, rows }
+        let (payload, rows) = check_work();
+        Step::Post { payload, rows }
     }
 
     fn checked(&mut self, result: Option<&ShardResult>) -> Step {
@@ -196,7 +196,7 @@ impl SelfTest {
 }
 
 fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
-    let load = JobPayload {
+    let payload = JobPayload {
         code: include_str!("../../sandbox/self-check.js").into(),
         args: "{}".into(),
         parent_job_id: None,
@@ -226,7 +226,7 @@ fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
         number: 1,
         random: [1, 2, 3, 4],
     };
-    (Rc::new(load), shard.row(0).to_vec())
+    (Rc::new(payload), shard.row(0).to_vec())
 }
 
 #[cfg(test)]
@@ -259,7 +259,7 @@ mod tests {
 
     fn run(leaks: &[&str], probed: Option<Report>, checked: Option<Report>) -> Step {
         let mut test = SelfTest::new(Millis(0));
-        let leaks: Vec<String> = leaks.iter().map(|door| (*door).into()).collect();
+        let leaks: Vec<String> = leaks.iter().map(|leak| (*leak).into()).collect();
         assert_eq!(test.frame_opened(Millis(0), &leaks), Step::Spawn);
         match test.reported(probed) {
             Step::Post { .. } => test.reported(checked),

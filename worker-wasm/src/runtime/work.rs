@@ -65,7 +65,7 @@ pub(crate) struct Shard {
 #[derive(Debug, Clone)]
 pub(crate) struct Work {
     pub(crate) job: JobId,
-    pub(crate) load: Rc<JobPayload>,
+    pub(crate) payload: Rc<JobPayload>,
     /// The time limit per shard; 0 for none.
     pub(crate) timeout_ms: u64,
     pub(crate) shards: Vec<Shard>,
@@ -145,14 +145,19 @@ impl Work {
     }
 
     pub(crate) fn purpose(&self) -> Purpose {
-        Purpose::new(self.job, self.load.session, self.load.language, self.tries)
+        Purpose::new(
+            self.job,
+            self.payload.session,
+            self.payload.language,
+            self.tries,
+        )
     }
 
     /// Whether the work should run in a fresh executor. A retried shard that comes alone may have crashed its last
     /// worker, or leftover state may have. Interpreters and sessions have no separate executor for checks, so they need
     /// a fresh one too.
     pub(crate) fn wants_fresh(&self) -> bool {
-        let is_shared = self.load.language.needs_interpreter() || self.load.session.is_some();
+        let is_shared = self.payload.language.needs_interpreter() || self.payload.session.is_some();
         self.tries == Tries::Later && (self.is_alone || is_shared)
     }
 
@@ -182,7 +187,7 @@ impl Work {
             items: run.items().cloned(),
             tries: run.tries(),
             is_alone: run.is_alone(),
-            load: Rc::new(JobPayload {
+            payload: Rc::new(JobPayload {
                 code: Arc::clone(code),
                 args: Arc::clone(args),
                 total_shards: first.as_ref().map_or(1, |brain| brain.total_shards),

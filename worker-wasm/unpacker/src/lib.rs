@@ -35,9 +35,9 @@ impl Default for Unpacker {
 
 impl Unpacker {
     /// Decompresses the next chunk, and returns the output so far that no earlier call has returned.
-    pub fn feed(&mut self, piece: &[u8]) -> io::Result<Vec<u8>> {
-        self.hash.update(piece);
-        self.writer.write_all(piece)?;
+    pub fn feed(&mut self, chunk: &[u8]) -> io::Result<Vec<u8>> {
+        self.hash.update(chunk);
+        self.writer.write_all(chunk)?;
         self.writer.flush()?;
         Ok(std::mem::take(self.writer.get_mut()))
     }
@@ -60,8 +60,8 @@ impl Unpacker {
     }
 
     /// As [`Unpacker::feed`]; throws where that fails.
-    pub fn unpack(&mut self, piece: &[u8]) -> Result<Vec<u8>, JsError> {
-        Ok(self.feed(piece)?)
+    pub fn unpack(&mut self, chunk: &[u8]) -> Result<Vec<u8>, JsError> {
+        Ok(self.feed(chunk)?)
     }
 
     /// As [`Unpacker::digest`].
@@ -82,8 +82,8 @@ mod tests {
     #[test]
     fn chunked_input_is_decompressed_and_hashed() {
         let mut unpacker = Unpacker::default();
-        let pieces = PACKED.chunks(3);
-        let parts = pieces.map(|piece| unpacker.feed(piece).unwrap());
+        let chunks = PACKED.chunks(3);
+        let parts = chunks.map(|chunk| unpacker.feed(chunk).unwrap());
         let text = parts.collect::<Vec<_>>().concat();
         assert_eq!(text, "abc".repeat(40).into_bytes());
         // Computed with `sha256sum`.

@@ -45,9 +45,9 @@ impl Host {
             // The target may be inside the button, because browser translation wraps text in elements.
             let pressed: Element = event.target()?.dyn_into().ok()?;
             let button = pressed.closest("button").ok()??;
-            let said = |name: &str| Reflect::get(&button, &name.into()).ok()?.as_string();
-            let job = said("value")?.parse().ok()?;
-            Some(HostEvent::JobPressed(said("name")?, job))
+            let property = |name: &str| Reflect::get(&button, &name.into()).ok()?.as_string();
+            let job = property("value")?.parse().ok()?;
+            Some(HostEvent::JobPressed(property("name")?, job))
         });
     }
 
@@ -101,29 +101,29 @@ impl Host {
             .saturating_add(MORE_DATA_MB);
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
-        self.answer(&ToRuntime::Settings(self.settings));
+        self.send_from_button(&ToRuntime::Settings(self.settings));
     }
 
     pub(super) fn keep_awake(&self) {
         let is_wanted = self.settings.is_kept_awake && self.is_working && !self.state.is_paused();
-        self.awake.keep(&self.window, is_wanted);
-        self.wakeful.stay(&self.window, self.is_working);
+        self.screen_lock.keep(&self.window, is_wanted);
+        self.web_lock.hold_while(&self.window, self.is_working);
     }
 
     pub(super) fn pause(&self, minutes: u8) {
         let until = Date::now() + f64::from(minutes) * form::MINUTE_MS;
         let until = (minutes > 0).then_some(until as u64);
         self.persisted.save_pause(Some(until));
-        self.answer(&ToRuntime::Pause { until });
+        self.send_from_button(&ToRuntime::Pause { until });
     }
 
     pub(super) fn resume(&self) {
         self.persisted.save_pause(None);
-        self.answer(&ToRuntime::Resume);
+        self.send_from_button(&ToRuntime::Resume);
     }
 
     /// Sends a button's message to the runtime. Moves the focus to the headline, because the button may disappear.
-    pub(super) fn answer(&self, message: &ToRuntime) {
+    pub(super) fn send_from_button(&self, message: &ToRuntime) {
         self.notify(message);
         self.dom.focus("headline");
     }

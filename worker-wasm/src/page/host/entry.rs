@@ -62,11 +62,14 @@ impl Host {
 
     /// Blocks the page if the server rejects the credential, unless the worker is already working. If only the session
     /// has ended, checks the stored invite instead.
-    pub(super) fn on_entry_response(&mut self, answer: Option<&str>) {
-        let entry: Option<WorkerEntry> = answer.and_then(|json| serde_json::from_str(json).ok());
+    pub(super) fn on_entry_response(&mut self, body: Option<&str>) {
+        let entry: Option<WorkerEntry> = body.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);
-        let is_there = answer.is_some();
-        self.state.apply(Event::Asked { is_there, is_full });
+        let has_responded = body.is_some();
+        self.state.apply(Event::EntryChecked {
+            has_responded,
+            is_full,
+        });
         let refusal = entry.and_then(|entry| entry.refusal);
         let Some(reason) = refusal.filter(|_| !self.is_working) else {
             return;
@@ -117,7 +120,7 @@ impl Host {
     ) {
         let emit = Rc::clone(&self.emit);
         spawn_local(async move {
-            let answer = async {
+            let fetch_body = async {
                 let response: Response = JsFuture::from(promise).await?.unchecked_into();
                 if response.ok() {
                     JsFuture::from(response.text()?).await
@@ -125,13 +128,13 @@ impl Host {
                     Err(JsValue::NULL)
                 }
             };
-            let text = answer.await.ok().and_then(|it| it.as_string());
+            let text = fetch_body.await.ok().and_then(|it| it.as_string());
             emit(host_event(text));
         });
     }
 
-    pub(super) fn on_config_response(&mut self, answer: Option<&str>) {
-        let Some(json) = answer else {
+    pub(super) fn on_config_response(&mut self, body: Option<&str>) {
+        let Some(json) = body else {
             self.state.apply(Event::ServerUnreachable);
             return self.retry_config_later();
         };

@@ -28,18 +28,18 @@ impl Host {
     pub(super) fn start_runtime(&mut self) -> Result<(), JsValue> {
         let worker = start_worker()?;
         let emit = Rc::clone(&self.emit);
-        let said = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
+        let on_message = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
             if let Ok(message) = serde_wasm_bindgen::from_value(event.data()) {
                 emit(HostEvent::Runtime(message));
             }
         });
         let emit = Rc::clone(&self.emit);
-        let broke = Closure::<dyn FnMut()>::new(move || emit(HostEvent::RuntimeBroke));
-        worker.set_onmessage(Some(said.as_ref().unchecked_ref()));
-        worker.set_onerror(Some(broke.as_ref().unchecked_ref()));
+        let on_error = Closure::<dyn FnMut()>::new(move || emit(HostEvent::RuntimeBroke));
+        worker.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
+        worker.set_onerror(Some(on_error.as_ref().unchecked_ref()));
         // The listeners live as long as the page.
-        said.forget();
-        broke.forget();
+        on_message.forget();
+        on_error.forget();
         self.runtime = Some(worker);
         Ok(())
     }
@@ -147,18 +147,18 @@ impl Host {
     }
 
     pub(super) fn join(&mut self) {
-        let Some(order) = self.order().filter(|_| self.state.can_start()) else {
+        let Some(join_request) = self.join_request().filter(|_| self.state.can_start()) else {
             return;
         };
         self.state.apply(Event::Started);
         self.is_working = true;
         self.keep_awake();
-        self.notify(&ToRuntime::Join(Box::new(order)));
+        self.notify(&ToRuntime::Join(Box::new(join_request)));
         self.show();
         self.dom.focus("headline");
     }
 
-    pub(super) fn order(&self) -> Option<JoinRequest> {
+    pub(super) fn join_request(&self) -> Option<JoinRequest> {
         let worker = self.persisted.worker(&self.random16());
         Some(JoinRequest {
             secret: self.persisted.secret(self.random16()),

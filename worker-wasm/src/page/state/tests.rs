@@ -54,9 +54,9 @@ fn status(link: LinkView) -> RuntimeStatus {
 }
 
 /// A successful admission check.
-const fn asked(is_full: bool) -> Event {
-    Event::Asked {
-        is_there: true,
+const fn entry_checked(is_full: bool) -> Event {
+    Event::EntryChecked {
+        has_responded: true,
         is_full,
     }
 }
@@ -102,24 +102,24 @@ fn unknown_key_with_unverified_time_blocks_the_page() {
             detail: String::new(),
         })
     };
-    let told = |is_time_known| {
+    let status_event = |is_time_known| {
         Event::Runtime(FromRuntime::Status(RuntimeStatus {
             is_time_known,
             ..status(LinkView::Joined)
         }))
     };
     let mut state = working(status(LinkView::Joined));
-    for event in [refused(), told(true), told(false)] {
+    for event in [refused(), status_event(true), status_event(false)] {
         state.apply(event);
         assert!(!state.is_blocked(), "an unknown key alone proves nothing");
     }
     state.apply(refused());
-    state.apply(told(false));
+    state.apply(status_event(false));
     let view = state.view();
     let again = "Check the key again";
     assert_eq!((view.state, view.again_label), ("blocked", again));
     assert!(!view.can_leave && !view.is_consent_shown);
-    assert!(view.refusals.is_empty(), "the headline says it");
+    assert!(view.rejections.is_empty(), "the headline says it");
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn pause_and_finish_are_hidden_before_joining() {
 
 #[test]
 fn full_server_is_distinguished_from_unreachable_server() {
-    let told = |state: &State| {
+    let view_of = |state: &State| {
         let view = state.view();
         (view.state, view.headline, view.countdown)
     };
@@ -268,19 +268,23 @@ fn full_server_is_distinguished_from_unreachable_server() {
     state.apply(Event::Started);
     let refused = || Event::Runtime(FromRuntime::Status(status(waiting(4_000))));
     state.apply(refused());
-    assert_ne!(told(&state).1, strings::FULL);
-    state.apply(asked(true));
-    assert_eq!(told(&state), full("connecting"));
+    assert_ne!(view_of(&state).1, strings::FULL);
+    state.apply(entry_checked(true));
+    assert_eq!(view_of(&state), full("connecting"));
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
     state.apply(refused());
-    assert_ne!(told(&state).1, strings::FULL, "the worker has joined since");
+    assert_ne!(
+        view_of(&state).1,
+        strings::FULL,
+        "the worker has joined since"
+    );
     let sent_away = status(LinkView::Waiting {
         retry_in_ms: 4_000,
         reason: Some(ByeReason::Full),
     });
     let state = working(sent_away);
-    assert_eq!(told(&state), full("reconnecting"));
+    assert_eq!(view_of(&state), full("reconnecting"));
     assert!(state.view().explanation.contains("results are kept"));
 }
 
@@ -288,21 +292,21 @@ fn full_server_is_distinguished_from_unreachable_server() {
 fn blocked_websocket_is_distinguished_from_unreachable_server() {
     let refused = || Event::Runtime(FromRuntime::Status(status(waiting(4_000))));
     let mut state = ready();
-    state.apply(asked(false));
+    state.apply(entry_checked(false));
     state.apply(Event::Started);
     for times in 0..2 {
         assert_ne!(state.view().explanation, strings::FILTERED, "{times}");
         state.apply(refused());
-        state.apply(asked(false));
+        state.apply(entry_checked(false));
     }
     assert_eq!(state.view().explanation, strings::FILTERED);
-    let nothing = Event::Asked {
-        is_there: false,
+    let nothing = Event::EntryChecked {
+        has_responded: false,
         is_full: false,
     };
     state.apply(nothing);
     assert!(state.view().explanation.contains("is not responding"));
-    (0..3).for_each(|_| state.apply(asked(false)));
+    (0..3).for_each(|_| state.apply(entry_checked(false)));
     let joined = status(LinkView::Joined);
     state.apply(Event::Runtime(FromRuntime::Status(joined)));
     state.apply(refused());
@@ -433,16 +437,16 @@ fn mode_stays_running_with_queued_shards_or_recent_jobs() {
 
 #[test]
 fn reconnecting_page_shows_the_reason() {
-    let told = |state: &State| state.view().explanation;
+    let view_of = |state: &State| state.view().explanation;
     let mut state = working(status(waiting(1)));
-    assert!(told(&state).starts_with("The connection was lost."));
+    assert!(view_of(&state).starts_with("The connection was lost."));
     state.apply(Event::Online(false));
-    assert!(told(&state).starts_with("This device is offline."));
+    assert!(view_of(&state).starts_with("This device is offline."));
     let stopped = working(status(LinkView::Waiting {
         retry_in_ms: 1,
         reason: Some(ByeReason::ShuttingDown),
     }));
-    assert!(told(&stopped).contains("shut down"));
+    assert!(view_of(&stopped).contains("shut down"));
 }
 
 #[test]
@@ -535,7 +539,7 @@ fn rejections_are_counted_by_reason_latest_first() {
             detail: "why".into(),
         }));
     }
-    let lines = state.view().refusals;
+    let lines = state.view().rejections;
     assert_eq!(
         lines,
         ["2\u{d7} expired (why)", "1\u{d7} bad signature (why)"]

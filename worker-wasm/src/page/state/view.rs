@@ -3,7 +3,7 @@
 use shared::ids::JobId;
 use shared::wire::ByeReason;
 
-use super::{Mode, Refusal, State};
+use super::{Mode, Rejection, State};
 use crate::messages::{JobView, LinkView, RuntimeStatus};
 use crate::page::blocked::BlockedReason;
 use crate::page::source::{Source, SourceView};
@@ -62,7 +62,7 @@ pub(in crate::page) struct View {
     pub(in crate::page) jobs: Vec<JobLine>,
     pub(in crate::page) source: Option<SourceView>,
     pub(in crate::page) device: String,
-    pub(in crate::page) refusals: Vec<String>,
+    pub(in crate::page) rejections: Vec<String>,
 }
 
 /// An entry in the list of current jobs.
@@ -83,7 +83,7 @@ impl State {
             Mode::Preparing | Mode::Blocked | Mode::Ready | Mode::Left | Mode::Dismissed
         );
         let pause = self.pause().filter(|_| can_leave);
-        let is_by_hand = pause.is_some_and(|it| it.cause == PauseCause::Hand);
+        let is_manual = pause.is_some_and(|it| it.cause == PauseCause::Hand);
         let is_finishing = status.is_some_and(|it| it.is_finishing);
         // A job without running shards stays listed only if more of them may start.
         let is_open = pause.is_none() && !is_finishing;
@@ -111,14 +111,14 @@ impl State {
             can_start: mode == Mode::Ready,
             is_consent_shown: !self.is_started,
             can_leave,
-            can_pause: can_pause && !is_by_hand,
+            can_pause: can_pause && !is_manual,
             can_finish: can_pause,
             can_stop: (pause.is_some() || is_finishing)
                 && can_leave
                 && status.is_some_and(|it| it.running > 0),
             resume_label: match pause {
                 Some(_) if is_finishing => "",
-                Some(_) if is_by_hand => "Resume",
+                Some(_) if is_manual => "Resume",
                 Some(_) => "Compute anyway",
                 None => "",
             },
@@ -170,7 +170,7 @@ impl State {
                 .worker
                 .as_ref()
                 .map_or_else(String::new, ToString::to_string),
-            refusals: self.refusal_lines(),
+            rejections: self.rejection_lines(),
         }
     }
 
@@ -364,16 +364,16 @@ impl State {
     }
 
     /// Lists the rejected assignments, unless the headline already reports a changed key.
-    fn refusal_lines(&self) -> Vec<String> {
+    fn rejection_lines(&self) -> Vec<String> {
         if self.blocked_reason == Some(BlockedReason::KeyChanged) {
             return Vec::new();
         }
-        let line = |refusal: &Refusal| {
-            let words = strings::refusal(refusal.reason);
-            let times = format::grouped(refusal.times.into());
-            format!("{times}\u{d7} {words} ({})", refusal.detail)
+        let line = |rejection: &Rejection| {
+            let words = strings::rejection(rejection.reason);
+            let times = format::grouped(rejection.times.into());
+            format!("{times}\u{d7} {words} ({})", rejection.detail)
         };
-        self.refusals.iter().map(line).collect()
+        self.rejections.iter().map(line).collect()
     }
 }
 
@@ -385,13 +385,13 @@ pub(super) fn line_of(job: &JobView) -> JobLine {
     for &shard in &job.shards {
         shards.insert(shards.partition_point(|&it| it < shard), shard);
     }
-    for (place, shard) in shards.iter().enumerate() {
-        text += match place {
+    for (index, shard) in shards.iter().enumerate() {
+        text += match index {
             0 if shards.len() == 1 => ", piece ",
             0 => ", pieces ",
             _ => ", ",
         };
-        if place == MAX_NAMED {
+        if index == MAX_NAMED {
             text.push('\u{2026}');
             break;
         }

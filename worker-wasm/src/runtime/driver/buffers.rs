@@ -76,13 +76,13 @@ impl Runtime {
         now: Reading,
         results: Vec<(AttemptId, ShardResult)>,
     ) -> Vec<(AttemptId, ShardResult)> {
-        let (Some(order), Some(session), false) =
-            (&self.order, &self.session, self.to_upload.is_empty())
+        let (Some(join_request), Some(session), false) =
+            (&self.join_request, &self.session, self.to_upload.is_empty())
         else {
             return results;
         };
         let destination = Destination {
-            contents_url: &order.contents_url,
+            contents_url: &join_request.contents_url,
             token: session.token().unwrap_or_default(),
             max_json_bytes: self.max_result_bytes() / 10 * 9,
         };
@@ -119,7 +119,7 @@ impl Runtime {
             .and_then(|it| it.strip_suffix(".whl"));
         // An uploaded wheel is named by its hash.
         if wheel.is_some_and(|it| it.parse::<Digest32>().is_err()) {
-            let as_buffer = self.order.as_ref().is_some_and(|it| it.is_webkit);
+            let as_buffer = self.join_request.as_ref().is_some_and(|it| it.is_webkit);
             self.sandbox
                 .keep_derived(file.hash, store_derived(file.hash, buffer, as_buffer));
         }

@@ -27,7 +27,7 @@ impl Runtime {
                     self.sandbox.attach(port);
                 }
             }
-            ToRuntime::Join(order) => self.join(now, order),
+            ToRuntime::Join(join_request) => self.join(now, join_request),
             ToRuntime::Device(device) => {
                 self.device = device.clone();
                 self.input(now, Input::Device(device));
@@ -60,8 +60,8 @@ impl Runtime {
 
     /// Sends a job's verified code and args to the page.
     pub(super) fn show_job(&self, job: JobId) {
-        let load = self.pool.payload_of(job);
-        let texts = load.map(|load| (load.code.to_string(), load.args.to_string()));
+        let payload = self.pool.payload_of(job);
+        let texts = payload.map(|payload| (payload.code.to_string(), payload.args.to_string()));
         self.notify(&FromRuntime::Source { job, texts });
     }
 
@@ -94,10 +94,10 @@ impl Runtime {
         self.minute = (minutes % a_day) as u16;
         self.traffic.turn_to(minutes / a_day);
         self.set_slots(now);
-        while let Some(order) = self.next_action(now) {
+        while let Some(action) = self.next_action(now) {
             self.input(
                 now,
-                match order {
+                match action {
                     GovernorAction::Pause => Input::Pause,
                     GovernorAction::Resume => Input::Resume,
                     GovernorAction::StopRunning => Input::StopRunning,
@@ -146,7 +146,7 @@ impl Runtime {
 
     /// Returns the number of slots lost to terminated WebAssembly that WebKit keeps running.
     pub(super) fn runaway_slots(&self) -> u16 {
-        let keeps_loops = self.order.as_ref().is_some_and(|it| it.is_webkit);
+        let keeps_loops = self.join_request.as_ref().is_some_and(|it| it.is_webkit);
         if keeps_loops {
             self.pool.ended_in_wasm()
         } else {

@@ -26,7 +26,7 @@ impl Runtime {
             SandboxEvent::Opened { leaks } => self.frame_opened(now, &leaks),
             SandboxEvent::Pong => {
                 if let Some(heartbeat) = &mut self.heartbeat {
-                    let took_ms = heartbeat.answered(now.mono);
+                    let took_ms = heartbeat.record_pong(now.mono);
                     self.contention.observe(took_ms, self.allowed_slots());
                 }
                 self.input(now, Input::SandboxAlive);
@@ -38,7 +38,7 @@ impl Runtime {
             }
             SandboxEvent::Died { id: PROBE, reason } => {
                 let step = self.self_test.died(&reason);
-                self.follow(now, step);
+                self.run_self_test_step(now, step);
             }
             SandboxEvent::Died { id, reason } => self.pool.died(now.mono, id, &reason),
             SandboxEvent::Buffer { id, buffer } => {
@@ -49,7 +49,7 @@ impl Runtime {
             SandboxEvent::Message { id: PROBE, text } => {
                 let report = text.and_then(|text| report::parse(&text, usize::MAX).ok());
                 let step = self.self_test.reported(report);
-                self.follow(now, step);
+                self.run_self_test_step(now, step);
             }
             SandboxEvent::Message { id, text } => self.on_executor_message(now, id, text),
         }
@@ -62,7 +62,7 @@ impl Runtime {
             self.pool.frame_opened(now.mono);
         } else {
             let step = self.self_test.frame_opened(now.mono, leaks);
-            self.follow(now, step);
+            self.run_self_test_step(now, step);
         }
     }
 
@@ -88,12 +88,14 @@ impl Runtime {
         }
     }
 
-    pub(super) fn follow(&mut self, now: Reading, step: Step) {
+    pub(super) fn run_self_test_step(&mut self, now: Reading, step: Step) {
         match step {
             Step::Wait => {}
             Step::Reframe => self.replace_frame(),
             Step::Spawn => self.sandbox.spawn(PROBE, true),
-            Step::Post { load, rows } => self.sandbox.post(PROBE, Some(&load), &rows, None, None),
+            Step::Post { payload, rows } => {
+                self.sandbox.post(PROBE, Some(&payload), &rows, None, None)
+            }
             Step::Done(outcome) => {
                 self.sandbox.kill(PROBE);
                 if matches!(outcome, SelfTestOutcome::Passed { .. }) {
@@ -114,13 +116,14 @@ impl Runtime {
             }
             Command::Post {
                 executor,
-                load,
+                payload,
                 rows,
                 items,
             } => {
-                let (load, items) = (load.as_deref(), items.as_deref());
+                let (payload, items) = (payload.as_deref(), items.as_deref());
                 let checkpoint = self.take_restored(executor, &rows);
-                self.sandbox.post(executor, load, &rows, items, checkpoint);
+                self.sandbox
+                    .post(executor, payload, &rows, items, checkpoint);
             }
             Command::RebuildFrame => self.replace_frame(),
             Command::Ping(id) => self.sandbox.ping_executor(id),
@@ -170,16 +173,17 @@ impl Runtime {
         else {
             return false;
         };
-        let room = if task.needs_executor() {
+        let capacity = if task.needs_executor() {
             let purpose = Purpose::new(job, task.session(), task.language(), tries);
-            let room = self.pool.capacity_for(purpose, queued);
-            room.filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))
+            let capacity = self.pool.capacity_for(purpose, queued);
+            capacity
+                .filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))
                 .filter(|_| !(task.needs_gpu() && self.pool.uses_gpu()))
-                .map(|room| if task.resumes() { 1 } else { room })
+                .map(|capacity| if task.resumes() { 1 } else { capacity })
         } else {
             Some(1)
         };
-        let Some(run) = room.and_then(|room| session.take_run(now, room)) else {
+        let Some(run) = capacity.and_then(|capacity| session.take_run(now, capacity)) else {
             return false;
         };
         if let Some(hash) = task.file_list() {
@@ -202,7 +206,7 @@ impl Runtime {
 
     /// Starts work, unless it needs a GPU that is not offered: the server may not know that yet, and is not trusted to.
     fn give(&mut self, now: Reading, work: Work) {
-        if work.load.needs_gpu && !self.gpu.is_offered() {
+        if work.payload.needs_gpu && !self.gpu.is_offered() {
             let attempts = work.shards.iter().map(|shard| shard.attempt);
             self.execute(now, Command::Interrupted(attempts.collect()));
         } else {

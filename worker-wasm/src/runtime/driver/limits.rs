@@ -23,7 +23,7 @@ impl Runtime {
     /// The daily limit in MB; `None` if there is none, or the volunteer has chosen to compute anyway.
     fn data_limit_mb(&self, now: Reading) -> Option<u32> {
         let own_mb = self.governor.settings.data_cap_mb;
-        let is_unmetered = self.order.as_ref().is_some_and(|it| it.is_unmetered);
+        let is_unmetered = self.join_request.as_ref().is_some_and(|it| it.is_unmetered);
         let limit_mb = daily_limit_mb(own_mb, self.device.save_data == Some(true), is_unmetered)?;
         let is_overridden =
             is_past_data_cap(own_mb, self.traffic.bytes) && self.governor.pause_view(now).is_none();
@@ -45,9 +45,9 @@ impl Runtime {
     }
 
     /// Tells the session of a transfer that does not fit into the limit, and remembers it for the page.
-    pub(super) fn refuse_transfer(&mut self, now: Reading, refusal: Input) {
+    pub(super) fn refuse_transfer(&mut self, now: Reading, rejection: Input) {
         self.binding_limit = self.data_limit_mb(now).map(|it| (self.traffic.day, it));
-        self.input(now, refusal);
+        self.input(now, rejection);
     }
 
     /// Whether the data limit forbids this work.

@@ -15,37 +15,37 @@ use crate::runtime::socket::Socket;
 
 impl Runtime {
     /// Starts the session. The request is ignored unless the self-test has passed.
-    pub(super) fn join(&mut self, now: Reading, order: Box<JoinRequest>) {
+    pub(super) fn join(&mut self, now: Reading, join_request: Box<JoinRequest>) {
         let Some(SelfTestOutcome::Passed { probes }) = self.tested else {
             return;
         };
-        let Ok(key) = VerifyingKey::from_spki_b64(&order.signing_key) else {
+        let Ok(key) = VerifyingKey::from_spki_b64(&join_request.signing_key) else {
             return;
         };
-        self.device = order.device.clone();
+        self.device = join_request.device.clone();
         self.joined_at = now.mono;
         self.next_second = Some(now.mono);
         let slots = self.contention.left_of(self.allowed_slots());
         self.pool.set_slots(slots);
         let config = SessionConfig {
-            worker: order.worker.clone(),
-            secret: order.secret.clone(),
-            credential: order.credential.clone(),
-            invite: order.invite.clone(),
+            worker: join_request.worker.clone(),
+            secret: join_request.secret.clone(),
+            credential: join_request.credential.clone(),
+            invite: join_request.invite.clone(),
             slots,
-            device: order.device.clone(),
+            device: join_request.device.clone(),
             arithmetic: arithmetic(),
             self_test: SelfTestFact::Passed { probes },
         };
         self.session = Some(Session::new(config, KeyRing::new(key)));
         self.worker_status = None;
-        self.order = Some(order);
+        self.join_request = Some(join_request);
     }
 
     pub(super) fn on_socket_event(&mut self, now: Reading, event: SocketEvent) {
         match event {
             SocketEvent::Opened => {
-                self.is_shut_out = false;
+                self.uses_fallback = false;
                 self.input(now, Input::Opened);
             }
             SocketEvent::Frame(frame) => {
@@ -97,12 +97,12 @@ impl Runtime {
     }
 
     pub(super) fn connect(&mut self, now: Reading) {
-        let Some(order) = &self.order else {
+        let Some(join_request) = &self.join_request else {
             return;
         };
         // Alternates between WebSocket and the HTTP fallback until one opens, since a proxy may block WebSockets.
-        self.socket = Socket::open(&order.socket_url, self.is_shut_out, &self.emit);
-        self.is_shut_out = !self.is_shut_out;
+        self.socket = Socket::open(&join_request.socket_url, self.uses_fallback, &self.emit);
+        self.uses_fallback = !self.uses_fallback;
         if self.socket.is_none() {
             self.input(now, Input::Closed);
         }
@@ -110,7 +110,7 @@ impl Runtime {
 
     fn download(&self, hash: Digest32) -> Option<Download> {
         let (url, token) = (
-            &self.order.as_ref()?.contents_url,
+            &self.join_request.as_ref()?.contents_url,
             self.session.as_ref()?.token(),
         );
         Some(Download::new(self.platform.scope(), url, token, hash))
@@ -118,7 +118,7 @@ impl Runtime {
 
     fn fetch_file(&self, now: Reading, hash: Digest32) {
         let options = FileOptions {
-            as_buffer: self.order.as_ref().is_some_and(|it| it.is_webkit),
+            as_buffer: self.join_request.as_ref().is_some_and(|it| it.is_webkit),
             is_persistent: self.session.as_ref().is_some_and(|it| it.is_job_file(hash)),
         };
         self.update_allowance(now);

@@ -52,7 +52,7 @@ pub(super) struct LiveShard {
     shard: u64,
     since: Millis,
     update: ShardUpdate,
-    has_news: bool,
+    has_update: bool,
     /// The latest checkpoint that the server does not have, and the one that is being sent.
     checkpoint: Option<ArrayBuffer>,
     sending: Option<(ArrayBuffer, Requests)>,
@@ -79,7 +79,7 @@ impl Runtime {
             && let Some(live) = self.live_shard(now, id, row)
         {
             live.update.progress = Some(progress);
-            live.has_news = true;
+            live.has_update = true;
         } else if let Report::Output {
             row,
             printed,
@@ -91,7 +91,7 @@ impl Runtime {
             kept.append(lines);
             kept.drain(..kept.len().saturating_sub(MAX_LOG_LINES));
             live.update.printed = *printed;
-            live.has_news = true;
+            live.has_update = true;
         } else if let Report::Checkpoint { row } = *report {
             let data = self.sandbox.take_last_buffer(id);
             let data = data.filter(|it| it.byte_length() as usize <= MAX_CHECKPOINT_BYTES)?;
@@ -119,7 +119,7 @@ impl Runtime {
                     printed: 0,
                     lines: Vec::new(),
                 },
-                has_news: false,
+                has_update: false,
                 checkpoint: None,
                 sending: None,
                 next_checkpoint: now,
@@ -147,7 +147,7 @@ impl Runtime {
             if live.sending.is_none() && live.next_checkpoint <= now.mono {
                 self.send_checkpoint(now, live);
             }
-            if std::mem::take(&mut live.has_news) {
+            if std::mem::take(&mut live.has_update) {
                 let update = ShardUpdate {
                     lines: std::mem::take(&mut live.update.lines),
                     ..live.update
@@ -187,7 +187,7 @@ impl Runtime {
             && let Some((data, _)) = live.sending.take()
         {
             match is_new {
-                Some(true) => (live.update.has_checkpoint, live.has_news) = (true, true),
+                Some(true) => (live.update.has_checkpoint, live.has_update) = (true, true),
                 Some(false) => {}
                 None => drop(live.checkpoint.get_or_insert(data)),
             }
@@ -256,7 +256,7 @@ impl Runtime {
 
     /// Returns the checkpoint's URL and the session token.
     fn checkpoint_address(&self, job: JobId, shard: u64) -> (String, &str) {
-        let base = self.order.as_ref().map_or("", |it| &it.contents_url);
+        let base = self.join_request.as_ref().map_or("", |it| &it.contents_url);
         let token = self.session.as_ref().and_then(|it| it.token());
         (
             format!("{base}checkpoints/{job}/{shard}"),

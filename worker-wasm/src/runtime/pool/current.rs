@@ -18,7 +18,7 @@ pub(super) struct CurrentJobs(IndexMap<JobId, Current>);
 /// A job's latest payload, and the time of its last activity.
 #[derive(Debug)]
 struct Current {
-    load: Rc<JobPayload>,
+    payload: Rc<JobPayload>,
     at: Millis,
 }
 
@@ -35,16 +35,16 @@ impl CurrentJobs {
     }
 
     pub(super) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
-        self.0.get(&job).map(|it| &*it.load)
+        self.0.get(&job).map(|it| &*it.payload)
     }
 
     /// Records that work of a job has arrived.
     pub(super) fn note(&mut self, now: Millis, work: &Work) {
-        let (job, load) = (work.job, Rc::clone(&work.load));
+        let (job, payload) = (work.job, Rc::clone(&work.payload));
         if !self.0.contains_key(&job) && self.0.len() == MAX_CURRENT {
             self.0.shift_remove_index(0);
         }
-        self.0.insert(job, Current { load, at: now });
+        self.0.insert(job, Current { payload, at: now });
     }
 
     /// Updates a job's time of last activity.

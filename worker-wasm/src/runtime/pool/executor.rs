@@ -83,7 +83,7 @@ struct Message {
 #[derive(Debug)]
 struct Assigned {
     purpose: Purpose,
-    load: Rc<JobPayload>,
+    payload: Rc<JobPayload>,
     timeout_ms: u64,
 }
 
@@ -128,9 +128,9 @@ pub(super) struct Reported {
     /// The units of the shards that returned a value.
     pub(super) units: u64,
     /// The job and its microseconds per shard, if a whole message has finished.
-    pub(super) batch_sizer: Option<(JobId, f64)>,
+    pub(super) shard_time: Option<(JobId, f64)>,
     /// Whether every reported row was the next pending one.
-    pub(super) is_honest: bool,
+    pub(super) is_valid: bool,
 }
 
 /// The attempts that were pending when an executor ended.
@@ -217,7 +217,7 @@ impl Executor {
 
     /// Returns the payload of the most recently assigned job.
     pub(super) fn payload(&self) -> Option<&JobPayload> {
-        self.assigned.as_ref().map(|it| &*it.load)
+        self.assigned.as_ref().map(|it| &*it.payload)
     }
 
     /// Returns the environment that the executor has loaded or is loading; `None` for scripts and checks.
@@ -225,7 +225,7 @@ impl Executor {
         let assigned = self
             .assigned
             .as_ref()
-            .filter(|it| it.load.is_program && !it.purpose.checks);
+            .filter(|it| it.payload.is_program && !it.purpose.checks);
         assigned.map(|it| it.purpose.environment())
     }
 
@@ -351,26 +351,26 @@ impl Executor {
             self.busy_since = now;
             self.begin_message(now);
         }
-        let mut load = (self.job() != Some(work.job)).then(|| Rc::clone(&work.load));
+        let mut payload = (self.job() != Some(work.job)).then(|| Rc::clone(&work.payload));
         self.assigned = Some(Assigned {
             purpose: work.purpose(),
-            load: Rc::clone(&work.load),
+            payload: Rc::clone(&work.payload),
             timeout_ms: work.timeout_ms,
         });
-        self.jobs += u32::from(load.is_some());
-        if load.is_some() && work.load.is_program {
+        self.jobs += u32::from(payload.is_some());
+        if payload.is_some() && work.payload.is_program {
             self.is_loading = true;
             if !self.is_starting() {
                 self.stage = Stage::Loading { since: now };
             }
         }
-        let first_load = load.take_if(|_| self.is_cold());
+        let first_load = payload.take_if(|_| self.is_cold());
         let is_together = |a: &Shard, b: &Shard| a.number == 1 && b.number == 1;
         let mut first = 0;
         let chunks = work.shards.chunk_by(is_together).map(|shards| {
             let items = work.items_from(first);
             first += shards.len();
-            (load.take(), self.queue_message(shards), items)
+            (payload.take(), self.queue_message(shards), items)
         });
         let messages = chunks.collect();
         if first_load.is_none() {
@@ -469,12 +469,12 @@ impl Executor {
         let mut reported = Reported {
             results: Vec::with_capacity(outcomes.len()),
             units: 0,
-            batch_sizer: None,
-            is_honest: true,
+            shard_time: None,
+            is_valid: true,
         };
         for outcome in outcomes {
             let Some(row) = self.take_row(outcome.id) else {
-                reported.is_honest = false;
+                reported.is_valid = false;
                 break;
             };
             if row.is_wanted {
@@ -486,7 +486,7 @@ impl Executor {
             }
             if let Some(size) = self.take_finished_message() {
                 let spent_us = now.since(self.message_began) as f64 * 1000.0;
-                reported.batch_sizer = self.job().map(|job| (job, spent_us / size as f64));
+                reported.shard_time = self.job().map(|job| (job, spent_us / size as f64));
                 self.message_began = now;
             }
         }

@@ -103,7 +103,7 @@ impl Tab {
         });
         Work {
             job,
-            load: Rc::new(JobPayload {
+            payload: Rc::new(JobPayload {
                 code: "return 1".into(),
                 args: "{}".into(),
                 parent_job_id: None,
@@ -149,10 +149,10 @@ impl Tab {
     }
 
     /// Reports results for all rows of the last `count` posts.
-    fn answer_last(&mut self, count: usize) {
-        for place in self.posts.len() - count..self.posts.len() {
-            let rows = self.posts[place].1.clone();
-            self.answer(place, &rows);
+    fn report_last(&mut self, count: usize) {
+        for index in self.posts.len() - count..self.posts.len() {
+            let rows = self.posts[index].1.clone();
+            self.report_rows(index, &rows);
         }
     }
 
@@ -171,8 +171,8 @@ impl Tab {
     /// Like `give_python`, for attempt `number`.
     fn try_python(&mut self, job: JobId, timeout_ms: u64, number: u32) -> ExecutorId {
         let mut work = self.work(job, 1, timeout_ms, number);
-        let load = Rc::make_mut(&mut work.load);
-        (load.language, load.is_program, load.memory_mb) = (Language::Python, true, 150);
+        let payload = Rc::make_mut(&mut work.payload);
+        (payload.language, payload.is_program, payload.memory_mb) = (Language::Python, true, 150);
         self.pool.give(Millis(self.now), work);
         self.collect();
         self.target
@@ -195,8 +195,8 @@ impl Tab {
     }
 
     /// Reports results for `rows` from the executor of post `index`.
-    fn answer(&mut self, place: usize, rows: &[u64]) {
-        let (id, _) = self.posts[place];
+    fn report_rows(&mut self, index: usize, rows: &[u64]) {
+        let (id, _) = self.posts[index];
         let outcomes = rows.iter().map(|id| Outcome {
             id: *id,
             buffers: None,
@@ -215,9 +215,9 @@ impl Tab {
     /// Teaches the pool that shards of `job` are short, and leaves it idle.
     fn warm_up(&mut self, job: JobId) {
         self.give(job, 1, 0);
-        let place = self.posts.len() - 1;
-        let rows = self.posts[place].1.clone();
-        self.answer(place, &rows);
+        let index = self.posts.len() - 1;
+        let rows = self.posts[index].1.clone();
+        self.report_rows(index, &rows);
         self.finished.clear();
     }
 
@@ -278,7 +278,7 @@ fn interpreters_are_limited_by_memory() {
         tab.pool.has_memory_for(first_attempts_of(TWO), 20),
         "for other languages"
     );
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     assert!(tab.pool.has_memory_for(first_attempts_of(TWO), 150));
     tab.give_python(TWO, 0);
     assert_eq!(tab.killed, [first]);
@@ -341,11 +341,11 @@ fn repeated_attempts_share_a_separate_executor() {
     let fresh = tab.give_again(2, false);
     assert_ne!(fresh, used);
     assert_eq!(tab.capacity_for(ONE), None, "there is one slot");
-    tab.answer_last(2);
+    tab.report_last(2);
 
     tab.give(ONE, 1, 0);
     assert_eq!(tab.posts.last().unwrap().0, used);
-    tab.answer_last(1);
+    tab.report_last(1);
     assert_eq!(tab.give_again(1, false), fresh);
     assert!(tab.killed.is_empty(), "each is started once");
 }
@@ -355,7 +355,7 @@ fn lone_retried_shard_gets_a_fresh_executor() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let first = tab.give_again(1, false);
-    tab.answer_last(1);
+    tab.report_last(1);
     let second = tab.give_again(1, true);
     assert_ne!(first, second);
     assert_eq!(tab.killed, [first]);
@@ -396,7 +396,7 @@ fn batch_timeout_interrupts_shards_without_blame_or_rerun() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 3, 1_000);
-    tab.answer(1, &[1]);
+    tab.report_rows(1, &[1]);
     tab.wait(1_100);
     assert_eq!(tab.finished, [(1, ResultStatus::Returned)]);
     assert_eq!(tab.interrupted, [2, 3]);
@@ -410,7 +410,7 @@ fn each_report_restarts_the_shard_timeout() {
     tab.give(ONE, 3, 1_000);
     for row in 1..=3 {
         tab.wait(900);
-        tab.answer(1, &[row]);
+        tab.report_rows(1, &[row]);
     }
     assert_eq!(tab.finished.len(), 3);
     assert!(tab.killed.is_empty());
@@ -468,7 +468,7 @@ fn executors_terminated_in_webassembly_are_counted() {
     tab.wait(1_020);
     assert_eq!(tab.pool.ended_in_wasm(), 0);
     let mut work = tab.work(TWO, 1, 1_000, 1);
-    Rc::make_mut(&mut work.load).code = "new WebAssembly.Module(args)".into();
+    Rc::make_mut(&mut work.payload).code = "new WebAssembly.Module(args)".into();
     tab.pool.give(Millis(tab.now), work);
     tab.collect();
     tab.wait(1_020);
@@ -544,7 +544,7 @@ fn a_suspect_job_runs_one_shard_with_nothing_beside_it() {
     tab.die(ExecutorId(1));
     tab.give(TWO, 1, 0);
     assert_eq!(tab.capacity_for(ONE), None, "another job runs");
-    tab.answer(1, &[0]);
+    tab.report_rows(1, &[0]);
     assert_eq!(tab.capacity_for(ONE), Some(1));
     tab.give(ONE, 1, 0);
     assert_eq!(tab.capacity_for(ONE), None);
@@ -581,7 +581,7 @@ fn executor_reporting_an_unexpected_row_is_killed() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     tab.give(ONE, 2, 0);
-    tab.answer(1, &[2]);
+    tab.report_rows(1, &[2]);
     assert!(tab.finished.is_empty());
     assert_eq!(tab.interrupted, [1, 2]);
     assert_eq!(tab.killed, [tab.posts[1].0]);
@@ -618,7 +618,7 @@ fn stopping_one_shard_of_a_batch_only_drops_its_result() {
     tab.warm_up(ONE);
     tab.give(ONE, 3, 0);
     tab.pool.stop(Millis(0), &[attempt(2)]);
-    tab.answer(1, &[1, 2, 3]);
+    tab.report_rows(1, &[1, 2, 3]);
     assert!(tab.killed.is_empty());
     let finished: Vec<u32> = tab.finished.iter().map(|(index, _)| *index).collect();
     assert_eq!(finished, [1, 3]);
@@ -645,9 +645,9 @@ fn executor_is_replaced_after_max_rows() {
     let mut sent = 1;
     while sent < MAX_ROWS {
         tab.give(ONE, 100, 0);
-        let place = tab.posts.len() - 1;
-        let rows = tab.posts[place].1.clone();
-        tab.answer(place, &rows);
+        let index = tab.posts.len() - 1;
+        let rows = tab.posts[index].1.clone();
+        tab.report_rows(index, &rows);
         sent += 100;
     }
     assert_eq!(tab.killed, [worn]);
@@ -660,7 +660,7 @@ fn duty_cycle_rest_is_proportional_to_work() {
         tab.pool.set_duty(duty);
         tab.give(ONE, 1, 0);
         tab.wait(600);
-        tab.answer(0, &[0]);
+        tab.report_rows(0, &[0]);
         if rest_ms > 0 {
             tab.wait(rest_ms - 1);
             assert_eq!(tab.capacity_for(ONE), None, "{duty} %");
@@ -675,11 +675,11 @@ fn duty_cycle_rest_is_proportional_to_work() {
 fn sub_millisecond_rests_accumulate() {
     let mut tab = Tab::new(1);
     tab.pool.set_duty(80);
-    for place in 0..4 {
+    for index in 0..4 {
         tab.give(ONE, 1, 0);
         tab.wait(1);
-        let row = tab.posts[place].1[0];
-        tab.answer(place, &[row]);
+        let row = tab.posts[index].1[0];
+        tab.report_rows(index, &[row]);
     }
     assert_eq!(
         tab.capacity_for(ONE),
@@ -695,7 +695,7 @@ fn one_slot_rests_while_the_other_works() {
     tab.give(ONE, 1, 0);
     tab.give(ONE, 1, 0);
     tab.wait(100);
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     assert_eq!(tab.capacity_for(ONE), None, "one is busy, one rests");
     tab.wait(100);
     assert_eq!(tab.capacity_for(ONE), Some(1));
@@ -716,7 +716,7 @@ fn raising_the_duty_cycle_ends_a_rest() {
     tab.pool.set_duty(10);
     tab.give(ONE, 1, 0);
     tab.wait(60_000);
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     assert_eq!(tab.capacity_for(ONE), None);
     tab.pool.set_duty(100);
     assert_eq!(tab.capacity_for(ONE), Some(1));
@@ -741,7 +741,7 @@ fn units_of_shards_that_returned_are_counted() {
     work.shards[1].units = 2;
     tab.pool.give(Millis(0), work);
     tab.collect();
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     assert_eq!(tab.pool.units(), 40);
     tab.die(ExecutorId(1));
     assert_eq!(tab.pool.units(), 40);
@@ -751,14 +751,14 @@ fn units_of_shards_that_returned_are_counted() {
 fn a_job_is_current_while_it_runs_and_shortly_after() {
     let mut tab = Tab::new(1);
     let mut work = tab.work(ONE, 1, 0, 1);
-    Rc::get_mut(&mut work.load).unwrap().parent_job_id = Some("job".into());
+    Rc::get_mut(&mut work.payload).unwrap().parent_job_id = Some("job".into());
     work.shards[0].shard = 7;
     tab.pool.give(Millis(0), work);
     tab.collect();
     assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![7])]);
-    let load = tab.pool.payload_of(ONE).unwrap();
-    assert_eq!(&*load.code, "return 1");
-    tab.answer(0, &[0]);
+    let payload = tab.pool.payload_of(ONE).unwrap();
+    assert_eq!(&*payload.code, "return 1");
+    tab.report_rows(0, &[0]);
     assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![])]);
     tab.wait(CURRENT_MS);
     assert_eq!(tab.pool.current(Millis(tab.now)), []);
@@ -780,14 +780,14 @@ fn fresh_interpreters_for_retries_are_rate_limited() {
     let mut tab = Tab::new(1);
     let used = tab.give_python(ONE, 0);
     tab.ready(used, &[]);
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     let fresh = tab.try_python(ONE, 0, 2);
     assert_ne!(fresh, used);
     assert_eq!(tab.killed, [used]);
     tab.ready(fresh, &[]);
-    for place in 1..3 {
-        let rows = tab.posts[place].1.clone();
-        tab.answer(place, &rows);
+    for index in 1..3 {
+        let rows = tab.posts[index].1.clone();
+        tab.report_rows(index, &rows);
         assert_eq!(tab.try_python(ONE, 0, 2), fresh);
     }
 }
@@ -798,7 +798,7 @@ fn slow_interpreter_start_lengthens_the_renewal_interval() {
     let used = tab.give_python(ONE, 0);
     tab.wait(4_000);
     tab.ready(used, &[]);
-    tab.answer(0, &[0]);
+    tab.report_rows(0, &[0]);
     let fresh = tab.try_python(ONE, 0, 2);
     assert_ne!(fresh, used);
     tab.wait(4_000);
@@ -806,7 +806,7 @@ fn slow_interpreter_start_lengthens_the_renewal_interval() {
     let mut checks = 1;
     loop {
         let rows = tab.posts[checks].1.clone();
-        tab.answer(checks, &rows);
+        tab.report_rows(checks, &rows);
         tab.wait(20_000);
         if tab.try_python(ONE, 0, 2) != fresh {
             break;

@@ -11,9 +11,9 @@ impl Tab {
     /// Gives one shard of a Python job, and returns its executor.
     fn give_in_session(&mut self, job: u8, session: u8, number: u32) -> ExecutorId {
         let mut work = self.work(JobId::from_bytes([job; 16]), 1, 1_000, number);
-        let load = Rc::make_mut(&mut work.load);
-        (load.language, load.is_program, load.memory_mb) = (Language::Python, true, 150);
-        load.session = Some(Digest32::of(&[session]));
+        let payload = Rc::make_mut(&mut work.payload);
+        (payload.language, payload.is_program, payload.memory_mb) = (Language::Python, true, 150);
+        payload.session = Some(Digest32::of(&[session]));
         self.pool.give(Millis(self.now), work);
         self.collect();
         self.target
@@ -24,7 +24,7 @@ impl Tab {
         let id = self.give_in_session(job, session, 1);
         self.now += 1_000;
         self.ready(id, &[]);
-        self.answer_last(1);
+        self.report_last(1);
         id
     }
 
@@ -100,7 +100,7 @@ fn an_executor_that_outgrows_the_memory_is_replaced() {
     tab.give_in_session(2, 1, 1);
     tab.ready(id, &[]);
     tab.report(id, Report::Memory(600));
-    tab.answer_last(1);
+    tab.report_last(1);
     assert_eq!((tab.finished.len(), tab.killed), (2, vec![id]));
 }
 
@@ -137,7 +137,7 @@ fn a_revoked_shard_gets_a_short_grace_period() {
     let mut tab = Tab::new(2);
     let id = tab.run_in_session(1, 1);
     let mut work = tab.work(JobId::from_bytes([1; 16]), 1, 0, 1);
-    Rc::make_mut(&mut work.load).session = Some(Digest32::of(&[1]));
+    Rc::make_mut(&mut work.payload).session = Some(Digest32::of(&[1]));
     tab.pool.give(Millis(tab.now), work);
     tab.revoke_last();
     tab.wait(REVOKED_GRACE_MS - 1);
@@ -153,9 +153,9 @@ fn a_warm_executor_takes_the_work_that_waits_for_a_cold_one() {
     tab.give_in_session(1, 1, 1);
     let cold = tab.give_in_session(1, 1, 1);
     assert_ne!(cold, warm);
-    tab.answer_last(1);
+    tab.report_last(1);
     assert_eq!(tab.posts.last().unwrap().0, warm);
-    tab.answer_last(1);
+    tab.report_last(1);
     tab.ready(cold, &[]);
     assert_eq!((tab.posts.len(), tab.finished.len()), (3, 3));
 }
