@@ -56,13 +56,13 @@ impl Mode {
 
     /// Returns the mode's name on the builder's command line.
     pub fn name(self) -> &'static str {
-        let pair = Self::ALL.iter().find(|(_, demand)| *demand == self);
+        let pair = Self::ALL.iter().find(|(_, mode)| *mode == self);
         pair.expect("each mode has a name").0
     }
 
     pub fn of_name(name: &str) -> Option<Self> {
         let pair = Self::ALL.iter().find(|(known, _)| *known == name);
-        pair.map(|(_, demand)| *demand)
+        pair.map(|(_, mode)| *mode)
     }
 }
 
@@ -75,7 +75,7 @@ pub struct BuildRequest<'a> {
     pub target: &'a Path,
     /// The output directory. Its contents are replaced.
     pub dist: &'a Path,
-    pub demand: Mode,
+    pub mode: Mode,
 }
 
 #[derive(Debug)]
@@ -84,7 +84,7 @@ pub enum BuildError {
     NoTarget,
     Start(&'static str, io::Error),
     /// The target directory or its lock file cannot be created or locked.
-    Folder(io::Error),
+    Directory(io::Error),
     /// A step failed, and printed the reason to stderr.
     Step(&'static str, ExitStatus),
 }
@@ -97,7 +97,7 @@ impl fmt::Display for BuildError {
                 "the Rust target {WASM_TARGET} is required to build the pages; run `rustup target add {WASM_TARGET}`"
             ),
             Self::Start(program, error) => write!(f, "cannot start {program}: {error}"),
-            Self::Folder(error) => write!(
+            Self::Directory(error) => write!(
                 f,
                 "cannot write the list of the pages' source files: {error}"
             ),
@@ -117,35 +117,35 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
         root,
         target: &target,
         dist: &dist,
-        demand: Mode::Small,
+        mode: Mode::Small,
     })?;
     Ok(dist)
 }
 
 /// Builds the pages unless they are up to date. Output goes to stderr.
-pub fn build(order: &BuildRequest<'_>) -> Result<(), BuildError> {
+pub fn build(request: &BuildRequest<'_>) -> Result<(), BuildError> {
     if !has_wasm_target()? {
         return Err(BuildError::NoTarget);
     }
-    let _one_at_a_time = lock(order.target).map_err(BuildError::Folder)?;
+    let _one_at_a_time = lock(request.target).map_err(BuildError::Directory)?;
     let host = host()?;
     // The builder must run on the host, even if the server is cross-compiled.
     let mut compile = inner_cargo();
     compile
         .args(["build", "--locked", "--package", BUILDER, "--target", &host])
         .arg("--target-dir")
-        .arg(order.target)
+        .arg(request.target)
         // Debug info would only slow down the build.
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
-    run("compiling the page builder", order.root, &mut compile)?;
+    run("compiling the page builder", request.root, &mut compile)?;
     // `cargo run` would not pass the outer cargo's jobserver on to the compilers of the pages.
-    let folder = order.target.join(host).join("debug");
-    let mut build = Command::new(folder.join(BUILDER));
+    let directory = request.target.join(host).join("debug");
+    let mut build = Command::new(directory.join(BUILDER));
     build
-        .arg(order.target)
-        .arg(order.dist)
-        .arg(order.demand.name());
-    run("building the pages", order.root, &mut build)
+        .arg(request.target)
+        .arg(request.dist)
+        .arg(request.mode.name());
+    run("building the pages", request.root, &mut build)
 }
 
 /// Takes an exclusive lock, which is held until the file is dropped.
@@ -194,9 +194,9 @@ mod tests {
 
     #[test]
     fn mode_round_trips_through_its_name() {
-        for (name, demand) in Mode::ALL {
-            assert_eq!(demand.name(), name);
-            assert_eq!(Mode::of_name(name), Some(demand));
+        for (name, mode) in Mode::ALL {
+            assert_eq!(mode.name(), name);
+            assert_eq!(Mode::of_name(name), Some(mode));
         }
         assert_eq!(Mode::of_name("large"), None);
     }

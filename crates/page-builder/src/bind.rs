@@ -37,13 +37,13 @@ pub(crate) fn add_program(
     assets: &mut Assets,
     scratch: &Path,
 ) -> Result<()> {
-    let folder = scratch.join(name);
-    bind(name, program, &folder)?;
-    let module = folder.join(format!("{name}_bg.wasm"));
+    let directory = scratch.join(name);
+    bind(name, program, &directory)?;
+    let module = directory.join(format!("{name}_bg.wasm"));
     if let Some(optimiser) = wasm_opt() {
         shrink(&optimiser, &module)?;
     }
-    let script = fs::read_to_string(folder.join(format!("{name}.js")))?;
+    let script = fs::read_to_string(directory.join(format!("{name}.js")))?;
     let module = fs::read(module)?;
     let script = compact(&script, Syntax::JavaScript).with_context(|| format!("{name}.js"))?;
     ensure!(
@@ -57,11 +57,11 @@ pub(crate) fn add_program(
     Ok(())
 }
 
-fn bind(name: &str, program: &Path, folder: &Path) -> Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder)?;
+fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory)?;
     }
-    fs::create_dir_all(folder)?;
+    fs::create_dir_all(directory)?;
     Bindgen::new()
         .input_path(program)
         .out_name(name)
@@ -70,7 +70,7 @@ fn bind(name: &str, program: &Path, folder: &Path) -> Result<()> {
         .typescript(false)
         .remove_name_section(true)
         .remove_producers_section(true)
-        .generate(folder)
+        .generate(directory)
         .with_context(|| format!("cannot bind {}", program.display()))
 }
 
@@ -88,8 +88,8 @@ fn shrink(optimiser: &Path, module: &Path) -> Result<()> {
 
 /// Finds `wasm-opt`, if a recent enough version is installed. Without it, pages are a tenth larger.
 fn wasm_opt() -> Option<PathBuf> {
-    let answer = Command::new("wasm-opt").arg("--version").output().ok()?;
-    let version = version(&String::from_utf8_lossy(&answer.stdout))?;
+    let output = Command::new("wasm-opt").arg("--version").output().ok()?;
+    let version = version(&String::from_utf8_lossy(&output.stdout))?;
     if version < OLDEST_WASM_OPT {
         println!("wasm-opt {version} is not used: its output fails in browsers");
         return None;

@@ -25,12 +25,12 @@ const PYTHON_QUALITY: &str = "9";
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
 
 /// Builds the bundles, or takes them from the cache in `target`.
-pub(crate) fn make(root: &Path, target: &Path, demand: Mode) -> Result<Vec<RuntimeBundle>> {
+pub(crate) fn make(root: &Path, target: &Path, mode: Mode) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
-    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), demand)?)];
+    let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
     if has_node() {
-        let folder = target.join("python");
-        let bundle = python(root, &folder)?;
+        let directory = target.join("python");
+        let bundle = python(root, &directory)?;
         bundles.push(("python.pack", bundle));
     } else {
         println!(
@@ -57,7 +57,7 @@ fn has_node() -> bool {
 }
 
 /// Builds the Pyodide bundle in `directory`, which also caches it.
-fn python(root: &Path, folder: &Path) -> Result<Vec<u8>> {
+fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));
     let mut hash = Sha256::new();
@@ -65,14 +65,14 @@ fn python(root: &Path, folder: &Path) -> Result<Vec<u8>> {
         hash.update(Sha256::digest(read(path)?));
     }
     let key = &hex_sha256(&hash.finalize())[..16];
-    let cached = folder.join(format!("{key}-{PYTHON_QUALITY}.pack"));
+    let cached = directory.join(format!("{key}-{PYTHON_QUALITY}.pack"));
     if let Ok(bundle) = fs::read(&cached) {
         return Ok(bundle);
     }
     println!("preparing Python");
-    fs::create_dir_all(folder)?;
+    fs::create_dir_all(directory)?;
     for name in ["package.json", "package-lock.json"] {
-        fs::copy(sources.join(name), folder.join(name))?;
+        fs::copy(sources.join(name), directory.join(name))?;
     }
     let install = [
         "ci",
@@ -81,11 +81,11 @@ fn python(root: &Path, folder: &Path) -> Result<Vec<u8>> {
         "--no-fund",
         "--loglevel=error",
     ];
-    run(Command::new(NPM).args(install).current_dir(folder))?;
+    run(Command::new(NPM).args(install).current_dir(directory))?;
     let mut prepare = Command::new("node");
-    prepare.arg(sources.join("prepare.mjs")).arg(folder);
+    prepare.arg(sources.join("prepare.mjs")).arg(directory);
     run(prepare.arg(PYTHON_QUALITY).args(client_modules))?;
-    let made = folder.join("python.pack");
+    let made = directory.join("python.pack");
     fs::rename(&made, &cached)?;
     read(&cached)
 }
@@ -115,16 +115,16 @@ mod tests {
 
     #[test]
     fn a_bundle_begins_with_the_length_of_its_script() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         for (name, text) in [
             ("run.js", "three();"),
             ("z.js", "two();"),
             ("a.js", "one();"),
             ("a.test.mjs", "test();"),
         ] {
-            fs::write(folder.path().join(name), text).unwrap();
+            fs::write(directory.path().join(name), text).unwrap();
         }
-        let bundle = wasm(folder.path(), Mode::Quick).unwrap();
+        let bundle = wasm(directory.path(), Mode::Quick).unwrap();
         let mut plain = Vec::new();
         let mut reader = brotli::Decompressor::new(&bundle[..], 4096);
         std::io::Read::read_to_end(&mut reader, &mut plain).unwrap();

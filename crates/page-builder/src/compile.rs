@@ -16,16 +16,16 @@ const PROGRAMS: [(&str, &str); 3] = [
 pub(crate) fn programs(
     root: &Path,
     target: &Path,
-    demand: Mode,
+    mode: Mode,
 ) -> Result<Vec<(&'static str, PathBuf)>> {
-    let (profile, folder) = match demand {
+    let (profile, directory) = match mode {
         Mode::Quick => ("dev", "debug"),
         Mode::Small | Mode::WithinBudget => ("wasm", "wasm"),
     };
     compile(root, target, profile)?;
-    let folder = target.join(WASM_TARGET).join(folder);
+    let directory = target.join(WASM_TARGET).join(directory);
     Ok(PROGRAMS
-        .map(|(name, file)| (name, folder.join(file).with_extension("wasm")))
+        .map(|(name, file)| (name, directory.join(file).with_extension("wasm")))
         .into())
 }
 

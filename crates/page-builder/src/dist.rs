@@ -62,19 +62,19 @@ pub(crate) fn write(
 }
 
 /// Prints each page's size. In [`Mode::WithinBudget`], fails if one exceeds its budget.
-pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, demand: Mode) -> Result<()> {
+pub(crate) fn check_budgets(pages: &[(String, Page)], sizes: &Sizes, mode: Mode) -> Result<()> {
     for (what, files, budget) in BUDGETS {
         let bytes = page_size(pages, sizes, files)?;
         println!("{what}: {bytes} of {budget} bytes (brotli)");
         ensure!(
-            demand != Mode::WithinBudget || bytes <= budget,
+            mode != Mode::WithinBudget || bytes <= budget,
             "the {what} weighs {bytes} bytes, at most {budget} are allowed"
         );
     }
     let editor = sizes.get(EDITOR).copied().unwrap_or_default();
     println!("dashboard editor: {editor} of {EDITOR_BUDGET} bytes (brotli)");
     ensure!(
-        demand != Mode::WithinBudget || editor <= EDITOR_BUDGET,
+        mode != Mode::WithinBudget || editor <= EDITOR_BUDGET,
         "the editor weighs {editor} bytes, at most {EDITOR_BUDGET} are allowed"
     );
     Ok(())
@@ -97,9 +97,9 @@ fn with_br(path: &Path) -> PathBuf {
     name.into()
 }
 
-fn remove(folder: &Path) -> Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder).with_context(|| folder.display().to_string())?;
+fn remove(directory: &Path) -> Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory).with_context(|| directory.display().to_string())?;
     }
     Ok(())
 }
@@ -119,11 +119,11 @@ impl Stamp {
         licences: &str,
         root: &Path,
         dist: &Path,
-        demand: Mode,
+        mode: Mode,
     ) -> Result<Self> {
         let (_, first) = programs.first().context("there are programs to stamp")?;
         let mut hash = Sha256::new();
-        hash.update(demand.name());
+        hash.update(mode.name());
         for code in [
             include_str!("assets.rs"),
             include_str!("bind.rs"),
@@ -150,23 +150,23 @@ impl Stamp {
         }
         let hash = hash.finalize();
         // The same modules may be built into several output directories, so each has its own stamp.
-        let folder = hex_sha256(dist.as_os_str().as_encoded_bytes());
+        let directory = hex_sha256(dist.as_os_str().as_encoded_bytes());
         Ok(Self {
-            file: first.with_file_name(format!("dist-{}.stamp", &folder[..8])),
+            file: first.with_file_name(format!("dist-{}.stamp", &directory[..8])),
             inputs: hash.iter().map(|byte| format!("{byte:02x}")).collect(),
         })
     }
 
     /// Whether `dist` was built from these inputs and has not changed since.
     pub(crate) fn matches(&self, dist: &Path) -> Result<bool> {
-        let Ok(left) = fs::read_to_string(&self.file) else {
+        let Ok(saved) = fs::read_to_string(&self.file) else {
             return Ok(false);
         };
-        Ok(left == self.text(dist)?)
+        Ok(saved == self.text(dist)?)
     }
 
     /// Records that `dist` was built from these inputs.
-    pub(crate) fn leave(&self, dist: &Path) -> Result<()> {
+    pub(crate) fn save(&self, dist: &Path) -> Result<()> {
         Ok(fs::write(&self.file, self.text(dist)?)?)
     }
 
@@ -227,16 +227,16 @@ mod tests {
 
     #[test]
     fn stamp_detects_a_changed_output_directory() {
-        let folder = tempfile::tempdir().unwrap();
-        let dist = folder.path().join("dist");
+        let directory = tempfile::tempdir().unwrap();
+        let dist = directory.path().join("dist");
         fs::create_dir(&dist).unwrap();
         fs::write(dist.join("page.html"), "1").unwrap();
         let stamp = Stamp {
-            file: folder.path().join("stamp"),
+            file: directory.path().join("stamp"),
             inputs: "inputs".into(),
         };
         assert!(!stamp.matches(&dist).unwrap(), "no stamp was left");
-        stamp.leave(&dist).unwrap();
+        stamp.save(&dist).unwrap();
         assert!(stamp.matches(&dist).unwrap());
         fs::write(dist.join("page.html"), "2").unwrap();
         assert!(!stamp.matches(&dist).unwrap(), "a file was changed");
@@ -244,8 +244,8 @@ mod tests {
 
     #[test]
     fn assets_are_written_with_a_brotli_copy() {
-        let folder = tempfile::tempdir().unwrap();
-        let dist = folder.path().join("dist");
+        let directory = tempfile::tempdir().unwrap();
+        let dist = directory.path().join("dist");
         let mut assets = Assets::default();
         assets.add("a.css", "body{}").unwrap();
         let pages = [("p.html".into(), page("p", &[]))];

@@ -13,25 +13,25 @@ use serde_json::{Map, Value, json};
 
 use crate::assets::Assets;
 
-const FOLDER: &str = "examples";
+const EXAMPLES_DIR: &str = "examples";
 const LIST: &str = "gallery.json";
 /// The subdirectory with the thumbnails.
 const PICTURES: &str = "gallery";
 
 /// Lists the gallery's source files.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
-    let folder = root.join(FOLDER);
-    let mut files = vec![folder.join(LIST)];
-    for entry in list(&folder)? {
+    let directory = root.join(EXAMPLES_DIR);
+    let mut files = vec![directory.join(LIST)];
+    for entry in list(&directory)? {
         if entry["command"].is_array() {
             continue;
         }
-        let program = folder.join(text(&entry, "program")?);
+        let program = directory.join(text(&entry, "program")?);
         files.push(source_of(&program));
         files.push(program);
         let picture = entry["picture"].as_str();
-        files.extend(picture.map(|name| folder.join(PICTURES).join(name)));
-        if let Some(input) = header_of(&folder, &entry)?.input {
+        files.extend(picture.map(|name| directory.join(PICTURES).join(name)));
+        if let Some(input) = header_of(&directory, &entry)?.input {
             files.extend(input_files(&root.join(input))?);
         }
     }
@@ -52,7 +52,7 @@ fn input_files(input: &Path) -> Result<Vec<PathBuf>> {
 
 /// Adds `gallery.json`, and what it refers to.
 pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
-    let folder = root.join(FOLDER);
+    let directory = root.join(EXAMPLES_DIR);
     let mut named = BTreeSet::new();
     let mut add = |path: &Path| -> Result<String> {
         let name = path.file_name().unwrap_or_default();
@@ -64,7 +64,7 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
         Ok(name)
     };
     let mut shown = Vec::new();
-    for entry in list(&folder)? {
+    for entry in list(&directory)? {
         if let Some(lines) = entry["command"].as_array() {
             let lines: Vec<&str> = lines.iter().filter_map(Value::as_str).collect();
             shown.push(json!({
@@ -75,13 +75,13 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
         }
         let (title, program) = (text(&entry, "title")?, text(&entry, "program")?);
         let ExampleHeader {
-            says,
+            description,
             mut request,
             input,
-        } = header_of(&folder, &entry).with_context(|| program.to_owned())?;
+        } = header_of(&directory, &entry).with_context(|| program.to_owned())?;
         request.insert("name".into(), title.into());
-        let mut card = json!({"title": title, "says": says, "sign": entry["sign"]});
-        let path = folder.join(program);
+        let mut card = json!({"title": title, "says": description, "sign": entry["sign"]});
+        let path = directory.join(program);
         match program.rsplit_once('.') {
             Some((_, "wasm")) => {
                 request.insert("language".into(), "wasm".into());
@@ -95,7 +95,7 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             }
         }
         if let Some(name) = entry["picture"].as_str() {
-            card["picture"] = reference(&add(&folder.join(PICTURES).join(name))?);
+            card["picture"] = reference(&add(&directory.join(PICTURES).join(name))?);
         }
         if let Some(input) = input {
             let input = root.join(input);
@@ -135,8 +135,8 @@ fn reference(name: &str) -> Value {
     format!("asset {name}").into()
 }
 
-fn list(folder: &Path) -> Result<Vec<Value>> {
-    let path = folder.join(LIST);
+fn list(directory: &Path) -> Result<Vec<Value>> {
+    let path = directory.join(LIST);
     let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
     serde_json::from_str(&text).with_context(|| path.display().to_string())
 }
@@ -158,15 +158,15 @@ fn source_of(program: &Path) -> PathBuf {
 #[derive(Debug, PartialEq)]
 struct ExampleHeader {
     /// The first sentence.
-    says: String,
+    description: String,
     /// The options of the documented command, as a body of `POST /api/jobs/run`.
     request: Map<String, Value>,
     /// The input file or directory, relative to the repository root.
     input: Option<String>,
 }
 
-fn header_of(folder: &Path, entry: &Value) -> Result<ExampleHeader> {
-    let source = source_of(&folder.join(text(entry, "program")?));
+fn header_of(directory: &Path, entry: &Value) -> Result<ExampleHeader> {
+    let source = source_of(&directory.join(text(entry, "program")?));
     let text = fs::read_to_string(&source).with_context(|| source.display().to_string())?;
     read(&text)
 }
@@ -184,7 +184,7 @@ fn read(source: &str) -> Result<ExampleHeader> {
     let words = shlex::split(command).context("a quote of its command is not closed")?;
     let (request, input) = parse_options(words.get(3..).unwrap_or_default())?;
     Ok(ExampleHeader {
-        says: sentence[..end].to_owned(),
+        description: sentence[..end].to_owned(),
         request,
         input,
     })
@@ -262,7 +262,7 @@ mod tests {
         let source = "// Counts x. It is\n// quick.\n//\n//   cluster run examples/a.js --units 40 \\\n\
                       //     --reducer max:x --arg n=8 --arg to='a b'\n//\n// More.\nreturn 1;\n";
         let header = read(source).unwrap();
-        assert_eq!(header.says, "Counts x.");
+        assert_eq!(header.description, "Counts x.");
         assert_eq!(
             Value::from(header.request),
             json!({"units": 40, "reducer": {"type": "max", "field": "x"}, "args": {"n": 8, "to": "a b"}})

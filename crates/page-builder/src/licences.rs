@@ -55,9 +55,9 @@ fn page(packages: &[Package]) -> String {
              <div id=\"MIT\"><pre>{own}</pre></div></details></section>"
         ));
     let mut shown = BTreeMap::new();
-    for (title, says, belongs) in SECTIONS {
+    for (title, description, belongs) in SECTIONS {
         html.push_str(&format!(
-            "<section id=\"{title}\"><h2>{title}</h2><p class=\"hint\">{says}</p>"
+            "<section id=\"{title}\"><h2>{title}</h2><p class=\"hint\">{description}</p>"
         ));
         for package in packages.iter().filter(|package| belongs(package)) {
             entry(&mut html, package, &mut shown);

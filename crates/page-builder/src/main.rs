@@ -28,24 +28,24 @@ use build_pages::Mode;
 /// Builds the pages, unless they are up to date.
 fn main() -> Result<()> {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
-    let [target, dist, demand] = &words[..] else {
+    let [target, dist, mode] = &words[..] else {
         bail!("run `cargo xtask wasm`, which says what to build and where");
     };
-    let demand = demand.to_str().and_then(Mode::of_name);
-    let demand = demand.context("no such demand is known")?;
+    let mode = mode.to_str().and_then(Mode::of_name);
+    let mode = mode.context("no such demand is known")?;
     build(
         &std::env::current_dir()?,
         target.as_ref(),
         dist.as_ref(),
-        demand,
+        mode,
     )
 }
 
-fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
-    let programs = compile::programs(root, target, demand)?;
-    let bundles = bundles::make(root, target, demand)?;
+fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
+    let programs = compile::programs(root, target, mode)?;
+    let bundles = bundles::make(root, target, mode)?;
     let licences = licences::render(root)?;
-    let stamp = dist::Stamp::of(&programs, &bundles, &licences, root, dist, demand)?;
+    let stamp = dist::Stamp::of(&programs, &bundles, &licences, root, dist, mode)?;
     if stamp.matches(dist)? {
         println!("{} is up to date", dist.display());
         return Ok(());
@@ -55,9 +55,9 @@ fn build(root: &Path, target: &Path, dist: &Path, demand: Mode) -> Result<()> {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }
     let pages = sources::pages(root, &mut assets, &licences)?;
-    let sizes = dist::write(dist, &pages, &mut assets, &bundles, demand)?;
-    if demand != Mode::Quick {
-        dist::check_budgets(&pages, &sizes, demand)?;
+    let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;
+    if mode != Mode::Quick {
+        dist::check_budgets(&pages, &sizes, mode)?;
     }
-    stamp.leave(dist)
+    stamp.save(dist)
 }

@@ -62,8 +62,8 @@ const TRAMPOLINE: [&str; 29] = [
 /// Lists all source files of `dist/` other than the compiled modules, in a stable order.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for folder in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
-        files.extend(files_in(&root.join(folder))?);
+    for directory in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
+        files.extend(files_in(&root.join(directory))?);
     }
     files.extend(files_in(&root.join(SANDBOX_DIR).join("trampoline"))?);
     files.extend(gallery::files(root)?);
@@ -78,8 +78,8 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
     let editor = fs::read(&editor).with_context(|| editor.display().to_string())?;
     assets.add(EDITOR, editor)?;
     gallery::add(root, &mut assets)?;
-    for folder in PAGE_DIRS {
-        for file in files_in(&root.join(folder))? {
+    for directory in PAGE_DIRS {
+        for file in files_in(&root.join(directory))? {
             match extension(&file) {
                 "html" => {}
                 _ if RUNTIME_PARTS.contains(&&*name_of(&file)) => {}
@@ -108,8 +108,8 @@ pub(crate) fn pages(
     licences: &str,
 ) -> Result<Vec<(String, Page)>> {
     let mut pages = Vec::new();
-    for folder in PAGE_DIRS {
-        for file in files_in(&root.join(folder))? {
+    for directory in PAGE_DIRS {
+        for file in files_in(&root.join(directory))? {
             if extension(&file) == "html" {
                 let page = assets.page(&fs::read_to_string(&file)?);
                 let mut page = page.with_context(|| file.display().to_string())?;
@@ -128,23 +128,23 @@ pub(crate) fn pages(
     Ok(pages)
 }
 
-fn sandbox(folder: &Path, assets: &mut Assets) -> Result<Page> {
+fn sandbox(directory: &Path, assets: &mut Assets) -> Result<Page> {
     let mut trampoline = String::from("(() => {\n'use strict';\n");
     for name in TRAMPOLINE {
-        trampoline += &read_compact(&folder.join(format!("trampoline/{name}.js")))?;
+        trampoline += &read_compact(&directory.join(format!("trampoline/{name}.js")))?;
     }
     trampoline += "})();\n";
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
-    let broker = read_compact(&folder.join("broker.js"))?;
+    let broker = read_compact(&directory.join("broker.js"))?;
     let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
         "the sandbox's script would not end where its element does"
     );
     let page = assets.page(&substitute(
-        &read(&folder.join("sandbox.html"))?,
+        &read(&directory.join("sandbox.html"))?,
         "{{broker}}",
         "\u{0}",
     )?)?;
@@ -174,9 +174,9 @@ fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
     Ok(template.replace(mark, text))
 }
 
-/// The files directly in `folder`, without tests and type declarations.
-fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
+/// The files directly in `directory`, without tests and type declarations.
+fn files_in(directory: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(directory).with_context(|| directory.display().to_string())?;
     let mut files = Vec::new();
     for entry in entries {
         let entry = entry?;
@@ -206,16 +206,16 @@ mod tests {
 
     #[test]
     fn sandbox_page_inlines_its_scripts() {
-        let folder = tempfile::tempdir().unwrap();
-        let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
         write("broker.js", "const T = {{trampoline}}, U = {{}};");
-        fs::create_dir(folder.path().join("trampoline")).unwrap();
+        fs::create_dir(directory.path().join("trampoline")).unwrap();
         for name in TRAMPOLINE {
             write(&format!("trampoline/{name}.js"), "// what it does\n");
         }
         write("trampoline/start.js", "\"it's\"\n");
-        let page = sandbox(folder.path(), &mut Assets::default()).unwrap();
+        let page = sandbox(directory.path(), &mut Assets::default()).unwrap();
         assert_eq!(
             page.html,
             "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\", U = {{}};</script>"
@@ -224,11 +224,11 @@ mod tests {
 
     #[test]
     fn sandbox_script_with_html_markers_or_non_ascii_is_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
         write("broker.js", "btoa({{trampoline}})");
-        fs::create_dir(folder.path().join("trampoline")).unwrap();
+        fs::create_dir(directory.path().join("trampoline")).unwrap();
         for name in TRAMPOLINE {
             write(&format!("trampoline/{name}.js"), "");
         }
@@ -240,7 +240,7 @@ mod tests {
             ("`// text`", true),
         ] {
             write("trampoline/text.js", script);
-            let page = sandbox(folder.path(), &mut Assets::default());
+            let page = sandbox(directory.path(), &mut Assets::default());
             assert_eq!(page.is_ok(), is_fine, "{script}");
         }
     }

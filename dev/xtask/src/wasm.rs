@@ -33,7 +33,7 @@ pub(crate) fn build(mode: Mode) -> Result<()> {
         root: &root,
         target: &tools::target_dir()?.join(build_pages::TARGET),
         dist: &root.join("dist"),
-        demand: mode,
+        mode,
     })?;
     Ok(())
 }
