@@ -5,25 +5,23 @@ use shared::time::UnixMillis;
 
 use crate::error::StoreFuture;
 
-/// Revocations that are remembered, and orders about sessions.
+/// The limit on stored revocations, and separately on stored session actions.
 pub const MAX_ADMIN_ACTIONS: usize = 100_000;
-/// Where so many revocations are remembered, only invites that are known can be revoked.
+/// Once this many revocations are stored, only known invites can be revoked.
 pub(crate) const MAX_UNKNOWN_REVOKED: usize = MAX_ADMIN_ACTIONS / 2;
 
-/// Names that are kept of a banned secret: more than any one invite with a limit lets in.
+/// Worker ids kept per banned secret: more than any limited invite admits.
 pub(super) const MAX_BANNED_NAMES: u64 = 10_000;
 
-/// What a store does for operators.
 pub trait AdminActionStore {
-    /// From here on an invite lets nobody in, nor do the session tokens of those who came by it. Of
-    /// more than [`MAX_ADMIN_ACTIONS`] revocations those are forgotten that need not hold for longest, as
-    /// `until` and the end of the invite say. One that is not known may still hold: it is revoked as
-    /// well, unless [`MAX_UNKNOWN_REVOKED`] are remembered already, so that made-up ones push out none.
-    /// False where it is not.
+    /// Revokes an invite, and the session tokens of the workers that it admitted. Above [`MAX_ADMIN_ACTIONS`], the
+    /// revocations that expire first are deleted; each lasts until `until` or the invite's expiry, whichever is later.
+    ///
+    /// An unknown invite may still be valid, so it is revoked too, unless [`MAX_UNKNOWN_REVOKED`] revocations are
+    /// stored. That keeps made-up ids from evicting real ones. Returns false in that case.
     fn revoke_invite(&self, jti: String, until: UnixMillis) -> StoreFuture<bool>;
 
-    /// Remembers what an operator wants of a session, bounded as revocations are. One that is to end
-    /// stays so, whatever is ordered later.
+    /// Stores an admin action on a session, with the same limit as revocations. A later `Drain` never replaces `End`.
     fn set_session_action(
         &self,
         session: SessionId,
@@ -31,57 +29,56 @@ pub trait AdminActionStore {
         until: UnixMillis,
     ) -> StoreFuture<()>;
 
-    /// Bans a worker, and every other worker of its secret; `None` for one that is not known.
+    /// Bans a worker, and every other worker with the same secret. Returns `None` for an unknown worker.
     fn ban_worker(&self, worker: WorkerId) -> StoreFuture<Option<Profile>>;
 
-    /// The opposite. What others have refuted of its device is forgotten.
+    /// Reverses [`Self::ban_worker`], and clears the device's strikes.
     fn unban_worker(&self, worker: WorkerId) -> StoreFuture<Option<Profile>>;
 
-    /// The devices that were banned last, up to `most`.
+    /// Returns up to `most` banned devices, the most recently banned first.
     fn banned_devices(&self, most: usize) -> StoreFuture<Vec<BannedDevice>>;
 
-    /// Everything that operators have ordered.
+    /// Returns all stored revocations, session actions and bans.
     fn admin_actions(&self) -> StoreFuture<StoredAdminActions>;
 }
 
-/// What an operator wants of a session; what is later in this list holds against what is earlier.
+/// An admin action on a worker's session. Later variants override earlier ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SessionAction {
-    /// It may finish what it runs.
+    /// The worker may finish its running shards.
     Drain,
-    /// It is over.
+    /// The session ends at once.
     End,
 }
 
 /// Workers of one browser profile, or of one native program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Profile {
-    /// Greater than those of all changes that were stored before.
+    /// A sequence number that increases with each ban or unban on this node.
     pub serial: u64,
-    /// Of their secret.
+    /// The digest of the secret that the workers share.
     pub secret: Digest32,
-    /// Those that are known, in order of their names.
+    /// The known worker ids, sorted.
     pub workers: Vec<WorkerId>,
 }
 
-/// A browser profile, or a native program, that is let in no more.
+/// A banned browser profile or native program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BannedDevice {
-    /// As which it was here last.
+    /// The worker id that the device used last.
     pub worker: WorkerId,
-    /// By the wall clock.
+    /// Wall time of the ban.
     pub since: UnixMillis,
-    /// Jobs in which others have refuted it.
+    /// The number of jobs in which the device was outvoted.
     pub strikes: u32,
 }
 
-/// What operators have ordered.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoredAdminActions {
-    /// Invites that let nobody in, by their ids, each with the time until which it has to.
+    /// The ids of revoked invites, each with the expiry of its revocation.
     pub revoked: Vec<(String, UnixMillis)>,
-    /// What is wanted of sessions, each with the time until which it has to hold.
+    /// Session actions, each with its expiry.
     pub sessions: Vec<(SessionId, SessionAction, UnixMillis)>,
-    /// Workers that are banned, and the digests of their secrets.
+    /// Banned workers, each with the digest of its secret.
     pub banned: Vec<(WorkerId, Digest32)>,
 }

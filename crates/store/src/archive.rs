@@ -5,20 +5,18 @@ use shared::ids::{Digest32, JobId};
 use super::jobs::{StoredJob, UnfinishedJob};
 use crate::error::StoreFuture;
 
-/// What a store does for the archive of jobs.
 pub trait ArchiveStore {
-    /// At most `limit` jobs, the newest first, from the one after `after` on.
+    /// Returns up to `limit` jobs, newest first, starting after the job `after`.
     fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>>;
 
     /// Deletes a job that has ended, and frees its quota in the database.
     fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;
 
-    /// Makes a job that has ended with a result go on with those shards that failed, as if they had never
-    /// been tried.
+    /// Reopens a finished job so that its failed shards run again, as if they had never been tried.
     fn reopen_job(&self, job: JobId) -> StoreFuture<Reopening>;
 }
 
-/// What became of a wish to remove a job.
+/// The result of a request to delete a job.
 #[derive(Debug, Clone, PartialEq)]
 pub enum JobRemoval {
     /// The job as it was, and the files of its results.
@@ -27,16 +25,15 @@ pub enum JobRemoval {
     Unknown,
 }
 
-/// What became of a wish to take a job up again.
+/// The result of a request to retry a job's failed shards.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reopening {
-    /// Ready to run.
     Reopened(Box<UnfinishedJob>),
-    /// It runs anyway.
+    /// The job is still running.
     Unfinished,
-    /// It has no result, or no shard of its own failed.
+    /// No shard has failed, or the job did not end with a sharded result.
     NothingFailed,
-    /// A file or data set that it needs is deleted.
+    /// A file or dataset that the job needs has been deleted.
     DataGone,
     Unknown,
 }

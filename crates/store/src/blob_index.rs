@@ -12,12 +12,12 @@ use shared::time::UnixMillis;
 use super::idempotency::IdempotencyRecord;
 use crate::error::StoreFuture;
 
-/// What a store does for files and data sets. Owners are as in [`crate::StoredKey::owner`].
+/// The database's index of blobs. Owners are as in [`crate::StoredKey::owner`].
 pub trait BlobIndex {
-    /// Notes that somebody has sent a file; whether it is the first time.
+    /// Records an uploaded file. Returns whether it is new to its owner.
     fn add_file(&self, file: NewFile) -> StoreFuture<bool>;
 
-    /// Bytes of a file of the owner's, which counts as used at this moment.
+    /// Marks a file of `owner` as used now, and returns its size.
     fn use_file(&self, file: Digest32, owner: String) -> StoreFuture<Option<u64>>;
 
     /// Records a file that a worker uploaded as part of a result. It is kept as long as the result of that
@@ -29,50 +29,50 @@ pub trait BlobIndex {
         bytes: u64,
     ) -> StoreFuture<()>;
 
-    /// Whether a file is part of a stored job's result.
+    /// Returns whether a file is part of a stored job's result.
     fn is_result_file(&self, file: Digest32) -> StoreFuture<bool>;
 
-    /// The unfinished jobs that need a file, by themselves or for an item.
+    /// Returns the unfinished jobs that use a file, directly or through an item of their dataset.
     fn jobs_needing(&self, file: Digest32) -> StoreFuture<Vec<JobId>>;
 
-    /// A page of the owner's files, the newest first.
+    /// Returns a page of the owner's files, newest first.
     fn files(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredFile>>;
 
-    /// Takes a file from its owner.
+    /// Removes `owner` from a file's owners, and the file's row with the last of them.
     fn remove_file(&self, file: Digest32, owner: String) -> StoreFuture<Removal>;
 
-    /// Stores a data set, unless its owner lacks files that it names: then it answers which.
+    /// Stores a dataset, unless it refers to files that its owner lacks. Returns those files.
     fn add_dataset(&self, dataset: NewDataset) -> StoreFuture<Vec<Digest32>>;
 
-    /// A data set, whosever it is.
+    /// Returns a dataset, regardless of its owner.
     fn dataset(&self, dataset: DatasetId) -> StoreFuture<Option<StoredDataset>>;
 
-    /// A data set of the owner's, which counts as used at this moment.
+    /// Marks a dataset of `owner` as used now, and returns it.
     fn use_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Option<StoredDataset>>;
 
-    /// A page of the owner's data sets, the newest first.
+    /// Returns a page of the owner's datasets, newest first.
     fn datasets(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredDataset>>;
 
-    /// Takes a data set from its owner.
+    /// Deletes the row of a dataset of `owner`, unless an unfinished job uses it.
     fn remove_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Removal>;
 
-    /// Forgets what nothing needs and nobody has used since `before`, the longest unused first, until it
-    /// took `bytes` or there is no more; a bounded number at a time. What was forgotten.
+    /// Deletes the rows of unreferenced blobs that have been unused since `before`, least recently used first, until
+    /// `bytes` are freed or a batch is full. Returns those blobs.
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>>;
 
-    /// Forgets those of these files that nothing refers to, and returns them.
+    /// Deletes the rows of those `files` that nothing refers to, and returns them.
     fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
 
-    /// The space that jobs and their results take in the database.
+    /// Returns the space that jobs and their results take in the database.
     fn job_usage(&self) -> StoreFuture<JobUsage>;
 
-    /// Everything that is stored, once for each of its owners.
+    /// Lists all blobs, once for each owner.
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>>;
 
-    /// Keeps a piece of what has its place in this server's folder, for others that share the store.
+    /// Stores a chunk of a blob for other nodes to copy. Does nothing in SQLite.
     fn put_chunk(&self, place: BlobChunk, bytes: Vec<u8>) -> StoreFuture<()>;
 
-    /// Such a piece; `None` where nobody has stored it.
+    /// Returns a chunk stored by [`Self::put_chunk`], if it exists.
     fn piece(&self, place: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
 }
 
@@ -85,70 +85,68 @@ pub enum JobUsage {
     ByKey(BTreeMap<Arc<str>, u64>),
 }
 
-/// A piece of a file.
+/// The address of one chunk of a blob in the database.
 #[derive(Debug, Clone, Copy)]
 pub struct BlobChunk {
     pub stored: Stored,
-    /// Which file, where it is made of several.
+    /// The index of the file within the blob; a dataset has two.
     pub part: i16,
     pub piece: u32,
 }
 
-/// Something that has bytes on the disk.
+/// The id of a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stored {
     /// A file, by the SHA-256 of its bytes.
     File(Digest32),
-    /// A data set.
     Dataset(DatasetId),
 }
 
-/// Something that is stored, and who has it.
+/// A blob with one of its owners.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnedBlob {
     pub stored: Stored,
-    /// Of a file its length, of a data set what it takes on the disk.
+    /// The length of a file, or the disk usage of a dataset.
     pub bytes: u64,
-    /// `None` for a file that nobody has.
+    /// `None` for a file without an owner.
     pub owner: Option<String>,
 }
 
-/// A file that somebody has sent.
+/// An uploaded file to record.
 #[derive(Debug, Clone)]
 pub struct NewFile {
     pub hash: Digest32,
     pub bytes: u64,
     pub owner: String,
-    /// What is answered if it is new, where that may be asked for again; else its status is 200.
+    /// The response to replay for a repeated request. Its status is changed to 200 if the owner already had the file.
     pub answer: Option<IdempotencyRecord>,
 }
 
-/// A file as one of its owners knows it.
+/// An entry in an owner's file list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredFile {
     pub hash: Digest32,
     pub bytes: u64,
-    /// When the owner first sent it.
+    /// The time of the owner's first upload.
     pub created_at: UnixMillis,
     pub standing: Removability,
 }
 
-/// A data set that was read.
+/// A parsed dataset to record.
 #[derive(Debug, Clone)]
 pub struct NewDataset {
     pub dataset: DatasetId,
     pub owner: String,
     pub created_at: UnixMillis,
-    /// What it takes on the disk.
+    /// Disk usage.
     pub bytes: u64,
     pub understood: Understood,
-    /// Files that its items name, each once.
+    /// The files that its items refer to, without duplicates.
     pub files: Vec<Digest32>,
-    /// What is answered, where that may be asked for again.
+    /// The response to replay for a repeated request.
     pub answer: Option<IdempotencyRecord>,
 }
 
-/// A data set as its owner knows it.
 #[derive(Debug, Clone)]
 pub struct StoredDataset {
     pub dataset: DatasetId,
@@ -157,29 +155,29 @@ pub struct StoredDataset {
     pub standing: Removability,
 }
 
-/// Whether something may go.
+/// The facts that decide whether a blob may be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Removability {
-    /// Its place among all of its kind, in the order in which they came.
+    /// The insertion order among files or among datasets, used as the paging cursor.
     pub serial: u64,
-    /// When it was used last, by the running time.
+    /// The last use, in running time.
     pub used_at: UnixMillis,
-    /// Unfinished jobs that need it.
+    /// The number of unfinished jobs that use the blob.
     pub jobs: u64,
-    /// Data sets that need it.
+    /// The number of datasets that refer to the blob.
     pub datasets: u64,
 }
 
-/// A stretch of a listing.
+/// A request for one page of a listing.
 #[derive(Debug, Clone, Copy)]
 pub struct Page {
-    /// It begins below this serial; an `i64`.
+    /// The exclusive upper bound of the page's serial numbers. It must fit in an `i64`.
     pub before: u64,
     pub limit: u32,
 }
 
 impl Page {
-    /// With one more, which tells whether there is another page.
+    /// Requests one extra row, whose presence shows that there is a next page.
     pub const fn and_one(self) -> Self {
         Self {
             limit: self.limit + 1,
@@ -187,7 +185,7 @@ impl Page {
         }
     }
 
-    /// Cuts what [`Self::and_one`] gave down to the page. Where the next one begins, if there is one.
+    /// Truncates rows fetched with [`Self::and_one`] to the page. Returns the cursor of the next page, if there is one.
     pub fn cut<T>(
         self,
         rows: &mut Vec<T>,
@@ -201,15 +199,15 @@ impl Page {
     }
 }
 
-/// What became of a wish to remove something.
+/// The result of a request to delete a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
-    /// The owner has none.
+    /// The owner has no such blob.
     Unknown,
-    /// So many unfinished jobs and data sets need it.
+    /// Nothing was removed, because this many unfinished jobs and datasets use the blob.
     Needed { jobs: u64, datasets: u64 },
-    /// Others have it, too.
+    /// The owner was removed, but other owners or results keep the file.
     Shared,
-    /// Its bytes are to go.
+    /// The blob's row was deleted, and the caller must delete its bytes.
     Last,
 }

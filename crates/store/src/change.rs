@@ -4,28 +4,27 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::error::StoreError;
 
-/// A kind of database, by what a change of it is made with.
+/// The types that distinguish writes to SQLite from writes to PostgreSQL.
 pub(super) trait Backend: Send + 'static {
-    /// The transaction, and what goes with it.
+    /// The open transaction and its context.
     type WriteContext<'w>;
     type Error;
 }
 
-/// A change that waits.
+/// A queued write.
 pub(super) trait Change<M: Backend>: Send {
-    /// Makes it. Where the transaction comes to nothing because of another change, it is made once more in
-    /// the next one.
+    /// Applies the change. If another change makes the transaction fail, this is called again in the next one.
     fn make(&mut self, writing: &mut M::WriteContext<'_>) -> Result<(), M::Error>;
 
-    /// Tells who waits for it what has become of it.
+    /// Sends the outcome to the caller.
     fn answer(self: Box<Self>, stored: Result<(), StoreError>);
 }
 
-/// Who waits for something that is written.
+/// The channel on which a caller waits for the outcome of a write.
 #[derive(Debug)]
 pub(super) struct Reply<T> {
     sender: oneshot::Sender<Result<T, StoreError>>,
-    /// Taken until it is answered, whether or not anybody still waits for it.
+    /// The queue permit, held until the reply is sent even if the caller has given up.
     _place: Option<OwnedSemaphorePermit>,
 }
 
@@ -41,12 +40,12 @@ impl<T> Reply<T> {
     }
 
     pub(super) fn send(self, outcome: Result<T, StoreError>) {
-        // Who has gone away does not want to know.
+        // The caller may have stopped waiting.
         let _ = self.sender.send(outcome);
     }
 }
 
-/// A change by a function, whose answer is for who asked once it is stored.
+/// A change made by a function, whose return value is sent to the caller after the commit.
 pub(super) struct FnChange<T, F> {
     function: F,
     made: Option<T>,

@@ -12,10 +12,10 @@ pub trait CheckpointStore {
 
     fn checkpoint(&self, key: CheckpointKey) -> StoreFuture<Option<Vec<u8>>>;
 
-    /// The size of a checkpoint; 0 if there is none.
+    /// Returns the size of a checkpoint, or 0 if there is none.
     fn checkpoint_bytes(&self, key: CheckpointKey) -> StoreFuture<u64>;
 
-    /// All checkpoints, without their bytes.
+    /// Lists all checkpoints, without their bytes.
     fn checkpoints(&self) -> StoreFuture<Vec<ListedCheckpoint>>;
 
     /// Removes the checkpoints of these shards.
@@ -27,7 +27,7 @@ pub trait CheckpointStore {
 pub struct CheckpointKey {
     pub job: JobId,
     pub shard: u64,
-    /// As in [`scheduler::CheckpointAccess`].
+    /// The device that the checkpoint is private to, as in [`scheduler::CheckpointAccess`].
     pub device: Option<Profile>,
 }
 

@@ -8,16 +8,17 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use shared::time::{Millis, UnixMillis};
 
-/// How far signed time may have gone on since it was noted: the store notes it more often.
+/// The most that the signing clock can have advanced since it was saved. The store saves it more often than this.
 const MAX_UNNOTED_MS: u64 = 3600 * 1000;
-/// A wall clock that is behind by less was corrected, not set back. Less than any assignment holds.
+/// A wall clock that is behind by at most this much counts as corrected, not set back. Every assignment is valid for
+/// longer.
 const CORRECTION_MS: u64 = 5_000;
-/// Between two looks whether wall time has jumped.
+/// The interval between checks for jumps of the wall clock.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A wall clock that has gone astray by more has jumped, in milliseconds.
+/// A deviation of the wall clock by more than this counts as a jump.
 const JUMP_MS: u64 = 60_000;
 
-/// The times that outlive the process.
+/// The readings of the two clocks that are saved in the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnTimes {
     /// [`Clock::running`].
@@ -30,14 +31,14 @@ pub struct OwnTimes {
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     origin: Instant,
-    /// What [`since_boot`] was at the origin.
+    /// The reading of [`since_boot`] at `origin`.
     boot: Duration,
-    /// What the others were at the origin.
+    /// The readings of the persistent clocks at `origin`.
     own: OwnTimes,
 }
 
 impl Clock {
-    /// Clocks of which nothing was noted.
+    /// Starts all clocks from wall time, for when none were saved.
     pub fn start() -> Self {
         let wall = read_wall();
         Self::at(OwnTimes {
@@ -46,8 +47,8 @@ impl Clock {
         })
     }
 
-    /// Clocks that go on from what was noted last. The time in which nobody ran does not count as
-    /// running. Signed time is wall time, unless that is behind what was signed before.
+    /// Resumes the clocks from their saved readings. Downtime does not count as running time. The signing clock starts
+    /// from wall time, unless that is behind its saved reading.
     pub fn resume(noted: OwnTimes) -> Self {
         let wall = read_wall();
         let behind_ms = noted.signing.since(wall);
@@ -74,29 +75,29 @@ impl Clock {
         }
     }
 
-    /// Wall time; 0 for a clock set before 1970.
+    /// Returns wall time, or 0 if the system clock is set before 1970.
     pub fn wall(&self) -> UnixMillis {
         read_wall()
     }
 
-    /// Monotonic time since the process began.
+    /// Returns monotonic time since the clock was started.
     pub fn mono(&self) -> Millis {
         Millis(millis(self.origin.elapsed()))
     }
 
-    /// The time in which servers ran on this store, sleep of the machine included. Whatever happens
-    /// to the wall clock, of which it once began, it never goes back and never jumps ahead.
+    /// Returns a clock that advances only while a server runs on this database, including while its machine sleeps. It
+    /// started from wall time once, and never goes back or jumps ahead.
     pub fn running(&self) -> UnixMillis {
         self.own.running.plus(self.elapsed_ms())
     }
 
-    /// The time in what workers are told and what is signed for them, who hold it against nothing
-    /// else. As [`Self::running`], but it began with the wall clock when the process did.
+    /// Returns the time for timestamps sent to workers, which never compare it with another clock. It advances like
+    /// [`Self::running`], but starts from wall time in each process.
     pub fn signing(&self) -> UnixMillis {
         self.own.signing.plus(self.elapsed_ms())
     }
 
-    /// The times that outlive the process.
+    /// Returns the readings to save in the database.
     pub fn own_times(&self) -> OwnTimes {
         OwnTimes {
             running: self.running(),
@@ -104,12 +105,12 @@ impl Clock {
         }
     }
 
-    /// The instant at which [`Self::mono`] reads `at`.
+    /// Returns the instant at which [`Self::mono`] reads `at`.
     pub fn instant(&self, at: Millis) -> tokio::time::Instant {
         (self.origin + Duration::from_millis(at.0)).into()
     }
 
-    /// Logs when wall time jumps, for ever.
+    /// Logs each jump of the wall clock. Never returns.
     pub async fn tell_jumps(self) {
         let mut jumps = Jumps::new(self.wall(), self.running());
         loop {
@@ -135,7 +136,7 @@ struct Jumps {
     steady: UnixMillis,
 }
 
-/// By how much a clock has jumped, ahead or back.
+/// The size of a clock jump; negative if it went back.
 #[derive(Debug, PartialEq, Eq)]
 struct Jump {
     seconds: i64,
@@ -146,7 +147,7 @@ impl Jumps {
         Self { wall, steady }
     }
 
-    /// What happened since the last jump, if it is one.
+    /// Returns a jump if the wall clock has deviated by more than `JUMP_MS` since the previous one.
     fn look(&mut self, wall: UnixMillis, steady: UnixMillis) -> Option<Jump> {
         let expected = self.wall.plus(steady.since(self.steady));
         if wall.since(expected).max(expected.since(wall)) <= JUMP_MS {
@@ -165,7 +166,7 @@ fn read_wall() -> UnixMillis {
     UnixMillis(since_epoch.map_or(0, millis))
 }
 
-/// Time since some origin, sleep of the machine included.
+/// Returns the time since an arbitrary origin, including system sleep.
 #[cfg(unix)]
 fn since_boot() -> Duration {
     #[cfg(target_os = "linux")]
@@ -177,7 +178,7 @@ fn since_boot() -> Duration {
     Duration::try_from(time).unwrap_or_default()
 }
 
-/// Time since some origin. The performance counter behind `Instant` includes sleep.
+/// Returns the time since an arbitrary origin. The performance counter behind `Instant` includes sleep.
 #[cfg(windows)]
 fn since_boot() -> Duration {
     static ORIGIN: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);

@@ -6,18 +6,18 @@ use shared::time::{Millis, UnixMillis};
 
 use crate::clock::{Clock, OwnTimes};
 
-/// How long it may be since they were noted, in milliseconds.
+/// The minimum time since the last save before the clocks are saved again, in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum SaveInterval {
-    /// With other changes. That tells the database from an earlier one.
+    /// Along with other writes. The saved time lets `watermarks` detect an older copy of the database.
     Beside = 1_000,
-    /// On their own: less than `clock` reckons with.
+    /// In a write of their own. This must be less than `clock::MAX_UNSAVED_MS`.
     Alone = 30 * 60_000,
-    /// At the end.
+    /// Unconditionally, as at shutdown.
     Now = 0,
 }
 
-/// The clocks of a store, and when they were noted last.
+/// A store's clocks, and the time at which they were last saved.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ClockSaver {
     pub(super) clock: Clock,
@@ -29,7 +29,7 @@ impl ClockSaver {
         Self { clock, noted: None }
     }
 
-    /// Has them written by `write`, if it is time to.
+    /// Saves the clocks through `write` if `interval` has passed since the last save.
     pub(super) fn note<E>(
         &mut self,
         interval: SaveInterval,
@@ -46,8 +46,8 @@ impl ClockSaver {
     }
 }
 
-/// Clocks that go on from what was noted. Where nothing was, they begin with the wall clock, but
-/// not later than the last job ended, which `last_end` looks up: that is the last time that is known to have been.
+/// Resumes the clocks from their saved readings. Without any, they start from wall time, except that running time
+/// starts no later than `last_end`, the end of the latest job: the last moment known to have passed.
 pub(super) fn resume<E>(
     noted: Option<OwnTimes>,
     last_end: impl FnOnce() -> Result<Option<UnixMillis>, E>,

@@ -13,7 +13,7 @@ pub(super) mod workers;
 
 pub(super) use samples::StoreLocation;
 
-/// Gives all claims to a macro.
+/// Passes the list of all contract tests to the macro `$use`.
 macro_rules! with_contract {
     ($use:ident, $home:expr) => {
         $crate::contract::$use! {
@@ -68,7 +68,7 @@ macro_rules! with_contract {
 }
 pub(super) use with_contract;
 
-/// One test for each claim.
+/// Defines one `#[test]` function for each contract test.
 macro_rules! contract_tests {
     ($home:expr) => {
         $crate::contract::with_contract!(contract_tests, $home);
@@ -82,7 +82,7 @@ macro_rules! contract_tests {
 }
 pub(super) use contract_tests;
 
-/// All claims, one after the other, each at a home of its own.
+/// Runs all contract tests in sequence, each on a fresh store.
 macro_rules! run_contract {
     ($home:expr) => {
         $crate::contract::with_contract!(run_contract, $home);

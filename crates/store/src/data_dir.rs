@@ -15,61 +15,49 @@ use crate::random;
 pub const DATABASE: &str = "cluster.db";
 const SECRETS: &str = "secrets.env";
 const LOCK: &str = "lock";
-/// What the folder is called among those of servers that share a database.
+/// The file with the random id that identifies this directory among nodes that share a database.
 const NODE: &str = "node";
-/// A new database before it takes its place.
+/// The temporary name of a database that is being created.
 const NEW: &str = "cluster.db.new";
-/// A restored database before it takes its place.
+/// The temporary name of a backup that is being copied in.
 const RESTORING: &str = "cluster.db.restoring";
-/// A restored database that is about to take its place; the time stands between them.
+/// The prefix and suffix around a timestamp in the name of a restored database that is about to be swapped in.
 const PLACING: (&str, &str) = ("cluster-restoring-", ".db");
-/// A database that a restored one has replaced; the time stands between them.
+/// The prefix and suffix around a timestamp in the name of a database that a restore has replaced.
 const REPLACED: (&str, &str) = ("cluster-replaced-", ".db");
 
-/// What stands in [`LOCK`] once a database was made.
+/// The content of [`LOCK`] once a database has been created.
 const MADE: &[u8] = b"A database was made in this folder.\n";
-/// What stands after it while the database is a mixture of two.
+/// The line appended to [`LOCK`] when the database was overwritten while in use.
 const OVERWRITTEN: &[u8] = b"It was written over.\n";
 
-/// Why the folder cannot be used. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
-    /// It cannot be read or written.
     #[error("cannot use the data directory {path}: {cause}; set DATA_DIR to a writable directory")]
-    Unusable {
-        /// Which folder.
-        path: PathBuf,
-        /// What went wrong.
-        cause: io::Error,
-    },
-    /// Another server runs on it.
+    Unusable { path: PathBuf, cause: io::Error },
     #[error(
         "another server uses the data directory {0}; stop it, or choose another directory (DATA_DIR, --data-dir)"
     )]
     InUse(PathBuf),
-    /// The database has lost what was in it.
     #[error(
         "{DATABASE} in the data directory is empty, so it was truncated; restore a backup (`cluster-server restore FILE`), or remove it and the file `lock` to start again without its jobs"
     )]
     Empty,
-    /// A database was there, but not any more.
     #[error(
         "{DATABASE} is missing in the data directory, where it existed before; move it back, restore a backup (`cluster-server restore FILE`), or remove {DATABASE}-wal, {DATABASE}.restoring and lock to start again without its jobs"
     )]
     Missing,
-    /// Putting a backup in its place was cut short.
     #[error(
         "{DATABASE} in the data directory was being replaced by a backup when the restore was interrupted; run it again: `cluster-server restore FILE`"
     )]
     HalfRestored,
-    /// Another was copied over it under a server.
     #[error(
         "{DATABASE} in the data directory was overwritten while a server was using it and is inconsistent; stop the server and restore a backup (`cluster-server restore FILE`)"
     )]
     Overwritten,
 }
 
-/// A data folder, whoever uses it.
+/// The path of a data directory. Having one does not imply holding its lock.
 #[derive(Debug, Clone, Copy)]
 pub struct DataDir<'p>(pub &'p Path);
 
@@ -86,20 +74,20 @@ impl DataDir<'_> {
         self.0.join(LOCK)
     }
 
-    /// The name of a restored database that is about to take its place since `time`.
+    /// Returns the path of a restored database whose swap began at `time`.
     pub fn placing_since(self, time: &str) -> PathBuf {
         let (before, after) = PLACING;
         self.0.join(format!("{before}{time}{after}"))
     }
 
-    /// The name of a database that was replaced at `time`.
+    /// Returns the path of a database that was replaced at `time`.
     pub fn replaced_at(self, time: &str) -> PathBuf {
         let (before, after) = REPLACED;
         self.0.join(format!("{before}{time}{after}"))
     }
 
-    /// What the folder is called among those of servers that share a database: random, made once. A copy of the folder
-    /// is called something else, as the file in it is another.
+    /// Returns the directory's random id, creating it on first use, and the inode of the id's file. The inode tells a
+    /// copy of the directory from the original.
     pub fn node(self) -> io::Result<([u8; 16], u64)> {
         let path = self.0.join(NODE);
         if let Ok(known) = std::fs::read(&path)
@@ -114,15 +102,12 @@ impl DataDir<'_> {
         Ok((new, Identity::of(&path)?.number))
     }
 
-    /// Makes the folder, and those above it, so that only its owner can look into it.
+    /// Creates the directory and its parents, accessible only to their owner.
     pub fn make(self) -> io::Result<()> {
         platform::create_private_dir(self.0)
     }
 
-    /// Takes the folder for this process.
-    ///
-    /// # Errors
-    /// [`DataDirError::InUse`], [`DataDirError::Unusable`].
+    /// Locks the directory for this process, or fails with [`DataDirError::InUse`].
     pub fn hold(self) -> Result<Held, DataDirError> {
         let file = platform::open_private(&self.lock_file(), false)
             .map_err(|cause| self.unusable(cause))?;
@@ -133,7 +118,6 @@ impl DataDir<'_> {
         }
     }
 
-    /// The error for a folder that cannot be used.
     pub fn unusable(self, cause: io::Error) -> DataDirError {
         DataDirError::Unusable {
             path: self.0.into(),
@@ -141,7 +125,7 @@ impl DataDir<'_> {
         }
     }
 
-    /// The database; if there never was one, `make` makes it in an empty file.
+    /// Returns the path of the database. If there never was one, `make` first creates it in an empty file.
     pub fn find_or_make<E: From<DataDirError>>(
         self,
         held: &Held,
@@ -156,7 +140,7 @@ impl DataDir<'_> {
         Ok(self.database())
     }
 
-    /// Whether there is one; false where there never was.
+    /// Returns false if there never was a database, and an error if it has gone missing.
     fn has_database(self, held: &Held) -> Result<bool, DataDirError> {
         self.check_whole()?;
         let path = self.database();
@@ -177,19 +161,14 @@ impl DataDir<'_> {
         Ok(false)
     }
 
-    /// A database appears under its name only when it is whole, so that an empty file of this name is never
-    /// one that was about to be made.
+    /// Gives a new database its name only once it is complete, so an empty file of that name always means truncation.
     fn publish(self, draft: NamedTempFile) -> io::Result<()> {
         draft.as_file().sync_all()?;
         draft.persist_noclobber(self.database())?;
         sync_dir(&self.database())
     }
 
-    /// Refuses a folder where a restored database is about to take its place, or where another was written
-    /// over the database.
-    ///
-    /// # Errors
-    /// [`DataDirError`]: so it is, or the folder cannot be read.
+    /// Fails if a restore was interrupted, or if the database was overwritten while in use.
     pub fn check_whole(self) -> Result<(), DataDirError> {
         match self.placing() {
             Ok(Some(_)) => return Err(DataDirError::HalfRestored),
@@ -206,7 +185,7 @@ impl DataDir<'_> {
         Ok(())
     }
 
-    /// Since when a restored database is about to take its place, if one is.
+    /// Returns the timestamp of an unfinished restore, if there is one.
     pub fn placing(self) -> io::Result<Option<String>> {
         let (before, after) = PLACING;
         for entry in std::fs::read_dir(self.0)? {
@@ -221,19 +200,19 @@ impl DataDir<'_> {
         Ok(None)
     }
 
-    /// An empty file for a database that is going to be restored.
+    /// Creates the empty file into which a backup is copied.
     pub fn restoring(self) -> io::Result<NamedTempFile> {
         self.draft(RESTORING)
     }
 
-    /// Whether a file is what [`Self::restoring`] replaces.
+    /// Returns whether `file` is the one that [`Self::restoring`] would replace.
     pub fn is_restoring(self, file: &Path) -> bool {
         let same = |draft: PathBuf| Some(file.canonicalize().ok()? == draft);
         let draft = self.0.join(RESTORING).canonicalize().ok();
         draft.and_then(same).unwrap_or(false)
     }
 
-    /// An empty file for its owner alone, in the place of what an earlier attempt left there.
+    /// Creates an empty private file, replacing any left by an earlier attempt.
     fn draft(self, name: &str) -> io::Result<NamedTempFile> {
         let left = self.0.join(name);
         for left in [journal(&left), left] {
@@ -248,8 +227,8 @@ impl DataDir<'_> {
             .tempfile_in(self.0)
     }
 
-    /// Whether `path` in `folder`, both without links, is a file that a server works with, under
-    /// whatever name.
+    /// Returns whether `path` is inside the data directory, or is one of the server's files under another name. `path`
+    /// and its parent `directory` must be canonical.
     pub fn works_with(self, folder: &Path, path: &Path) -> io::Result<bool> {
         let database = self.database().canonicalize()?;
         let beside = [wal(&database), wal_index(&database)];
@@ -268,7 +247,7 @@ impl DataDir<'_> {
         Ok(beside.iter().any(|it| same(it)))
     }
 
-    /// Writes the secrets for their owner alone, all of them or nothing, so that they are there after a power cut.
+    /// Writes the secrets file atomically and durably, readable only by its owner.
     pub fn write_secrets(self, text: &str) -> io::Result<()> {
         let path = self.secrets();
         let draft = path.with_extension("draft");
@@ -280,10 +259,10 @@ impl DataDir<'_> {
     }
 }
 
-/// Bytes that any change of the database takes, and its index now and then.
+/// The free space that any database write needs, including occasional growth of the WAL index.
 const LEAST_ROOM: usize = 64 * 1024;
 
-/// Whether the folder of `path` has no room for more, on its disk or for this user.
+/// Returns whether a test write beside `path` fails because the disk or the user's quota is full.
 pub fn is_full(path: &Path) -> bool {
     let write = || {
         let mut probe = tempfile::tempfile_in(dir_of(path))?;
@@ -293,7 +272,7 @@ pub fn is_full(path: &Path) -> bool {
     write().is_err_and(|error: io::Error| has_no_room(&error))
 }
 
-/// Whether something was not written for want of room.
+/// Returns whether an error means that the disk or the user's quota is full.
 pub fn has_no_room(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -301,12 +280,12 @@ pub fn has_no_room(error: &io::Error) -> bool {
     )
 }
 
-/// A data folder that is this process's, as long as this lives.
+/// The lock on a data directory, released on drop.
 #[derive(Debug)]
 pub struct Held(File);
 
 impl Held {
-    /// Makes a missing database known as missing, even where nothing else is left of it.
+    /// Records in the lock file that a database exists, so that its loss is noticed even if no other trace remains.
     fn mark_created(&self) -> io::Result<()> {
         if self.0.metadata()?.len() == 0 {
             write_at(&self.0, MADE, 0)?;
@@ -315,14 +294,14 @@ impl Held {
         Ok(())
     }
 
-    /// The database is a whole again.
+    /// Clears the mark set by [`mark_overwritten`].
     pub fn mark_restored(&self) -> io::Result<()> {
         self.mark_created()?;
         self.0.set_len(MADE.len() as u64)
     }
 }
 
-/// Keeps servers from the database until another is restored. `lock` is the path of that file.
+/// Marks the lock file at `lock` so that no server opens the database until a backup is restored.
 pub fn mark_overwritten(lock: &Path) {
     let noted = OpenOptions::new().write(true).open(lock).and_then(|lock| {
         // The length is the mark. The text is for people, and Windows refuses it while the file is locked.
@@ -340,22 +319,22 @@ fn write_at(mut file: &File, text: &[u8], offset: u64) -> io::Result<()> {
     file.write_all(text)
 }
 
-/// The file beside a database where SQLite keeps what is committed but not yet in it.
+/// Returns the path of SQLite's write-ahead log, which holds commits that are not yet in the database file.
 pub fn wal(database: &Path) -> PathBuf {
     beside(database, "-wal")
 }
 
-/// The index of [`wal`], which can be made of it.
+/// Returns the path of the index of [`wal`], which SQLite can rebuild.
 pub fn wal_index(database: &Path) -> PathBuf {
     beside(database, "-shm")
 }
 
-/// What SQLite has beside a database without [`wal`] while it writes.
+/// Returns the path of the rollback journal, which SQLite uses when it writes without a [`wal`].
 pub fn journal(database: &Path) -> PathBuf {
     beside(database, "-journal")
 }
 
-/// The folder beside a database where the files and data sets lie that it tells of.
+/// Returns the path of the blob directory that belongs to a database file.
 pub fn files_of(database: &Path) -> PathBuf {
     beside(database, "-files")
 }
@@ -366,14 +345,14 @@ fn beside(database: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
-/// The folder that `path` is in.
+/// Returns the parent directory of `path`, or `.` if it names none.
 pub fn dir_of(path: &Path) -> &Path {
     path.parent()
         .filter(|folder| !folder.as_os_str().is_empty())
         .unwrap_or(Path::new("."))
 }
 
-/// Makes names in the folder of `path` survive a power cut.
+/// Syncs the parent directory of `path`, so that its entries survive a power cut.
 pub fn sync_dir(path: &Path) -> io::Result<()> {
     platform::sync_entries(dir_of(path))
 }

@@ -5,39 +5,38 @@ use shared::ids::Digest32;
 
 use crate::error::StoreFuture;
 
-/// How long an answer is given again, by the running time, in milliseconds.
+/// How long a response is replayed, in running time.
 pub const KEPT_MS: u64 = 24 * 3600 * 1000;
-/// Answers that are kept for one caller; the oldest go.
+/// The limit on records per API key. The oldest are deleted first.
 pub const MAX_KEPT: u64 = 100_000;
 
-/// What a store does for requests that come again.
 pub trait IdempotencyStore {
-    /// The answer that a request with this name was given within [`KEPT_MS`].
+    /// Returns the response stored for this idempotency key within the last [`KEPT_MS`].
     fn answer(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
 }
 
-/// What an answer is found by.
+/// The lookup key of an idempotency record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct IdempotencyKey {
-    /// Who asked: the name of a key.
+    /// The name of the caller's API key.
     pub owner: String,
     /// Method and path.
     pub route: String,
-    /// The `Idempotency-Key`.
+    /// The value of the `Idempotency-Key` header.
     pub key: String,
 }
 
-/// An answer, and what it answered.
+/// A response, with the digest of the request that produced it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredResponse {
-    /// SHA-256 of what was asked.
+    /// SHA-256 of the request.
     pub request: Digest32,
     pub status: u16,
     /// JSON.
     pub body: String,
 }
 
-/// An answer on its way into the store.
+/// A response to store, with its lookup key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdempotencyRecord {
     pub name: IdempotencyKey,

@@ -2,58 +2,55 @@
 
 use shared::time::UnixMillis;
 
-/// What is known of an invite. What is not known does not speak against it.
+/// The known facts about an invite. Each field's default admits the worker.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct InviteValidity {
     /// See [`is_over`].
     pub has_expired: bool,
-    /// An operator has withdrawn it.
     pub is_revoked: bool,
     pub rank: Rank,
     pub places: InviteUses,
 }
 
-/// What an invite is beside the newest one.
+/// The status of an invite under the option that only the newest one is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Rank {
-    /// It is the newest, or all count.
+    /// The invite is the newest, or the option is off.
     #[default]
     Counts,
-    /// Only the newest counts, and this is another.
+    /// A newer invite exists.
     Replaced,
-    /// Only the newest counts, and there is none.
+    /// No invite has been created.
     NoneMade,
 }
 
-/// How many workers an invite may still let in.
+/// The use limit of an invite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum InviteUses {
-    /// Any number, or it is not asked yet.
+    /// Unlimited, or not looked up yet.
     #[default]
     Free,
-    /// It is for so many.
+    /// The invite has admitted `taken` of at most `most` workers.
     Limited { taken: u64, most: u32 },
-    /// It is for so many, and nobody knows how many it has let in.
+    /// The invite is limited, but its use count is no longer stored.
     Lost,
 }
 
-/// Why an invite lets no newcomer in.
+/// The reason why an invite admits no new worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Closed {
-    /// Too old.
     Expired,
-    /// Withdrawn by an operator.
     Revoked,
-    /// Only the newest counts, and there is none.
+    /// Only the newest invite is valid, and none has been created.
     NoActive,
-    /// Only the newest counts, and this is another.
+    /// Only the newest invite is valid, and this is an older one.
     Stale,
-    /// It has let in as many workers as it may.
+    /// The invite has reached its use limit.
     UsedUp,
 }
 
 impl InviteValidity {
-    /// Why it lets no newcomer in, if so; of several reasons the first.
+    /// Returns the first reason why the invite admits no new worker, if there is one.
     pub const fn objection(self) -> Option<Closed> {
         if self.has_expired {
             return Some(Closed::Expired);
@@ -74,7 +71,7 @@ impl InviteValidity {
 }
 
 impl Closed {
-    /// The word that clients see.
+    /// Returns the error code that clients see.
     pub const fn reason(self) -> &'static str {
         match self {
             Self::Expired => "expired_token",
@@ -86,7 +83,7 @@ impl Closed {
     }
 }
 
-/// Whether the time of an invite is over that holds until then, in Unix seconds.
+/// Returns whether an invite has expired. It is valid through the whole Unix second `expires_at_sec`.
 pub const fn is_over(expires_at_sec: u64, now: UnixMillis) -> bool {
     expires_at_sec < now.0 / 1000
 }

@@ -2,97 +2,87 @@
 
 use crate::error::StoreFuture;
 
-/// What a store does for invites.
 pub trait InviteStore {
-    /// Remembers an invite as the newest, with the first code and phrase that no other invite has.
+    /// Stores an invite as the newest, with the first candidate code and phrase that no other invite has.
     fn record_invite(&self, invite: NewInvite) -> StoreFuture<RecordedInvite>;
 
-    /// The newest invite and its place in the order.
+    /// Returns the newest invite with its serial number.
     fn newest_invite(&self) -> StoreFuture<Option<(u64, InviteRecord)>>;
 
-    /// The invite that a link leads to; `None` for one that is not known. One that has expired may
-    /// still be found.
+    /// Returns the invite behind a short link, which may have expired, or `None` if the link is unknown.
     fn linked_invite(&self, link: InviteLink) -> StoreFuture<Option<LinkedInvite>>;
 
-    /// The newest invites, these in front; `most` of them.
+    /// Returns up to `most` invites, newest first.
     fn invites(&self, most: usize) -> StoreFuture<Vec<ListedInvite>>;
 }
 
-/// What is kept of an invite.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InviteRecord {
-    /// Its id.
+    /// The id of the invite's token.
     pub jti: String,
-    /// When it was made, in Unix seconds.
+    /// Unix time in seconds.
     pub issued_at_sec: u64,
-    /// Until when it holds, in Unix seconds.
+    /// Unix time in seconds.
     pub expires_at_sec: u64,
-    /// What its maker called it.
+    /// A description given by the invite's creator.
     pub label: Option<String>,
-    /// How many workers it lets in; `None` for any number.
+    /// The number of workers that the invite may admit; `None` for unlimited.
     pub max_uses: Option<u32>,
 }
 
-/// An invite, and what became of it.
+/// An invite with its current status and short links.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedInvite {
-    /// What is kept of it.
     pub record: InviteRecord,
-    /// Workers that it has let in.
+    /// The number of workers admitted so far.
     pub uses: u64,
-    /// It lets nobody in any more.
     pub is_revoked: bool,
-    /// Its short code.
     pub code: Option<String>,
-    /// Its phrase, the words joined by `-`.
+    /// Words joined by `-`.
     pub phrase: Option<String>,
 }
 
-/// An invite that was just made.
 #[derive(Debug, Clone)]
 pub struct NewInvite {
-    /// What is kept of it.
     pub record: InviteRecord,
-    /// The token that links lead to.
+    /// The token that the short links resolve to.
     pub token: InviteToken,
-    /// Short codes to choose from, in lower case.
+    /// Candidate short codes, in lower case.
     pub codes: Vec<String>,
-    /// Phrases to choose from, in lower case, their words joined by `-`.
+    /// Candidate phrases, in lower case, with words joined by `-`.
     pub phrases: Vec<String>,
-    /// Invites that may be kept with this one; the oldest go first.
+    /// The limit on stored invites, including this one. Expired ones are deleted first, then the oldest.
     pub max_kept: u64,
 }
 
-/// What a store made of a [`NewInvite`].
+/// The serial number and short links assigned to a [`NewInvite`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordedInvite {
-    /// Its place in the order of invites.
+    /// A number that increases with each invite.
     pub serial: u64,
-    /// Its short code; `None` if all were taken.
+    /// `None` if all candidates were taken.
     pub code: Option<String>,
-    /// Its phrase; `None` if all were taken.
+    /// `None` if all candidates were taken.
     pub phrase: Option<String>,
 }
 
-/// What a short link names.
+/// The identifying part of a short link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InviteLink {
-    /// The short code.
     Code(String),
-    /// The phrase, its words joined by `-`.
+    /// Words joined by `-`.
     Phrase(String),
 }
 
-/// Where a short link leads to.
+/// The invite that a short link resolves to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkedInvite {
-    /// The invite.
     pub token: InviteToken,
-    /// Until when it holds, in Unix seconds.
+    /// Unix time in seconds.
     pub expires_at_sec: u64,
 }
 
-/// An invite token, which lets its bearer in.
+/// A bearer token that admits workers.
 #[derive(Clone, PartialEq, Eq)]
 pub struct InviteToken(pub String);
 

@@ -13,55 +13,53 @@ use shared::wire::ShardResult;
 use super::idempotency::IdempotencyRecord;
 use crate::error::{StoreError, StoreFuture};
 
-/// Called once, on any thread, when the fate of a delta is known. It must not block.
+/// A callback for a delta's commit outcome. It is called once, on any thread, and must not block.
 pub(crate) type Done = Box<dyn FnOnce(Result<Sharing, StoreError>) + Send>;
 
-/// What a store says with the commit of a delta, of a job that servers share; nothing of any other.
+/// The response to the scheduler after a delta's commit. Empty unless nodes share the job.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Sharing {
-    /// What came of the delta's claim, if it has one.
+    /// The shards granted for the delta's claim, if it has one.
     pub granted: Option<Granted>,
-    /// The job has ended.
+    /// Set if the job has ended.
     pub over: Option<SharedJobEnd>,
 }
 
-/// What a store does for jobs.
 pub trait JobStore {
     /// Stores a job that was just submitted.
     fn insert_job(&self, job: NewJob) -> StoreFuture<()>;
 
-    /// Stores what one step of the scheduler changed. A delta whose seq is stored already changes
-    /// nothing and counts as stored; one whose predecessor is missing is refused
-    /// ([`StoreError::Gap`]). Deltas of one job are applied in the order of the calls. The caller
-    /// bounds what it has under way; nothing is refused for being too much.
+    /// Stores the changes of one scheduler step. A delta whose `seq` is already stored succeeds without effect; one
+    /// whose predecessor is missing fails with [`StoreError::Gap`]. A job's deltas are applied in call order. There is
+    /// no backpressure, so the caller must bound the deltas in flight.
     fn persist(&self, delta: Box<Delta>, done: Done);
 
-    /// Reads a job; `None` for one that was never stored.
+    /// Returns a job, or `None` if it is unknown or deleted.
     fn job(&self, job: JobId) -> StoreFuture<Option<StoredJob>>;
 
-    /// What a job has collected, in order of the shards from `from` on: a page of about 256 KiB, at
-    /// least one row. Empty where there is no more; [`StoreError::UnknownJob`] for a job that was
-    /// removed, or of which results were acknowledged.
+    /// Returns a page of a job's results in shard order, starting at `from`: about 256 KiB, and empty only at the end.
+    /// Fails with [`StoreError::UnknownJob`] if the job was deleted, or if some of its results were acknowledged.
     fn rows(&self, job: JobId, from: ShardIndex) -> StoreFuture<Vec<(ShardIndex, ShardResult)>>;
 
-    /// The same in the order in which it came, from the result after the first `after` on. Acknowledged
-    /// results are skipped.
+    /// Returns a page like [`Self::rows`], but in arrival order, starting after position `after`. Acknowledged results
+    /// are skipped.
     fn arrivals(&self, job: JobId, after: u64) -> StoreFuture<Vec<Arrival>>;
 
-    /// Remembers how many workers have contributed to a job. Nothing depends on it.
+    /// Records how many workers contributed to a job, for display only.
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()>;
 
-    /// The [owner](crate::StoredKey::owner) of a job, empty for `CLIENT_API_KEY`; `None` for no such job.
+    /// Returns the [owner](crate::StoredKey::owner) of a job, which is empty for `CLIENT_API_KEY`, or `None` for an
+    /// unknown job.
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>>;
 
-    /// Every job without an outcome, oldest first.
+    /// Returns every job without an outcome, oldest first.
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>>;
 
-    /// How many jobs have ended, and the `newest` of them. Reads nothing of the others.
+    /// Counts the ended jobs, and lists the `newest` of them without reading the others.
     fn ended_jobs(&self, newest: usize) -> StoreFuture<EndedJobs>;
 }
 
-/// A result, and its place among all that a job has collected, from 1.
+/// A result with its position in the job's arrival order, counted from 1.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Arrival {
     pub place: u64,
@@ -72,17 +70,14 @@ pub struct Arrival {
 /// A job as it is submitted.
 #[derive(Debug, Clone)]
 pub struct NewJob {
-    /// Its id.
     pub job: JobId,
-    /// As [`crate::StoredKey::owner`].
+    /// See [`crate::StoredKey::owner`].
     pub owner: String,
-    /// What is answered, where that may be asked for again.
+    /// The response to replay for a repeated request.
     pub answer: Option<IdempotencyRecord>,
-    /// When it was accepted.
     pub created_at: UnixMillis,
-    /// What it is.
     pub spec: JobSpec,
-    /// Shards below it may be handed out at once.
+    /// Shards below this index may be assigned without waiting for another commit.
     pub high_water: u64,
     /// Whether its client acknowledges results, which are then deleted.
     pub is_acknowledged: bool,
@@ -91,42 +86,37 @@ pub struct NewJob {
 /// A job as it is stored.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StoredJob {
-    /// Its id.
     pub job: JobId,
-    /// As [`crate::StoredKey::owner`].
+    /// See [`crate::StoredKey::owner`].
     pub owner: String,
-    /// When it was accepted.
     pub created_at: UnixMillis,
-    /// When something of it was stored last.
+    /// The time of the job's last stored change.
     pub updated_at: UnixMillis,
-    /// What it is.
     pub spec: JobSpec,
-    /// How far it is.
     pub progress: Progress,
-    /// How it ended; `None` while it has not.
+    /// `None` while the job is unfinished.
     pub outcome: Option<Outcome>,
-    /// What came of comparing answers, once it has ended.
+    /// The summary of result checks, once the job has ended.
     pub checked: Option<Checked>,
-    /// How many workers have contributed to a sharded job that has ended, where that is known.
+    /// The number of workers that contributed to a sharded job that has ended, if known.
     pub workers: Option<u64>,
 }
 
-/// How far a job is: the sum of its deltas.
+/// A job's progress: the sum of its deltas.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Progress {
-    /// Of the last delta; 0 for none.
+    /// The sequence number of the last delta; 0 if there is none.
     pub seq: u64,
     /// Number of completed shards.
     pub completed: u64,
-    /// Those of them that failed.
+    /// The number of completed shards that failed.
     pub failed_shards: u64,
-    /// Those of them that failed and were left out; read only for a single job.
+    /// Failed shards that were left out of the result. Loaded only by [`JobStore::job`], not in listings.
     pub skipped: RangeSetBlaze<u64>,
-    /// What was folded; `None` for nothing yet.
+    /// `None` until the first result is folded.
     pub reducer_state: Option<ReducerState>,
-    /// Shards below it may have been handed out.
+    /// Shards below this index may have been assigned.
     pub high_water: u64,
-    /// No shard is handed out until the owner wants it.
     pub is_paused: bool,
 }
 
@@ -137,14 +127,13 @@ pub enum Outcome {
     Single(ShardResult),
     /// A sharded job; its result is the reducer state.
     Reduced,
-    /// With the text that clients see.
+    /// A failure, with the message that clients see.
     Failed(String),
-    /// Its owner ended it.
     Cancelled,
 }
 
 impl Outcome {
-    /// The same in a word.
+    /// Returns the kind of outcome, without its data.
     pub const fn ending(&self) -> Ending {
         match self {
             Self::Single(_) | Self::Reduced => Ending::Done,
@@ -154,21 +143,19 @@ impl Outcome {
     }
 }
 
-/// A job that goes on after a restart.
+/// A job with the state needed to resume it after a restart.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UnfinishedJob {
-    /// The job.
     pub stored: StoredJob,
-    /// Its completed shards.
     pub completed: RangeSetBlaze<u64>,
-    /// What this server has done of it, where others work on it as well.
+    /// This node's part, if the database may be shared.
     pub own: Option<OwnPart>,
 }
 
-/// What a server has done of a job that others work on as well.
+/// One node's progress on a job that other nodes may work on too.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct OwnPart {
-    /// Of its last delta.
+    /// The sequence number of the node's last delta.
     pub seq: u64,
     /// Completed shards that failed.
     pub failed_shards: u64,
@@ -176,52 +163,45 @@ pub struct OwnPart {
     pub share: Share,
 }
 
-/// Jobs with an outcome.
+/// Counts of ended jobs, and the most recent ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EndedJobs {
-    /// Those with a result.
     pub done: u64,
-    /// Those without, but for the cancelled ones.
+    /// Excludes cancelled jobs.
     pub failed: u64,
-    /// Those that their owners ended.
     pub cancelled: u64,
-    /// Completed shards of all sharded ones.
+    /// The total of completed shards over all sharded jobs.
     pub shards: u64,
-    /// Those that ended last, these in front.
+    /// The jobs that ended last, newest first.
     pub newest: Vec<EndedJob>,
 }
 
-/// A job with an outcome, in a line.
+/// A summary of an ended job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndedJob {
-    /// Its id.
     pub job: JobId,
-    /// When it was accepted.
     pub created_at: UnixMillis,
-    /// When it ended, by the wall clock.
+    /// The job's end in wall time.
     pub ended_at: UnixMillis,
-    /// When it ended, by the running time, which says how long it is kept.
+    /// The job's end in running time, from which its retention counts.
     pub kept_from: UnixMillis,
-    /// What people call it.
     pub name: Option<String>,
-    /// What it is.
     pub task: TaskBrief,
-    /// How it was cut.
+    /// The division into shards.
     pub plan: Plan,
-    /// Shards completed.
+    /// The number of completed shards.
     pub completed: u64,
-    /// Those of them that failed.
+    /// The number of completed shards that failed.
     pub failed_shards: u64,
-    /// How it ended.
     pub ending: Ending,
 }
 
-/// How a job ended that servers share.
+/// The end of a job that several nodes worked on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SharedJobEnd {
     pub ending: Ending,
-    /// Shards completed.
+    /// The number of completed shards.
     pub completed: u64,
-    /// Those of them that failed.
+    /// The number of completed shards that failed.
     pub failed: u64,
 }

@@ -7,34 +7,33 @@ use shared::time::UnixMillis;
 use crate::error::StoreFuture;
 use crate::random;
 
-/// No name contains it.
+/// A character that no key name may contain.
 const SUFFIX_SEPARATOR: char = '#';
 
-/// A unique owner for a new key, so that it inherits nothing from a revoked key of the same name.
+/// Returns a unique owner for a new key, so that it inherits nothing from a revoked key of the same name.
 pub fn new_owner(name: &str) -> String {
     let suffix = u64::from_le_bytes(random::bytes());
     format!("{name}{SUFFIX_SEPARATOR}{suffix:016x}")
 }
 
-/// The name of an owner's key; `None` for `CLIENT_API_KEY`.
+/// Returns the name of an owner's key, or `None` for `CLIENT_API_KEY`.
 pub fn key_name(owner: &str) -> Option<String> {
     let name = owner.split(SUFFIX_SEPARATOR).next()?;
     (!name.is_empty()).then(|| name.to_owned())
 }
 
-/// What a store does for keys.
 pub trait KeyStore {
-    /// All keys, in order of their names.
+    /// Returns all keys, sorted by name.
     fn keys(&self) -> StoreFuture<Vec<StoredKey>>;
 
-    /// Stores a key, unless one of that name is there; whether it did.
+    /// Stores a key. Returns false if its name is taken.
     fn add_key(&self, key: StoredKey) -> StoreFuture<bool>;
 
-    /// Forgets a key; whether it was there. What was made with it stays.
+    /// Deletes a key, and returns whether it existed. Its jobs, files and datasets remain.
     fn remove_key(&self, name: String) -> StoreFuture<bool>;
 }
 
-/// A key, of which only digests are kept.
+/// A named API key, of which only digests are stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredKey {
     pub name: String,

@@ -77,8 +77,7 @@ use receipts::ReceiptStore;
 use reputation::ReputationStore;
 use workers::WorkerStore;
 
-/// A durable store. Its methods queue work and return at once; what changes something fails with
-/// [`StoreError::Busy`] where too much is queued.
+/// The database. Its methods queue work and return at once; writes fail with [`StoreError::Busy`] if the queue is full.
 pub trait Store:
     JobStore
     + ArchiveStore
@@ -98,10 +97,9 @@ pub trait Store:
     + std::fmt::Debug
     + 'static
 {
-    /// Whether changes can be stored at this moment: how the last one fared if that was just now,
-    /// else how a small one fares that changes nothing.
+    /// Checks that the database is writable, by the outcome of a recent write or else by a small test write.
     fn check_writable(&self) -> StoreFuture<()>;
 
-    /// Writes what is queued and closes. Everything later fails with [`StoreError::Closed`].
+    /// Commits the queued writes and closes the database. Later writes fail with [`StoreError::Closed`].
     fn close(&self) -> StoreFuture<()>;
 }

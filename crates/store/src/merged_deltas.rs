@@ -15,36 +15,36 @@ use super::jobs::Sharing;
 use super::writer::CommitOutcome;
 use crate::error::StoreError;
 
-/// What the database has of a job.
+/// The stored state of a job. `Ended` and `Open` carry the sequence number of its last delta.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Found {
     Unknown,
-    /// With the seq of its last delta.
     Ended(u64),
     Open(u64),
 }
 
-/// Deltas of one job in one transaction, as one.
+/// All deltas of one job in one transaction, merged.
 #[derive(Debug)]
 pub(super) struct MergedDelta<'d> {
     pub(super) completed: RangeSetBlaze<u64>,
     pub(super) skipped: RangeSetBlaze<u64>,
     pub(super) rows: Vec<&'d [(ShardIndex, ShardResult)]>,
     pub(super) reducer_state: Option<&'d ReducerState>,
-    /// The delta that asks for shards, or leaves some: one at most, as the next waits for its answer.
+    /// The sequence number and claim of the delta that requests or releases shards. There is at most one, because the
+    /// next waits for its outcome.
     pub(super) asks: Option<(u64, &'d Claim)>,
-    /// What the owner of the job has wanted last: whether it is paused.
+    /// The latest request to pause (true) or resume (false) the job.
     pub(super) pause_request: Option<bool>,
     pub(super) last: &'d Delta,
 }
 
-/// What is to be written of all jobs.
+/// The merged deltas of each job in a transaction.
 #[derive(Debug, Default)]
 pub(super) struct MergedDeltas<'d>(BTreeMap<JobId, MergedDelta<'d>>);
 
 impl<'d> MergedDeltas<'d> {
-    /// Folds a delta into those of its job, if it counts. `find` looks the job up, where this transaction has
-    /// nothing of it yet.
+    /// Merges a delta into its job's if it is the next in sequence. `find` looks the job up if this transaction has no
+    /// delta for it yet.
     pub(super) fn fold<E>(
         &mut self,
         delta: &'d Delta,
@@ -101,7 +101,7 @@ impl<'d> MergedDelta<'d> {
         }
     }
 
-    /// Whether anybody can read what the job has collected from here on.
+    /// Returns false if the job has failed or was cancelled, so that its results can never be read.
     pub(super) const fn is_readable(&self) -> bool {
         match self.last.end {
             None | Some(JobEnd::Single(_) | JobEnd::Reduced) => true,

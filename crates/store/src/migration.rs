@@ -16,44 +16,37 @@ use super::sqlite;
 use crate::data_dir::{DataDir, DataDirError};
 use jobs::Sums;
 
-/// Why nothing was moved. The texts say what to do.
+/// A failed migration. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum MoveError {
-    /// The data folder is in use, or has no database.
+    /// The data directory is in use or unusable.
     #[error(transparent)]
     Folder(#[from] DataDirError),
-    /// There is nothing to move.
     #[error(
         "there is no database in the data directory {0}; set DATA_DIR (--data-dir) to that of the server"
     )]
     Nothing(PathBuf),
-    /// Something would be mixed with it.
     #[error(
         "the database of DATABASE_URL already contains jobs, workers or invites; use an empty database"
     )]
     Taken,
-    /// The file is there.
     #[error("{0} exists; choose another name")]
     Exists(PathBuf),
-    /// The server's database.
+    /// The PostgreSQL database cannot be opened.
     #[error(transparent)]
     Server(#[from] postgres::OpenError),
-    /// The database file.
+    /// The SQLite database cannot be opened.
     #[error(transparent)]
     File(#[from] sqlite::OpenError),
-    /// Reading or writing one of them.
     #[error("migration failed: {0}; nothing was changed")]
     Failed(String),
-    /// What arrived is not what was sent.
     #[error(
         "migration check failed for {what}: read {read}, but wrote {written}; nothing was changed"
     )]
     Differs {
-        /// Of what.
+        /// The name of the count that differs.
         what: String,
-        /// On one side.
         read: u64,
-        /// On the other.
         written: u64,
     },
 }
@@ -70,12 +63,12 @@ impl From<rusqlite::Error> for MoveError {
     }
 }
 
-/// What was moved. Its text tells the operator so.
+/// A summary of a migration, displayed to the operator.
 #[derive(Debug)]
 pub struct Moved {
     sums: Sums,
     rows: u64,
-    /// Where to, if that is a file.
+    /// The destination, if it is a SQLite file.
     file: Option<PathBuf>,
 }
 
@@ -101,10 +94,8 @@ impl fmt::Display for Moved {
     }
 }
 
-/// Moves the database of a data folder, which no server uses, into an empty one at `url`.
-///
-/// # Errors
-/// [`MoveError`]; nothing is changed then.
+/// Copies the SQLite database of a data directory, which no server may be using, into an empty PostgreSQL database at
+/// `url`. An error changes nothing.
 pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
     let folder = DataDir(data_dir);
     if !folder.database().exists() {
@@ -133,10 +124,8 @@ pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
     })
 }
 
-/// Writes what the database at `url` holds at this moment to a new database file, also while servers work with it.
-///
-/// # Errors
-/// [`MoveError`]; there is no file then.
+/// Writes a snapshot of the PostgreSQL database at `url` to a new SQLite file. Servers may keep running. An error
+/// leaves no file.
 pub fn into_file(url: &str, path: &Path) -> Result<Moved, MoveError> {
     if path.exists() {
         return Err(MoveError::Exists(path.into()));

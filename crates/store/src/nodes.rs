@@ -14,55 +14,55 @@ pub use super::jobs::SharedJobEnd;
 use super::jobs::{EndedJob, UnfinishedJob};
 use crate::error::StoreFuture;
 
-/// What a store does for servers that share it. One that belongs to a single server does nothing.
+/// Coordination of nodes that share a database. With SQLite every method is a no-op.
 pub trait NodeStore {
-    /// Whether other servers may work on the same jobs.
+    /// Returns whether other nodes may work on the same jobs.
     fn may_be_shared(&self) -> bool;
 
-    /// Says that this server is there and how it is, and has the work of those given back that have not said so for
-    /// a while.
+    /// Stores this node's heartbeat and statistics, and releases the shards of nodes whose lease has expired.
     fn beat(&self, figures: NodeFigures) -> StoreFuture<()>;
 
-    /// The servers that are there, this one in front.
+    /// Returns the live nodes, this one first.
     fn nodes(&self) -> StoreFuture<Vec<Node>>;
 
-    /// What has changed since a look, the last of which this is.
+    /// Returns the changes since the poll that returned the mark `since`.
     fn news(&self, since: Mark) -> StoreFuture<ChangeFeed>;
 
-    /// A job as this server has it; `None` once it has ended.
+    /// Returns a job with this node's part of it, or `None` once it has ended.
     fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>>;
 
-    /// Compares what all servers must be told alike. The name of the first setting that does not fit to the others'.
+    /// Compares settings with those of the other nodes. Returns the name of the first incompatible one.
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>>;
 
-    /// Leaves a letter for another server, or for all, for some seconds.
+    /// Sends a message to one node, or to all if `to` is `None`. It is kept for a few seconds.
     fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()>;
 
-    /// Letters for this server that have come since a look, and the mark of this one.
+    /// Returns the cursor for the next poll, and the messages for this node since the cursor `since`.
     fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)>;
 
-    /// Rings when some have come, as a rule.
+    /// Returns a hint that is notified when messages arrive. Notifications can be lost.
     fn doorbell(&self) -> Arc<Notify>;
 
-    /// Cancelled once others have given this server's work back: nothing that it has is stored any more, and it has to
-    /// begin anew.
+    /// Returns a token that is cancelled once other nodes have taken over this node's shards. From then on its writes
+    /// fail, and it must restart.
     fn lost(&self) -> CancellationToken;
 }
 
-/// What a server was told and the others have to know, without telling it.
+/// The digest of a setting that must be compatible on all nodes. The value itself may be secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CommonSetting {
     pub name: String,
     pub used: Digest32,
-    /// Others that are good, too, while one takes the place of another.
+    /// Digests of other values that are accepted during a rotation.
     pub accepted: Vec<Digest32>,
-    /// Workers carry what it signs from any server to any other. Otherwise it is enough that one is good at both.
+    /// Both nodes must accept each other's value, because workers carry what it signs between them. Otherwise one
+    /// direction is enough.
     pub is_mutual: bool,
 }
 
 impl CommonSetting {
-    /// Whether servers that were told these may work side by side.
+    /// Returns whether nodes with these two values may run side by side.
     pub fn fits(&self, other: &Self) -> bool {
         let accepts =
             |one: &Self, other: &Self| one.used == other.used || one.accepted.contains(&other.used);
@@ -73,47 +73,47 @@ impl CommonSetting {
     }
 }
 
-/// What another server has written.
+/// A message from another node.
 #[derive(Debug)]
 pub struct NodeMessage {
     pub from: NodeId,
     pub body: Vec<u8>,
 }
 
-/// Up to where letters are known; the default is that of a server that has not looked yet.
+/// The position up to which messages have been read. The default is for the first poll.
 #[derive(Debug, Clone, Default)]
 pub struct MessageCursor(pub Option<String>);
 
-/// How a server is, for the others.
+/// The statistics that a node publishes to the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeFigures {
-    /// Where it listens.
+    /// The address on which the node listens.
     pub url: String,
-    /// Its program.
+    /// The version of the server program.
     pub version: String,
     pub workers: u64,
     pub slots: u64,
-    /// It answers letters.
+    /// Whether the node responds to messages from other nodes.
     pub answers: bool,
 }
 
-/// A server that is there.
+/// A live node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     pub id: NodeId,
-    /// Of its machine.
+    /// The host name of the node's machine.
     pub name: String,
     pub figures: NodeFigures,
-    /// When it started.
+    /// The node's start time.
     pub since: UnixMillis,
-    /// For how long nothing was heard of it, in milliseconds.
+    /// The time since the node's last heartbeat.
     pub silent_ms: u64,
-    /// It leaves what it has to the others, and ends.
+    /// The node is handing its work to the others before it exits.
     pub is_draining: bool,
 }
 
-/// A start of a server.
+/// The id of one run of a server. Each start gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub [u8; 16]);
 
@@ -123,25 +123,25 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Up to where changes are known; the default is the beginning.
+/// A position in the change feed. The default is the beginning.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Mark(pub u64);
 
-/// What others may have changed. Some of it may have been told before.
+/// The changes since the previous poll. Some may have been reported before.
 #[derive(Debug, Default)]
 pub struct ChangeFeed {
     pub mark: Mark,
-    /// The other servers that are there.
+    /// The other live nodes.
     pub others: Vec<Node>,
-    /// This one is to leave what it has to the others, and to end.
+    /// This node has been asked to hand its work to the others and exit.
     pub is_draining: bool,
-    /// Every job that has not ended, and whether this server ever had a part of it.
+    /// Every unfinished job, and whether this node ever had a part of it.
     pub unfinished: Vec<(JobId, bool)>,
-    /// Those that have ended of late.
+    /// Jobs that ended recently.
     pub ended: Vec<EndedJob>,
-    /// How those of them stand elsewhere that have changed.
+    /// The progress on other nodes of each unfinished job that has changed.
     pub changed: Vec<(JobId, RemoteState)>,
-    /// Grows with each change of what operators have ordered, and of the keys and invites.
+    /// A counter that increases with each admin action. `keys` and `invites` count their changes likewise.
     pub admin_actions: u64,
     pub keys: u64,
     pub invites: u64,

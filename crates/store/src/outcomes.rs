@@ -10,10 +10,10 @@ pub(super) const SINGLE: i16 = 1;
 pub(super) const REDUCED: i16 = 2;
 pub(super) const FAILED: i16 = 3;
 pub(super) const CANCELLED: i16 = 4;
-/// The job is unknown; what is left of it is being deleted.
+/// The job counts as deleted, and its remaining rows are being swept.
 pub(super) const REMOVED: i16 = 5;
 
-/// What is written of an end; nothing of none.
+/// The column values for a job's end. All are `None` for an unfinished job.
 #[derive(Debug, Default)]
 pub(super) struct Written<'e> {
     pub(super) outcome: Option<i16>,
@@ -38,7 +38,7 @@ impl<'e> Written<'e> {
     }
 }
 
-/// Reads what was written.
+/// Decodes the columns of [`Written`].
 pub(super) fn read(
     outcome: Option<i16>,
     result: Option<&[u8]>,
@@ -55,7 +55,7 @@ pub(super) fn read(
     }))
 }
 
-/// The same in a word.
+/// Maps an outcome code to done, failed or cancelled.
 pub(super) fn ending(outcome: i16) -> Result<Ending, Corrupt> {
     match outcome {
         SINGLE | REDUCED => Ok(Ending::Done),
@@ -66,14 +66,14 @@ pub(super) fn ending(outcome: i16) -> Result<Ending, Corrupt> {
 }
 
 impl EndedJobs {
-    /// Counts `jobs` that ended in the same way and have completed so many shards together.
+    /// Adds `jobs` jobs with the same outcome, which completed `completed` shards in total.
     pub(super) fn count(&mut self, outcome: i16, jobs: u64, completed: u64) -> Result<(), Corrupt> {
         match ending(outcome)? {
             Ending::Done => self.done += jobs,
             Ending::Failed => self.failed += jobs,
             Ending::Cancelled => self.cancelled += jobs,
         }
-        // A job of one run that ended without a result has completed nothing.
+        // An unsharded job adds no shards: with a result it is `SINGLE`, and without one it has completed nothing.
         if outcome != SINGLE {
             self.shards = self.shards.saturating_add(completed);
         }

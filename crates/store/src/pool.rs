@@ -33,7 +33,7 @@ pub(crate) trait Connector: Debug + Send + Sync + 'static {
 #[derive(Debug)]
 pub(crate) struct Pool<C: Connector> {
     idle: Mutex<Vec<C::Connection>>,
-    /// Dropped after the connections: SQLite's holds the file open, and closing it releases their locks.
+    /// Dropped after the connections: SQLite's connector holds the file open, and closing that releases their locks.
     connector: C,
     permits: Arc<Semaphore>,
 }

@@ -54,12 +54,10 @@ pub(super) use usage::ROW_OVERHEAD_BYTES;
 pub(super) use values::from_postgres;
 
 impl PostgresStore {
-    /// Opens the database at `url`, making its tables and bringing them up to date. Jobs that ended are kept for
-    /// `retention`, or for ever; names of workers that are here are never forgotten. Blocks; not to be called where
-    /// tasks run.
+    /// Opens the database at `url`, creating or migrating its tables. Ended jobs are kept for `retention`, or forever
+    /// if that is `None`. The ids of connected workers are never evicted.
     ///
-    /// # Errors
-    /// [`OpenError`]
+    /// This blocks, so it must not be called from an async task.
     pub fn open(
         url: &str,
         data_dir: &Path,

@@ -13,24 +13,23 @@ use super::change::{Backend, Change, FnChange, Reply};
 use super::jobs::{Done, Sharing};
 use crate::error::{StoreError, StoreFuture};
 
-/// Changes other than deltas that may wait: more than all sockets that wait for their welcome and all
-/// jobs that have a place in the mailbox.
+/// The limit on queued writes other than deltas. It exceeds the number of sockets that can await their welcome plus the
+/// jobs that fit in the dispatcher's mailbox.
 pub(super) const MAX_WAITING: usize = 16_384;
 
-/// What the thread is told.
+/// A request to the writer thread.
 pub(super) enum Message<M: Backend> {
     Write(Write<M>),
-    /// Asks whether anything can be written.
+    /// A check whether the database is writable.
     Probe(Reply<()>),
-    /// Answered when everything before it is; the thread ends then.
+    /// A request to end the thread, acknowledged after all earlier messages.
     Close(Reply<()>),
 }
 
-/// What goes into a transaction.
+/// One write in a transaction.
 pub(super) enum Write<M: Backend> {
-    /// What most of all writes are, and no [`Change`]: the deltas of a job that wait together are one
-    /// update of its row, so that thousands a second cost little more than one. A function can only
-    /// write what is its own.
+    /// The most frequent write. It is not a [`Change`], so that a job's queued deltas can be merged into one update of
+    /// its row; opaque functions cannot be merged.
     Delta {
         delta: Box<Delta>,
         done: Done,
@@ -39,7 +38,7 @@ pub(super) enum Write<M: Backend> {
 }
 
 impl<M: Backend> Write<M> {
-    /// Tells who waits for it what has become of it.
+    /// Sends the outcome to the caller.
     pub(super) fn answer(self, stored: Result<Sharing, StoreError>) {
         match self {
             Self::Delta { done, .. } => done(stored),
@@ -49,7 +48,8 @@ impl<M: Backend> Write<M> {
 }
 
 impl<M: Backend> Message<M> {
-    /// Whether it only tells how far a job is that servers share: workers keep their results until it is stored, and go on.
+    /// Returns whether this only records progress of a job shared between nodes. Such a write can wait, because workers
+    /// keep their results until it is stored and continue meanwhile.
     pub(super) fn is_progress(&self) -> bool {
         let Self::Write(Write::Delta { delta, .. }) = self else {
             return false;
@@ -59,7 +59,7 @@ impl<M: Backend> Message<M> {
         !asks && delta.end.is_none()
     }
 
-    /// The end came before it.
+    /// Fails the message with [`StoreError::Closed`].
     pub(super) fn refuse(self) {
         match self {
             Self::Write(write) => write.answer(Err(StoreError::Closed)),
@@ -68,7 +68,7 @@ impl<M: Backend> Message<M> {
     }
 }
 
-/// The sending end.
+/// The sending end of the writer's queue.
 #[derive(Debug)]
 pub(super) struct Queue<M: Backend> {
     sender: mpsc::Sender<Message<M>>,
@@ -91,8 +91,8 @@ impl<M: Backend> Queue<M> {
         (Self { sender, room }, messages)
     }
 
-    /// Queues a change, or fails with [`StoreError::Busy`] where [`MAX_WAITING`] wait already. The function
-    /// may be called more than once, and what it does counts once.
+    /// Queues a change, or fails with [`StoreError::Busy`] if [`MAX_WAITING`] are queued. The function may be called
+    /// more than once, but only one call is committed.
     pub(super) fn write<T: Send + 'static>(
         &self,
         change: impl Fn(&mut M::WriteContext<'_>) -> Result<T, M::Error> + Send + 'static,
@@ -100,12 +100,12 @@ impl<M: Backend> Queue<M> {
         self.ask(|reply| Message::Write(Write::Change(Box::new(FnChange::new(change, reply)))))
     }
 
-    /// Asks whether anything can be written, in turn with what is.
+    /// Queues a check whether the database is writable.
     pub(super) fn probe(&self) -> StoreFuture<()> {
         self.ask(Message::Probe)
     }
 
-    /// Queues the end, for which there is always room.
+    /// Queues the shutdown, which is exempt from the queue's limit.
     pub(super) fn close(&self) -> StoreFuture<()> {
         self.send(Message::Close, None)
     }
@@ -128,7 +128,7 @@ impl<M: Backend> Queue<M> {
         }
     }
 
-    /// It is queued at once, whether or not anybody waits for the answer.
+    /// Queues a message immediately, even if the returned future is never polled.
     fn send<T: Send + 'static>(
         &self,
         message: impl FnOnce(Reply<T>) -> Message<M>,

@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 
 use range_set_blaze::RangeSetBlaze;
 
-/// Bytes are not an encoded set.
+/// The error for bytes that are not an encoded set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct NotRanges;
 
-/// All from `start` to before `end`, in no time.
+/// Returns the set `start..end`, built in constant time.
 pub fn between(start: u64, end: u64) -> RangeSetBlaze<u64> {
     let range = (start < end).then(|| start..=end - 1);
     RangeSetBlaze::from_iter(range)
@@ -22,16 +22,12 @@ pub(super) fn encode(set: &RangeSetBlaze<u64>) -> Vec<u8> {
     encoder.bytes
 }
 
-/// Several encoded sets on their way to become one. Costs a sort of ranges that are mostly in order,
-/// and no tree of them.
+/// A builder for the union of encoded sets. It sorts their mostly ordered ranges once instead of building a tree.
 #[derive(Debug, Default)]
 pub(super) struct Union(Vec<(u64, u64)>);
 
 impl Union {
-    /// Adds an encoded set.
-    ///
-    /// # Errors
-    /// [`NotRanges`]; what is in it is then of no use.
+    /// Adds an encoded set. After an error the union must be discarded.
     pub(super) fn add(&mut self, mut bytes: &[u8]) -> Result<(), NotRanges> {
         let mut next: u64 = 0;
         while !bytes.is_empty() {
@@ -43,21 +39,20 @@ impl Union {
         Ok(())
     }
 
-    /// All of it, encoded.
+    /// Returns the union in encoded form.
     pub(super) fn into_bytes(self) -> Vec<u8> {
         let mut encoder = Encoder::with_capacity(self.0.len());
         self.into_ranges(|range| encoder.add(&range));
         encoder.bytes
     }
 
-    /// All of it.
     pub(super) fn into_set(self) -> RangeSetBlaze<u64> {
         let mut ranges = Vec::with_capacity(self.0.len());
         self.into_ranges(|range| ranges.push(range));
         ranges.into_iter().collect()
     }
 
-    /// Gives the ranges in order, with a gap between each two.
+    /// Passes the ranges to `emit` in order, after merging those that overlap or touch.
     fn into_ranges(mut self, mut give: impl FnMut(RangeInclusive<u64>)) {
         self.0.sort();
         let mut ranges = self.0.into_iter();
@@ -76,7 +71,7 @@ impl Union {
     }
 }
 
-/// Writes ranges that come in order, with a gap between each two.
+/// An encoder for ranges that arrive in order and do not touch.
 struct Encoder {
     bytes: Vec<u8>,
     next: u64,

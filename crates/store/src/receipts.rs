@@ -10,14 +10,14 @@ pub trait ReceiptStore {
     /// Deletes results. Does nothing for a job of another owner, or one that is not acknowledged.
     fn acknowledge(&self, job: JobId, owner: String, receipt: Receipt) -> StoreFuture<Freed>;
 
-    /// The results that are deleted; `None` for a job that keeps them all.
+    /// Returns which results have been deleted, or `None` for a job that keeps them all.
     fn receipt(&self, job: JobId) -> StoreFuture<Option<Receipt>>;
 
-    /// Some jobs, with their owners, that hold results which no client will fetch: those that finished and were last
-    /// acknowledged before `before` on the running clock, and those that failed or were cancelled.
+    /// Returns some jobs, with their owners, that hold results which no client will fetch: those that finished and were
+    /// last acknowledged before `before` on the running clock, and those that failed or were cancelled.
     fn abandoned_results(&self, before: UnixMillis) -> StoreFuture<Vec<(JobId, String)>>;
 
-    /// Whether an active client has yet to acknowledge a file, or any result of `job`.
+    /// Returns whether an active client has yet to acknowledge a file, or any result of `job`.
     fn awaits_receipt(&self, job: JobId) -> StoreFuture<bool>;
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn decode_state(bytes: &[u8]) -> Result<ReducerState, Corrupt> {
     }
 }
 
-/// The stored size of a reducer state.
+/// Returns the stored size of a reducer state.
 pub fn state_bytes(state: &ReducerState) -> u64 {
     encode_state(state).len() as u64
 }

@@ -5,16 +5,15 @@ use shared::api::Language;
 
 use crate::error::StoreFuture;
 
-/// What a store does for the trust in devices.
 pub trait ReputationStore {
-    /// All that is known.
+    /// Returns the trust evidence and strikes of all devices.
     fn reputation(&self) -> StoreFuture<Reputation>;
 
-    /// Remembers what has changed, and forgets what there is nothing more to say of.
+    /// Stores the changed entries, and deletes those whose count is zero.
     fn note_reputation(&self, changes: Reputation) -> StoreFuture<()>;
 }
 
-/// What languages are called where they are stored.
+/// The stored names of the languages.
 const LANGUAGES: [(&str, Language); 3] = [
     ("javascript", Language::Javascript),
     ("python", Language::Python),

@@ -67,7 +67,7 @@ impl<T: Param> Param for Option<T> {
 
 /// A connection.
 pub(crate) trait Sql {
-    /// Whether this is PostgreSQL, which several nodes may share.
+    /// Returns whether this is PostgreSQL, which several nodes may share.
     fn is_shared(&self) -> bool;
 
     /// Runs a statement once for each list of parameters, and returns the number of rows changed.

@@ -48,12 +48,11 @@ pub use handle::SqliteStore;
 use readers::{Readers, connect};
 
 impl SqliteStore {
-    /// Opens the database of a data folder, making what is missing (folder 0700, files 0600) and
-    /// bringing its schema up to date. Jobs that ended are kept for `retention`, or for ever; names of
-    /// workers that are here are never forgotten.
+    /// Opens the database of a data directory, creating what is missing (directory 0700, files 0600) and migrating the
+    /// schema. Ended jobs are kept for `retention`, or forever if that is `None`. The ids of connected workers are
+    /// never evicted.
     ///
-    /// # Errors
-    /// [`OpenError`]; a damaged or foreign file is left as it is.
+    /// A file that is damaged or belongs to another program is left unchanged.
     pub fn open(
         data_dir: &Path,
         retention: Option<Duration>,

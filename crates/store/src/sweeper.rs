@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use shared::time::UnixMillis;
 
-/// Between two looks for something to delete.
+/// The interval between checks for something to delete.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// What a writer that has nothing else to do rests between two slices.
+/// The pause of an idle writer between two slices.
 const REST: Duration = Duration::from_millis(50);
-/// How long a slice waits for a writer that is never idle. Short enough to keep up with the jobs of a loop of calls.
+/// The longest that a due slice waits for a busy writer. Short enough to keep up with the jobs of a loop of calls.
 const MAX_DELAY: Duration = Duration::from_millis(100);
 
-/// When to delete the next slice, and of what.
+/// The retention period, and the time at which the next slice is due.
 #[derive(Debug)]
 pub(super) struct Sweeper {
     retention: Option<Duration>,
@@ -22,7 +22,7 @@ pub(super) struct Sweeper {
 }
 
 impl Sweeper {
-    /// Ended jobs are kept for `retention`, or for ever.
+    /// Creates a sweeper that keeps ended jobs for `retention`, or forever if that is `None`.
     pub(super) fn new(retention: Option<Duration>) -> Self {
         Self {
             retention,
@@ -30,27 +30,27 @@ impl Sweeper {
         }
     }
 
-    /// There is something to delete now.
+    /// Makes the next slice due now.
     pub(super) fn wake(&mut self) {
         self.next = self.next.min(Instant::now());
     }
 
-    /// How long a writer without anything to do may wait for it.
+    /// Returns the time until the next slice is due.
     pub(super) fn wait(&self) -> Duration {
         self.next.saturating_duration_since(Instant::now())
     }
 
-    /// A busy writer should delete a slice all the same.
+    /// Returns whether a slice is so late that even a busy writer should run it.
     pub(super) fn is_overdue(&self) -> bool {
         self.next.elapsed() > MAX_DELAY
     }
 
-    /// Nothing may be deleted at this time.
+    /// Defers the next slice by `POLL_INTERVAL`.
     pub(super) fn postpone(&mut self) {
         self.next = Instant::now() + POLL_INTERVAL;
     }
 
-    /// A slice was deleted; whether there is more.
+    /// Schedules the next slice, given whether the last one left more to delete.
     pub(super) fn swept<E: Display>(&mut self, slice: Result<bool, E>) {
         let has_more = slice.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot delete expired jobs and results; will retry");
@@ -59,7 +59,7 @@ impl Sweeper {
         self.next = Instant::now() + if has_more { REST } else { POLL_INTERVAL };
     }
 
-    /// Jobs go that ended before it, at `now` by the running time; `None` for no job.
+    /// Returns the running time before which a job must have ended to be expired at `now`, or `None` if none can be.
     pub(super) fn expired_before(&self, now: UnixMillis) -> Option<UnixMillis> {
         let ms = u64::try_from(self.retention?.as_millis()).ok()?;
         now.0.checked_sub(ms).map(UnixMillis)

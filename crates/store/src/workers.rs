@@ -8,95 +8,91 @@ use shared::time::UnixMillis;
 use crate::error::StoreFuture;
 use crate::invite_state::{InviteUses, InviteValidity};
 
-/// Names that are kept beside those that are banned.
+/// The limit on stored worker ids, not counting banned ones.
 pub(super) const MAX_WORKERS: u64 = 100_000;
-/// Names of workers that are here that are passed over for one that is forgotten.
+/// The most ids of connected workers that one eviction skips.
 pub(super) const MAX_SKIPPED: usize = 1024;
-/// Accuracy with which it is known when a worker was here last, in milliseconds.
+/// The resolution of a worker's stored last-seen time.
 const VISIT_MS: u64 = 3600 * 1000;
 
-/// What a store does for workers.
 pub trait WorkerStore {
-    /// What [`Self::admit_worker`] would answer, or [`Admission::Open`] where it would store
-    /// something.
+    /// Predicts the result of [`Self::admit_worker`], but returns [`Admission::Open`] where that would store something.
     fn check_entry(&self, entry: Entry) -> StoreFuture<Admission>;
 
-    /// Lets a worker in under a name, which belongs to its secret from here on, and counts the use of
-    /// its invite: each name counts once. Who is refused leaves nothing. Of very many names those are
-    /// forgotten that stay away longest, but none that is banned, and none of who is here.
+    /// Admits a worker, binds its id to its secret, and counts one use of its invite per id. A rejection stores
+    /// nothing. Above the limit, the least recently seen ids are evicted, except banned and connected ones.
     fn admit_worker(&self, entry: Entry) -> StoreFuture<Admission>;
 
-    /// Remembers that workers are here.
+    /// Updates the last-seen time of `workers`.
     fn note_visits(&self, workers: Vec<WorkerId>) -> StoreFuture<()>;
 
-    /// Whether a name belongs to anybody.
+    /// Returns whether a worker id is stored.
     fn knows_worker(&self, worker: WorkerId) -> StoreFuture<bool>;
 }
 
-/// Tells whether a worker is connected.
+/// A predicate for whether a worker is connected.
 pub type IsHere = Arc<dyn Fn(&WorkerId) -> bool + Send + Sync>;
 
-/// For stores that nobody is connected to.
+/// Returns an [`IsHere`] for a store without connected workers.
 pub fn nobody() -> IsHere {
     Arc::new(|_| false)
 }
 
-/// A worker that wants to be let in under a name.
+/// A worker's request for admission.
 #[derive(Debug, Clone)]
 pub struct Entry {
-    /// The name.
     pub worker: WorkerId,
-    /// Digest of the secret that it shows.
+    /// The digest of the secret that the worker presents.
     pub secret: Digest32,
-    /// The invite that this is a use of; `None` for one that needs none.
+    /// The invite that the worker uses; `None` if it needs none.
     pub invite: Option<EntryInvite>,
 }
 
 /// The invite of an [`Entry`].
 #[derive(Debug, Clone)]
 pub struct EntryInvite {
-    /// Its id.
+    /// The id of the invite's token.
     pub jti: String,
-    /// Where it is not known, it lets nobody in.
+    /// Whether the invite has a use limit. A limited invite that is no longer stored admits nobody.
     pub is_limited: bool,
 }
 
-/// What becomes of an [`Entry`].
+/// The decision on an [`Entry`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// It is let in, and that is stored.
+    /// The worker is admitted, and that is stored.
     Noted,
-    /// It would be let in.
+    /// The worker would be admitted, but nothing is stored yet.
     Open,
-    /// The name belongs to another secret.
+    /// The worker id belongs to another secret.
     Foreign,
-    /// The invite has let in as many others as it may.
+    /// The invite has reached its use limit.
     UsedUp,
-    /// The invite is not known, or no longer.
+    /// The invite is limited, and not stored.
     Unknown,
 }
 
-/// What is known of the name of an [`Entry`].
+/// The stored facts about the worker id of an [`Entry`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct KnownWorker {
-    /// It belongs to the secret that is shown.
+    /// Whether the id belongs to the presented secret.
     pub is_own: bool,
     pub last_seen: UnixMillis,
 }
 
-/// What would become of an [`Entry`].
+/// The decision on an [`Entry`], before anything is written.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct AdmissionCheck {
     pub admission: Admission,
     pub known: Option<KnownWorker>,
-    /// A use of the invite is to be noted.
+    /// Whether admission counts as a use of the invite.
     pub is_use: bool,
 }
 
 impl AdmissionCheck {
-    /// `places` are those of the invite of which the worker would take one, if it would.
+    /// Decides on an entry. `uses` is `None` if admitting the worker would not count as a use of an invite.
     pub(super) fn new(known: Option<KnownWorker>, places: Option<InviteUses>) -> Self {
-        // What else speaks against the invite is known where its token is checked.
+        // Expiry, revocation and rank are checked with the invite's token.
         let standing = InviteValidity {
             places: places.unwrap_or_default(),
             ..InviteValidity::default()
@@ -126,7 +122,7 @@ impl AdmissionCheck {
         }
     }
 
-    /// Nothing is to be stored but that the worker is here at `now`, by the running time, as that was noted long ago.
+    /// Returns whether the worker is already admitted, but its last-seen time is stale. `now` is running time.
     pub(super) fn is_visit(&self, now: UnixMillis) -> bool {
         let is_old = |known: KnownWorker| now.since(known.last_seen) > VISIT_MS;
         self.admission == Admission::Noted && self.known.is_some_and(is_old)

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use crate::error::StoreError;
 
-/// For so long the last transaction tells how the next one would fare.
+/// The time for which the last transaction's outcome is taken to predict the next one's.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// Whether a store can be written.
+/// A tracker of whether the database is writable.
 #[derive(Debug, Default)]
 pub(super) struct Health {
     /// When the last transaction ended, and why it failed if it did.
@@ -18,12 +18,12 @@ pub(super) struct Health {
 }
 
 impl Health {
-    /// A transaction failed, or could not be begun. Whether that is the first for this reason.
+    /// Logs a failed transaction. Returns true if it starts an outage, or changes the outage's cause.
     pub(super) fn failed(&mut self, why: &StoreError, cause: &dyn Display) -> bool {
         self.outage.failed(why, cause)
     }
 
-    /// Remembers how a transaction fared. One that failed for what was in it tells nothing of others.
+    /// Records a transaction's outcome. A rejected change says nothing about the database, so it is ignored.
     pub(super) fn note(&mut self, outcome: Result<(), StoreError>) {
         if outcome.is_ok() {
             self.outage.over();
@@ -33,14 +33,14 @@ impl Health {
         }
     }
 
-    /// How the last transaction fared, if that was just now.
+    /// Returns the last transaction's outcome, if it is recent.
     pub(super) fn known(&self) -> Option<Result<(), StoreError>> {
         let (at, outcome) = self.last.as_ref()?;
         (at.elapsed() < FRESH).then(|| outcome.clone())
     }
 }
 
-/// A store that cannot be written, since when and why; or nothing of the kind.
+/// The current write outage, if there is one.
 #[derive(Debug, Default)]
 struct Outage {
     now: Option<Ongoing>,
@@ -79,7 +79,7 @@ impl Outage {
         }
     }
 
-    /// A transaction is stored.
+    /// Ends the outage, if any, after a successful commit.
     fn over(&mut self) {
         if let Some(Ongoing {
             since,
@@ -97,7 +97,7 @@ impl Outage {
     }
 }
 
-/// What to do where it does not end by itself.
+/// Returns advice to append to the log message, for outages that do not end by themselves.
 const fn remedy(why: &StoreError) -> &'static str {
     match why {
         StoreError::Damaged => {

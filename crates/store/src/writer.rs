@@ -10,15 +10,15 @@ use super::queue::{Message, Queue, Write};
 use super::sweeper::Sweeper;
 use crate::error::StoreError;
 
-/// Changes in one transaction at most.
+/// The limit on writes per transaction.
 const MAX_BATCH: usize = 4096;
-/// Pause after a transaction that failed, so that a database that stays away is not asked without end.
+/// The backoff after a failed transaction, so that an unavailable database is not retried in a tight loop.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
 
-/// Whether a delta counts, if the transaction commits.
+/// The outcome of one write, provided that its transaction commits.
 pub(super) type CommitOutcome = Result<Sharing, StoreError>;
 
-/// Starts a thread that writes. It ends when the queue is closed, or when nobody can ask any more.
+/// Starts the writer thread. It ends when the queue is closed or all its senders are dropped.
 pub(super) fn start<M: Backend>(transactor: impl Transactor<M> + Send + 'static) -> Queue<M> {
     let (queue, messages) = Queue::new();
     std::thread::Builder::new()
@@ -28,7 +28,7 @@ pub(super) fn start<M: Backend>(transactor: impl Transactor<M> + Send + 'static)
     queue
 }
 
-/// What waits; where that is only progress, what comes until `due` as well.
+/// Collects a batch of queued messages. While it holds only progress deltas, waits until `due` for more.
 fn gather<M: Backend>(
     first: Message<M>,
     queue: &mpsc::Receiver<Message<M>>,
@@ -51,26 +51,27 @@ fn gather<M: Backend>(
     }
 }
 
-/// Makes transactions.
+/// The database-specific part of the writer thread.
 pub(super) trait Transactor<M: Backend> {
-    /// Between two transactions that hold only progress, for which nobody waits: where each costs others something.
+    /// The minimum time between transactions that hold only progress, for databases where each commit slows other
+    /// nodes.
     const PACE: Duration = Duration::ZERO;
 
     fn sweeper(&mut self) -> &mut Sweeper;
 
-    /// Deletes a slice of what can never be read again.
+    /// Deletes a bounded batch of expired or unreadable rows.
     fn sweep(&mut self);
 
-    /// Nobody has asked for anything in a while: notes the clocks.
+    /// Saves the clocks if due. Called when the queue has been idle.
     fn rest(&mut self);
 
-    /// Notes the clocks, and closes the database.
+    /// Saves the clocks, and closes the database.
     fn finish(self);
 
-    /// Applies all in one transaction; whether each counts, in the same order. After an error nothing is stored.
+    /// Applies `writes` in one transaction, and returns the outcome of each in order. After an error nothing is stored.
     fn try_commit(&mut self, writes: &mut [Write<M>]) -> Result<Vec<CommitOutcome>, StoreError>;
 
-    /// Whether a transaction can be written.
+    /// Checks that the database is writable.
     fn probe(&mut self) -> Result<(), StoreError>;
 
     fn run(mut self, queue: &mpsc::Receiver<Message<M>>)
@@ -101,7 +102,7 @@ pub(super) trait Transactor<M: Backend> {
         }
     }
 
-    /// Returns who asked to close, if anybody did; what came after that is refused.
+    /// Handles a batch. If it contains a close request, fails the messages after that and returns its reply channel.
     fn write_all(&mut self, messages: Vec<Message<M>>) -> Option<Reply<()>> {
         let mut writes = Vec::with_capacity(messages.len());
         let (mut probes, mut close) = (Vec::new(), None);
@@ -126,7 +127,7 @@ pub(super) trait Transactor<M: Backend> {
         close
     }
 
-    /// Stores what can be stored, and answers everybody.
+    /// Commits all writes that the database accepts, and sends each caller its outcome.
     fn commit(&mut self, mut writes: Vec<Write<M>>) {
         match self.try_commit(&mut writes) {
             Ok(verdicts) => writes

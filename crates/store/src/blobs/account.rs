@@ -7,17 +7,14 @@ use super::handle::BlobStore;
 use super::usage::{Account, owned};
 
 impl BlobStore {
-    /// The account of a key that is going to send something.
-    ///
-    /// # Errors
-    /// The store cannot be read.
+    /// Returns the quota account that a key's upload is charged to.
     pub async fn account(&self, claim: Claim) -> Result<Account, BlobError> {
         if !claim.has_rivals {
             return Ok(Account::default());
         }
         let holding = self.usage.of(&claim.key);
         let list = async || {
-            // Nothing goes between being listed and being noted.
+            // The lock prevents a deletion between listing the blobs and recording their sizes.
             let _stays = self.changes.read().await;
             let inventory = self.store.inventory().await?;
             let mut held = holding.held();

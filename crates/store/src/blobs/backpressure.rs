@@ -13,9 +13,10 @@ use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Polls in a row at which no space is about to be freed. They cover a `release` that the server has deferred.
+/// The limit on consecutive polls at which no space is about to be freed. It covers a `release` that the server has
+/// deferred.
 const MAX_IDLE_POLLS: u32 = 10;
-/// Below the usual timeouts of proxies.
+/// The longest wait for space, chosen to be below the usual timeouts of proxies.
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
 impl BlobStore {

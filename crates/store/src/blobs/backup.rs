@@ -10,7 +10,7 @@ use crate::Stored;
 use crate::blobs::directory::BlobDir;
 
 impl BlobDir {
-    /// Adds everything that another folder has. What goes from there meanwhile is left out.
+    /// Links or copies all blobs of `other` into this directory. Blobs that are deleted meanwhile are skipped.
     pub fn add_all_of(&self, other: &Self) -> io::Result<()> {
         if !other.path().exists() {
             return Ok(());
@@ -53,7 +53,7 @@ impl BlobDir {
         }
     }
 
-    /// Leaves what `known` says and nothing else. How much of it is there.
+    /// Deletes all blobs except the `known` ones, and returns how many remain.
     pub fn keep_only(&self, known: &BTreeSet<Stored>) -> io::Result<usize> {
         if !self.path().exists() {
             return Ok(0);

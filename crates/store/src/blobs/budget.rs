@@ -8,26 +8,26 @@ use super::usage::{Account, Held};
 use crate::Stored;
 use crate::blob_index::JobUsage;
 
-/// What stays free of the disk, for the database above all.
+/// Disk space that is always left free, mainly for the database.
 const RESERVE_BYTES: u64 = 1 << 30;
-/// Where the operator sets no bound, it is half of what would be free, and this at most.
+/// The cap on the default quota, which is otherwise half of the available disk space.
 const MAX_BYTES: u64 = 10 << 30;
 
-/// What a database takes without results, about.
+/// The approximate size of a database without results.
 const BARE_DATABASE_BYTES: u64 = 1 << 20;
 
-/// Bytes that may be taken, and those that are.
+/// The storage quota and its current use.
 #[derive(Debug)]
 pub(super) struct Budget {
     max: u64,
     taken: Mutex<u64>,
-    /// What other servers have received, and this one has no copy of.
+    /// Blobs that other nodes have received, and of which this node has no copy.
     elsewhere: Mutex<Held>,
-    /// What the database takes, where results are.
+    /// The bytes that results take in the database.
     results: AtomicU64,
 }
 
-/// Why nothing more may be taken.
+/// The reason why no more space can be reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
@@ -49,7 +49,7 @@ pub enum Exhausted {
 }
 
 impl Budget {
-    /// `max` bytes, or a share of the disk for 0; `taken` of them are.
+    /// Creates a quota of `max` bytes, of which `taken` are in use. A `max` of 0 derives it from the free disk space.
     pub(super) fn new(max: u64, taken: u64, folder: &Path) -> Self {
         let automatic = || (free_bytes(folder).saturating_add(taken) / 2).min(MAX_BYTES);
         Self {
@@ -60,7 +60,7 @@ impl Budget {
         }
     }
 
-    /// Takes bytes that are about to be written in `folder`.
+    /// Reserves bytes that are about to be written to `directory`.
     pub(super) fn take(
         &self,
         bytes: u64,
@@ -91,7 +91,8 @@ impl Budget {
         Ok(())
     }
 
-    /// Notes what the database takes. What results take of it, and what is left for more; `None` where nothing is.
+    /// Records the database's usage. Returns the bytes that results take, and the space left for more, which is `None`
+    /// if the quota or the disk is exhausted.
     pub(super) fn space_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
         let (results, of_disk) = match usage {
             JobUsage::File(bytes) => (
@@ -111,17 +112,17 @@ impl Budget {
         Exhausted::Budget { max: self.max }
     }
 
-    /// Whether so many bytes could be taken if nothing else was.
+    /// Returns whether `bytes` would fit if nothing else were stored.
     pub(super) const fn could_take(&self, bytes: u64, account: &Account) -> bool {
         bytes <= account.claim.most_of(self.max)
     }
 
-    /// These are all that only other servers have, each with its bytes.
+    /// Replaces the list of blobs, with their sizes, that only other nodes have.
     pub(super) fn set_remote(&self, all: impl IntoIterator<Item = (Stored, u64)>) {
         self.elsewhere().replace(all);
     }
 
-    /// These are here from now on, or nowhere.
+    /// Stops counting blobs as remote, because they were copied here or deleted.
     pub(super) fn remove_remote(&self, stored: &[Stored]) {
         self.elsewhere().remove(stored);
     }
@@ -138,7 +139,7 @@ impl Budget {
     }
 }
 
-/// Whether so many bytes in `folder` leave the reserve free.
+/// Checks that writing `bytes` to `directory` leaves `RESERVE_BYTES` free.
 pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
     match free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
         true => Err(Exhausted::Disk),
@@ -146,7 +147,7 @@ pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
     }
 }
 
-/// What others than the system's owner may still write; everything where that is not known.
+/// Returns the disk space available to unprivileged users, or `u64::MAX` if that is unknown.
 fn free_bytes(folder: &Path) -> u64 {
     fs4::available_space(folder).unwrap_or(u64::MAX)
 }

@@ -15,7 +15,7 @@ use crate::{CheckpointKey, StoreError};
 pub struct CheckpointSpace {
     storage: Arc<BlobStore>,
     key: CheckpointKey,
-    /// `None` if it is no larger than the checkpoint that it replaces.
+    /// `None` if the checkpoint is no larger than the one that it replaces.
     growth: Option<Reservation>,
 }
 
@@ -65,9 +65,6 @@ impl BlobStore {
 
 impl CheckpointSpace {
     /// Stores the checkpoint. Returns whether that changed anything.
-    ///
-    /// # Errors
-    /// The store cannot be written.
     pub async fn fill(self, data: Vec<u8>) -> Result<bool, StoreError> {
         let is_new = self.storage.store.put_checkpoint(self.key, data).await?;
         if self.growth.is_some() {

@@ -23,17 +23,17 @@ use crate::{
     random,
 };
 
-/// The member of an item that names a file.
+/// The JSON field by which an item refers to a file.
 const FILE_MEMBER: &str = "$file";
-/// Files that the items of a data set may name: as many rows are written in one transaction.
+/// The limit on files that one dataset refers to, because each is a row in a single transaction.
 const MAX_FILES: usize = 100_000;
-/// Of a list, each with its sample.
+/// Datasets loaded per query while listing. Kept small because each row includes its sample.
 const LOADED_AT_ONCE: u32 = 8;
-/// A page of the list ends beyond so many bytes.
+/// A page of the dataset list ends once its JSON reaches this size.
 const LISTED_BYTES: usize = 4 << 20;
 
 impl BlobStore {
-    /// The bytes of stored files, in this order.
+    /// Concatenates stored files, in the given order, into a draft.
     pub async fn join_files(
         self: &Arc<Self>,
         pieces: Vec<Digest32>,
@@ -58,7 +58,7 @@ impl BlobStore {
         .await
     }
 
-    /// Reads a data set from what was received.
+    /// Parses an uploaded file into a dataset.
     pub async fn read_dataset(
         self: &Arc<Self>,
         text: Draft,
@@ -70,7 +70,7 @@ impl BlobStore {
         self.in_turn(&account, read).await
     }
 
-    /// Stores a data set that was read.
+    /// Stores a parsed dataset.
     pub async fn add_dataset(
         self: Arc<Self>,
         read: ReadDataset,
@@ -90,7 +90,7 @@ impl BlobStore {
                 datasets: 0,
             },
         });
-        // Its row has the sample and the columns, which count for the key where they are long.
+        // The database row holds the sample and the columns, so its whole blocks count towards the key's quota.
         let row_blocks =
             serde_json::to_vec(&view).map_or(0, |json| json.len() as u64 / BLOCK_BYTES);
         let new = NewDataset {
@@ -102,7 +102,7 @@ impl BlobStore {
             files: read.files.into_iter().collect(),
             answer: answer(&view),
         };
-        // Nothing goes while its bytes are in place and its row is not there yet.
+        // The lock prevents deletions while the dataset is on disk but has no row yet.
         let stays = self.changes.read().await;
         let folder = self.folder.clone();
         blocking(move || {
@@ -125,7 +125,7 @@ impl BlobStore {
         }
     }
 
-    /// A data set of the owner's, which stays for a while from here on.
+    /// Returns a dataset of `owner` and marks it as used, which postpones its eviction.
     pub async fn use_dataset(
         self: &Arc<Self>,
         dataset: DatasetId,
@@ -138,7 +138,7 @@ impl BlobStore {
         Ok(stored.map(|stored| self.view(stored)))
     }
 
-    /// A page without samples; a shorter one where they have very many columns.
+    /// Lists a page of datasets without their samples. The page is cut short at `LISTED_BYTES`.
     pub async fn datasets(&self, owner: String, mut page: Page) -> Result<DatasetList, StoreError> {
         let (mut datasets, mut bytes) = (Vec::new(), 0);
         loop {
@@ -164,7 +164,7 @@ impl BlobStore {
         }
     }
 
-    /// Items from `from` on, `limit` at most, and fewer where they are large.
+    /// Returns up to `limit` items starting at `from`; fewer if they are large.
     pub async fn items_of(
         self: &Arc<Self>,
         dataset: DatasetId,
@@ -179,7 +179,7 @@ impl BlobStore {
             let mut text = vec![b'['];
             items.read_into(from..end, &mut text)?;
             for byte in &mut text {
-                // Within an item a line break is written as two letters.
+                // JSON escapes line breaks, so a raw one always separates two items.
                 if *byte == b'\n' {
                     *byte = b',';
                 }
@@ -208,7 +208,7 @@ impl BlobStore {
     }
 }
 
-/// Takes items as they are read.
+/// A sink that writes parsed items to a draft directory and reserves quota for them.
 struct Reading {
     folder: TempDir,
     items: ItemsWriter,
@@ -219,7 +219,7 @@ struct Reading {
     files: BTreeSet<Digest32>,
 }
 
-/// A data set that was read and has no place yet.
+/// A parsed dataset that is not stored yet.
 #[derive(Debug)]
 pub struct ReadDataset {
     folder: TempDir,

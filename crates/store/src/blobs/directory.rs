@@ -16,16 +16,16 @@ use crate::platform;
 
 const FILES: &str = "files";
 const DATASETS: &str = "datasets";
-/// What is being received or read.
+/// The subdirectory for uploads and imports in progress.
 const DRAFTS: &str = "drafts";
-/// What file systems give to a file at once.
+/// The allocation unit assumed for file systems.
 pub(super) const BLOCK_BYTES: u64 = 4096;
 
 #[derive(Debug, Clone)]
 pub struct BlobDir(PathBuf);
 
 impl BlobDir {
-    /// The one of a database.
+    /// Returns the blob directory that belongs to a database file.
     pub fn of(database: &Path) -> Self {
         Self(files_of(database))
     }
@@ -34,7 +34,7 @@ impl BlobDir {
         &self.0
     }
 
-    /// Makes what is missing, for the owner alone.
+    /// Creates any missing subdirectories, accessible only to their owner.
     pub fn make(&self) -> io::Result<()> {
         for part in [FILES, DATASETS, DRAFTS] {
             platform::create_private_dir(&self.0.join(part))?;
@@ -49,17 +49,17 @@ impl BlobDir {
         }
     }
 
-    /// An empty file that goes when it is dropped, unless it is placed.
+    /// Creates an empty temporary file, which is deleted on drop unless it is published.
     pub fn draft(&self) -> io::Result<NamedTempFile> {
         NamedTempFile::new_in(self.0.join(DRAFTS))
     }
 
-    /// As [`Self::draft`], for a data set.
+    /// Creates an empty temporary directory for a dataset, like [`Self::draft`].
     pub fn draft_dir(&self) -> io::Result<TempDir> {
         TempDir::new_in(self.0.join(DRAFTS))
     }
 
-    /// Gives a file that is written its place, so that it outlives a power cut. False where it is there.
+    /// Publishes a draft durably under its hash. Returns false if that file already exists.
     pub fn place_file(&self, draft: NamedTempFile, hash: Digest32) -> io::Result<bool> {
         let place = self.place_of(Stored::File(hash));
         draft.as_file().sync_all()?;
@@ -71,17 +71,17 @@ impl BlobDir {
         Ok(true)
     }
 
-    /// As [`Self::place_file`], for a data set whose files are synchronised.
+    /// Publishes a dataset's directory durably. Its files must already be synced.
     pub fn place_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
         let place = self.place_of(Stored::Dataset(dataset));
         platform::sync_entries(draft.path())?;
         fs::rename(draft.path(), &place)?;
-        // Nothing is left to be removed under its first name.
+        // The directory was renamed, so there is nothing to delete on drop.
         let _ = draft.keep();
         sync_dir(&place)
     }
 
-    /// Removes what is there; the bytes that it took.
+    /// Deletes a blob if it exists, and returns the bytes freed.
     pub fn remove(&self, stored: Stored) -> io::Result<u64> {
         let place = self.place_of(stored);
         let bytes = match disk_bytes(&place) {
@@ -95,7 +95,7 @@ impl BlobDir {
         Ok(bytes)
     }
 
-    /// Removes drafts and all that is not `known`. How much is left, and the bytes that it takes.
+    /// Deletes drafts and all blobs that are not `known`. Returns the count and disk bytes of the rest.
     pub fn tidy(&self, known: &BTreeSet<Stored>) -> io::Result<(usize, u64)> {
         for draft in fs::read_dir(self.0.join(DRAFTS))? {
             remove(&draft?.path())?;
@@ -112,15 +112,15 @@ impl BlobDir {
         Ok((count, bytes))
     }
 
-    /// Removes the parts that hold nothing, and the folder if all do.
+    /// Removes empty subdirectories, and then the directory itself if it is empty.
     pub(super) fn remove_empty(&self) {
         for part in [FILES, DATASETS, DRAFTS, ""] {
-            // What holds something stays.
+            // This fails for a directory that is not empty, as intended.
             let _ = fs::remove_dir(self.0.join(part));
         }
     }
 
-    /// Everything but drafts, and what others have put there.
+    /// Lists all blobs with their paths. Drafts and unrelated files are ignored.
     pub(super) fn places(&self) -> io::Result<Vec<(Stored, PathBuf)>> {
         type Named = fn(&str) -> Option<Stored>;
         let file: Named = |name| name.parse().ok().map(Stored::File);
@@ -141,7 +141,7 @@ impl BlobDir {
     }
 }
 
-/// What a file, or the files in a folder, take on the disk.
+/// Returns the disk usage of a file, or of all files in a directory.
 pub(super) fn disk_bytes(path: &Path) -> io::Result<u64> {
     let found = path.symlink_metadata()?;
     if !found.is_dir() {
@@ -150,7 +150,7 @@ pub(super) fn disk_bytes(path: &Path) -> io::Result<u64> {
     fs::read_dir(path)?.try_fold(0, |bytes, entry| Ok(bytes + disk_bytes(&entry?.path())?))
 }
 
-/// What a file of so many bytes takes on the disk: one that is empty has a name, too.
+/// Rounds a file size up to whole blocks. An empty file counts as one block, for its directory entry.
 pub(super) const fn in_blocks(bytes: u64) -> u64 {
     bytes.saturating_add(1).next_multiple_of(BLOCK_BYTES)
 }

@@ -15,19 +15,19 @@ use super::usage::Account;
 use crate::blobs::directory::in_blocks;
 use crate::blobs::reservation::Reservation;
 
-/// What bytes are received into. Its errors are [`BlobError`]s.
+/// The destination of an upload. Its I/O errors wrap [`BlobError`]s.
 pub trait Receive: Write + Send + 'static {
-    /// Makes room for so many bytes in all, or refuses them before they come.
+    /// Reserves quota for a total of `bytes`, so that an oversized upload fails before it arrives.
     fn expect(&mut self, bytes: u64) -> Result<(), BlobError>;
 }
 
-/// Bytes that a data set is going to be read from.
+/// A temporary file of uploaded bytes, such as the source of a dataset.
 #[expect(missing_debug_implementations, reason = "the hash context has none")]
 pub struct Draft {
     pub(super) file: NamedTempFile,
     pub(super) room: Reservation,
     pub(super) bytes: u64,
-    /// Only of what may come again.
+    /// A running hash, kept only if the request may be repeated.
     hash: Option<Context>,
 }
 
@@ -41,7 +41,7 @@ impl Draft {
         })
     }
 
-    /// One that also takes the hash of what comes.
+    /// Creates a draft that also hashes its content.
     pub fn hashed(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
         Ok(Self {
             hash: Some(Context::new(&SHA256)),
@@ -49,12 +49,11 @@ impl Draft {
         })
     }
 
-    /// SHA-256 of what came, if it was taken.
+    /// Returns the SHA-256 of the content, if the draft was created by [`Self::hashed`].
     pub fn hash(&self) -> Option<Digest32> {
         self.hash.as_ref().map(digest)
     }
 
-    /// Adds the bytes of another file.
     pub(super) fn append(&mut self, file: &mut File) -> Result<(), BlobError> {
         self.expect(self.bytes + file.metadata()?.len())?;
         self.bytes += io::copy(file, self.file.as_file_mut())?;
@@ -85,7 +84,7 @@ impl Write for Draft {
     }
 }
 
-/// A file that is going to be stored as it is.
+/// An upload that will be stored unchanged, as a file.
 #[expect(missing_debug_implementations, reason = "the hash context has none")]
 pub struct FileDraft {
     pub(super) draft: Draft,
@@ -102,13 +101,13 @@ impl FileDraft {
         })
     }
 
-    /// The same with another size limit, in bytes.
+    /// Replaces the size limit, in bytes.
     #[must_use]
     pub fn with_limit(self, max: u64) -> Self {
         Self { max, ..self }
     }
 
-    /// What came.
+    /// Returns the hash and size of the bytes received so far.
     pub fn stored(&self) -> FileStored {
         FileStored {
             hash: digest(&self.hash),

@@ -7,25 +7,25 @@ use shared::ids::Digest32;
 use super::budget::Exhausted;
 use crate::StoreError;
 
-/// It travels inside of [`io::Error`] where bytes are written through others.
+/// An error of the blob store. It is wrapped in an [`io::Error`] to pass through [`io::Write`].
 #[derive(Debug, thiserror::Error)]
 pub enum BlobError {
     #[error("the file exceeds the limit of {max} bytes")]
     TooLarge { max: u64 },
     #[error(transparent)]
     Exhausted(#[from] Exhausted),
-    /// The items of a data set name files that are not there.
+    /// The hashes of files that are referred to but not stored.
     #[error("{} files are missing", .0.len())]
     Missing(Vec<Digest32>),
     #[error("the items refer to more than {max} files")]
     TooManyFiles { max: usize },
-    /// An item that may name files cannot be looked through.
+    /// An item that may refer to files is not valid JSON.
     #[error("item {number} cannot be read: {cause}")]
     Item {
         number: u64,
         cause: serde_json::Error,
     },
-    /// The file cannot be understood.
+    /// The upload cannot be parsed as a dataset.
     #[error(transparent)]
     Dataset(datasets::DatasetError),
     #[error(transparent)]

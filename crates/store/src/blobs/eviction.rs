@@ -14,20 +14,20 @@ use super::usage::Account;
 use crate::blob_index::JobUsage;
 use crate::{StoreError, Stored};
 
-/// Whoever asked whether a file is there may count on it for so long.
+/// A blob is safe from eviction for this long after its last use, so a client that saw it can rely on it.
 const GRACE_MS: u64 = 3600 * 1000;
-/// Freed at once for results.
+/// The bytes evicted per round to free space for results.
 const FREED_BYTES: u64 = 64 << 20;
-/// Between two looks for what has had its time.
+/// The interval between checks for expired blobs.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 impl BlobStore {
-    /// Takes so many bytes of the budget, if they are free.
+    /// Reserves `bytes` of the quota without evicting anything.
     pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
         self.budget.take(bytes, account, self.folder.path())
     }
 
-    /// Takes so many bytes of the budget. What nobody needs goes for them, the longest unused first.
+    /// Reserves `bytes` of the quota, evicting unreferenced blobs if necessary, least recently used first.
     pub(super) async fn reserve_or_evict(
         &self,
         bytes: u64,
@@ -36,7 +36,7 @@ impl BlobStore {
         if self.take(bytes, account).is_ok() {
             return Ok(());
         }
-        // Room may have been made through another server a moment ago.
+        // Another node may have just freed space.
         self.take_stock().await?;
         self.measure_results().await?;
         while let Err(exhausted) = self.take(bytes, account) {
@@ -55,10 +55,7 @@ impl BlobStore {
         Ok((usage, stored, free))
     }
 
-    /// For whose results there is no room, even after what nobody needs is gone.
-    ///
-    /// # Errors
-    /// The store cannot be read or written.
+    /// Returns which keys have no quota left for results, after evicting unreferenced blobs.
     pub async fn lack_of_room(
         &self,
         claim: impl Fn(&str) -> Claim,
@@ -79,7 +76,7 @@ impl BlobStore {
         }
     }
 
-    /// Removes what has had its time, for ever.
+    /// Periodically deletes blobs past their retention. Returns only if retention is unlimited.
     pub async fn remove_expired(self: Arc<Self>) {
         let Some(retention) = self.settings.retention else {
             return;
@@ -99,7 +96,8 @@ impl BlobStore {
         }
     }
 
-    /// Removes what nobody needs and nobody used for `unused_ms`, until that frees `bytes`; how many.
+    /// Deletes unreferenced blobs that have been unused for `unused_ms`, until `bytes` are freed. Abandoned call
+    /// results go first. Returns the number of blobs or jobs affected.
     async fn remove_unused(&self, unused_ms: u64, bytes: u64) -> Result<usize, StoreError> {
         let now = self.clock.running();
         let Some(before) = now.0.checked_sub(unused_ms).map(UnixMillis) else {
@@ -117,7 +115,7 @@ impl BlobStore {
         Ok(count)
     }
 
-    /// Removes what has no row any more.
+    /// Deletes the bytes of blobs whose rows are gone, and releases their quota.
     pub(super) async fn remove_bytes(&self, removed: Vec<Stored>) {
         if removed.is_empty() {
             return;

@@ -12,7 +12,7 @@ use crate::blobs::directory::in_blocks;
 use crate::{IdempotencyRecord, NewFile, Page, Removal, StoreError, Stored};
 
 impl BlobStore {
-    /// Stores what was received; whether the owner did not have it.
+    /// Stores an uploaded file. The flag in the result says whether it is new to `owner`.
     pub async fn add_file(
         self: Arc<Self>,
         file: FileDraft,
@@ -20,7 +20,7 @@ impl BlobStore {
         answer: Option<IdempotencyRecord>,
     ) -> Result<(FileStored, bool), BlobError> {
         let FileStored { hash, bytes } = file.stored();
-        // Nothing goes while its bytes are in place and its row is not there yet.
+        // The lock prevents deletions while the file is on disk but has no row yet.
         let _stays = self.changes.read().await;
         self.place_file(file).await?;
         let new = NewFile {
@@ -69,7 +69,7 @@ impl BlobStore {
         self.changed.notify_one();
     }
 
-    /// Whether a file is part of a result. If so, this node has it afterwards.
+    /// Returns whether a file is part of a result, and if so copies it to this node.
     pub async fn use_result_file(self: &Arc<Self>, hash: Digest32) -> Result<bool, StoreError> {
         let is_known = self.store.is_result_file(hash).await?;
         if is_known {
@@ -78,7 +78,7 @@ impl BlobStore {
         Ok(is_known)
     }
 
-    /// Bytes of a file of the owner's, which stays for a while from here on.
+    /// Returns the size of a file of `owner` and marks it as used, which postpones its eviction.
     pub async fn use_file(
         self: &Arc<Self>,
         hash: Digest32,

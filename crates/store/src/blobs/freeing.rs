@@ -8,9 +8,6 @@ use crate::{JobRemoval, Receipt, StoreError};
 
 impl BlobStore {
     /// Deletes a job that has ended.
-    ///
-    /// # Errors
-    /// The store cannot be written.
     pub async fn remove_job(&self, job: JobId) -> Result<JobRemoval, StoreError> {
         let removal = self.store.remove_job(job).await?;
         if let JobRemoval::Removed(stored, files) = &removal {
@@ -21,9 +18,6 @@ impl BlobStore {
     }
 
     /// Deletes results of a call job of `owner`. Returns whether there were any.
-    ///
-    /// # Errors
-    /// The store cannot be written.
     pub async fn acknowledge(
         &self,
         job: JobId,
@@ -51,7 +45,7 @@ impl BlobStore {
         Ok(abandoned.len())
     }
 
-    /// Files that this fails to delete are evicted later.
+    /// Deletes those `files` that nothing refers to. After a failure they are evicted later.
     async fn remove_orphans(&self, files: Vec<Digest32>) {
         if files.is_empty() {
             return;

@@ -24,16 +24,16 @@ use crate::clock::Clock;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::{OwnedBlob, Removability, Store, StoreError, Stored, StoredDataset};
 
-/// Data sets that are kept open though nobody reads them at the moment.
+/// Once this many datasets are open, those without a reader are closed.
 const MAX_IDLE: usize = 64;
-/// Files of people that are read at the same time.
+/// The limit on uploads that are parsed concurrently.
 const MAX_READING: usize = 2;
-/// Threads that wait for room to be made. Making it takes others of the same pool, which has 512.
+/// The limit on threads that wait for an eviction. Evicting needs other threads of the same pool, which has 512.
 const MAX_WAITING_FOR_SPACE: usize = 128;
-/// Workbooks of one key that are on the disk at the same time.
+/// The limit on XLSX exports per key that are on the disk at the same time.
 const MAX_WORKBOOKS: usize = 2;
 
-/// What people have stored.
+/// The store of uploaded files and datasets.
 #[derive(Debug)]
 pub struct BlobStore {
     pub(super) store: Arc<dyn Store>,
@@ -43,28 +43,25 @@ pub struct BlobStore {
     pub(super) budget: Budget,
     pub(super) usage: UsageByKey,
     pub results: Results,
-    /// Held by all who add something, and alone by who removes something: bytes and their row change
-    /// together.
+    /// Locked for reading to add a blob, and for writing to delete one, so that its bytes and its row change together.
     pub(super) changes: RwLock<()>,
-    /// Rings when a row was added or removed through this server.
+    /// Notified when this node adds or removes a blob.
     pub(super) changed: Notify,
-    /// For reading people's files, which takes a whole core each.
+    /// Permits for parsing uploads, each of which takes a whole CPU core.
     turns: Arc<Semaphore>,
     pub(super) waiting_for_space: Semaphore,
-    /// Uploads in progress that have reserved quota.
+    /// The number of uploads in progress that have reserved quota.
     pub(super) receiving: AtomicUsize,
-    /// What is being copied from the store that servers share.
+    /// A lock for each blob that is being copied from the shared database.
     pub(super) copying: KeyedSemaphore<Stored>,
-    /// By key. No budget bounds them: results can be taken away when it is used up.
+    /// Permits for XLSX exports, per key. Exports are exempt from the quota, so results can be downloaded when it is
+    /// full.
     pub workbooks: KeyedSemaphore<String>,
     open: Mutex<HashMap<DatasetId, Arc<Items>>>,
 }
 
 impl BlobStore {
-    /// Opens what lies beside the database of a data folder, and removes all that is not `known` to it.
-    ///
-    /// # Errors
-    /// The folder cannot be used.
+    /// Opens the blob directory of a data directory, and deletes all blobs that are not `known`.
     pub fn open(
         data_dir: &Path,
         settings: BlobLimits,
@@ -103,10 +100,7 @@ impl BlobStore {
         })
     }
 
-    /// The items of a data set. They are kept open while somebody uses them.
-    ///
-    /// # Errors
-    /// There is no such data set, or it cannot be read.
+    /// Opens a dataset's items. Concurrent readers share one handle.
     pub fn items(&self, dataset: DatasetId) -> io::Result<Arc<Items>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(items) = open.get(&dataset) {
@@ -121,36 +115,27 @@ impl BlobStore {
         Ok(items)
     }
 
-    /// The bytes of a file. They stay while it is open.
-    ///
-    /// # Errors
-    /// There is no such file, or it cannot be read.
+    /// Opens a stored file. The handle stays readable even if the file is deleted.
     pub fn open_file(&self, hash: Digest32) -> io::Result<File> {
         File::open(self.file_path(hash))
     }
 
-    /// Where the bytes of a file are, if there is one.
+    /// Returns the path of a file, whether or not it exists.
     pub fn file_path(&self, hash: Digest32) -> PathBuf {
         self.folder.place_of(Stored::File(hash))
     }
 
-    /// A folder for something that is written to be read once.
-    ///
-    /// # Errors
-    /// The disk cannot be written.
+    /// Creates a temporary directory, such as for an export. It does not count against the quota.
     pub fn scratch_dir(&self) -> Result<TempDir, BlobError> {
         Ok(self.folder.draft_dir()?)
     }
 
-    /// For who writes into such a folder, which no budget bounds.
-    ///
-    /// # Errors
-    /// What stays free of the disk would not with so many more bytes.
+    /// Checks that writing `bytes` more to a [`Self::scratch_dir`] leaves the disk's reserve free.
     pub fn check_disk(&self, bytes: u64) -> Result<(), BlobError> {
         Ok(budget::check_disk(bytes, self.folder.path())?)
     }
 
-    /// Does what reads one of people's files, on a thread that may block. Few are read at the same time; others wait.
+    /// Runs `read`, which parses an upload, on a blocking thread. Waits while `MAX_READING` others are running.
     pub async fn in_turn<T: Send + 'static>(
         &self,
         account: &Account,
@@ -159,23 +144,20 @@ impl BlobStore {
         let own_turn = account.turn().await;
         let turn = Arc::clone(&self.turns).acquire_owned().await;
         blocking(move || {
-            // The reading goes on when its client has gone.
+            // The task holds the permits, because it keeps running if the client disconnects.
             let _turns = (own_turn, turn);
             read()
         })
         .await
     }
 
-    /// A data set, whosever it is.
-    ///
-    /// # Errors
-    /// The store cannot be read.
+    /// Returns a dataset, regardless of its owner.
     pub async fn dataset(&self, dataset: DatasetId) -> Result<Option<DatasetView>, StoreError> {
         let stored = self.store.dataset(dataset).await?;
         Ok(stored.map(|stored| self.view(stored)))
     }
 
-    /// Bytes of one item of a data set.
+    /// Returns the size limit of one dataset item.
     pub const fn max_item_bytes(&self) -> usize {
         self.settings.max_item_bytes
     }
@@ -199,7 +181,7 @@ impl BlobStore {
         }
     }
 
-    /// When something is deleted if nobody uses it, by the wall clock; `None` while something needs it.
+    /// Returns the wall time at which a blob expires unless it is used, or `None` if it is referenced or never expires.
     pub(super) fn expiry(&self, standing: Removability) -> Option<IsoTime> {
         if standing.jobs + standing.datasets > 0 {
             return None;
@@ -210,14 +192,14 @@ impl BlobStore {
         Some(IsoTime(self.clock.wall().plus(left_ms)))
     }
 
-    /// What is deleted is not read on by who asks for it from here on.
+    /// Drops the cached handle of a deleted dataset, so that new readers cannot get it.
     pub(super) fn close(&self, dataset: DatasetId) {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.remove(&dataset);
     }
 }
 
-/// Runs what reads and writes the disk on a thread that may block.
+/// Runs disk I/O on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, BlobError> + Send + 'static,
 ) -> Result<T, BlobError> {

@@ -10,15 +10,12 @@ use super::usage::on_disk;
 use crate::{OwnedBlob, Stored};
 
 impl BlobStore {
-    /// Returns once something was added or removed through this server, since it last returned.
+    /// Waits until this node has added or removed a blob since the previous call returned.
     pub async fn changed(&self) {
         self.changed.notified().await;
     }
 
-    /// Counts what other servers have received, and removes the copies of what they have removed.
-    ///
-    /// # Errors
-    /// The store or the folder cannot be read.
+    /// Counts the blobs that other nodes have received, and deletes local copies of those that they have removed.
     pub async fn take_stock(&self) -> Result<(), BlobError> {
         if !self.store.may_be_shared() {
             return Ok(());
@@ -34,7 +31,8 @@ impl BlobStore {
         if gone.is_empty() {
             return Ok(());
         }
-        // Their rows may be on their way. Where something is being added, the look that follows that will do.
+        // A blob's row may not be committed yet, so check again under the lock. If an upload holds the lock, the next
+        // call, which that upload triggers, does the cleanup.
         if let Ok(_alone) = self.changes.try_write() {
             let gone = without(gone, &self.store.inventory().await?);
             self.remove_bytes(gone.into_iter().collect()).await;

@@ -11,19 +11,18 @@ use shared::job::{InlineItems, SharedText};
 
 use crate::platform::read_exact_at;
 
-/// Bytes of items that are read at once, if there are more than one.
+/// The size limit of a page of items. A single item may exceed it.
 const PAGE_BYTES: u64 = 4 << 20;
 /// The items, each followed by a line break.
 const ITEMS: &str = "items.ndjson";
 /// For each item the number of bytes up to its end, line break included: eight bytes, little-endian.
 const ENDS: &str = "ends";
-/// What a data set is made of.
+/// The files that make up a dataset.
 pub(super) const FILES: [&str; 2] = [ITEMS, ENDS];
 const END_BYTES: u64 = 8;
 /// Large enough that writing costs little beside reading.
 const BUFFER_BYTES: usize = 256 * 1024;
 
-/// Writes a data set, item by item.
 #[derive(Debug)]
 pub struct ItemsWriter {
     items: BufWriter<File>,
@@ -33,7 +32,7 @@ pub struct ItemsWriter {
 }
 
 impl ItemsWriter {
-    /// Begins in an empty folder.
+    /// Creates the dataset's files in an empty directory.
     pub fn create(folder: &Path) -> io::Result<Self> {
         let file = |name| {
             let file = File::create_new(folder.join(name))?;
@@ -56,12 +55,12 @@ impl ItemsWriter {
         self.ends.write_all(&self.bytes.to_le_bytes())
     }
 
-    /// Bytes that an item takes in both files.
+    /// Returns the bytes that an item takes in both files together.
     pub const fn bytes_of(json: &[u8]) -> u64 {
         json.len() as u64 + 1 + END_BYTES
     }
 
-    /// Makes what was written survive a power cut. How many items there are, and the bytes of both files.
+    /// Syncs both files to disk. Returns the number of items and the total bytes.
     pub fn finish(self) -> io::Result<(u64, u64)> {
         for file in [self.items, self.ends] {
             file.into_inner()?.sync_all()?;
@@ -114,7 +113,7 @@ impl Items {
         }
     }
 
-    /// `None` for inline items.
+    /// Returns `None` for inline items.
     pub const fn dataset(&self) -> Option<DatasetId> {
         match self.source {
             Source::Dataset { id, .. } => Some(id),
@@ -126,12 +125,12 @@ impl Items {
         self.count
     }
 
-    /// Bytes of a stretch, line breaks included.
+    /// Returns the size of a range of items, line breaks included.
     pub fn bytes(&self, range: Range<u64>) -> io::Result<u64> {
         Ok(self.end_of(range.end)? - self.end_of(range.start)?)
     }
 
-    /// Where the part of a stretch ends that is read at once.
+    /// Returns the end of a prefix of the range that fits in `PAGE_BYTES`, or else holds one item.
     pub fn page_end(&self, Range { start, mut end }: Range<u64>) -> io::Result<u64> {
         while end > start + 1 && self.bytes(start..end)? > PAGE_BYTES {
             end = start + (end - start) / 2;
@@ -139,7 +138,7 @@ impl Items {
         Ok(end)
     }
 
-    /// Appends a stretch to `text`, a line for each item, with a line break between them but none at the end.
+    /// Appends a range of items to `text`, one per line, without a final line break.
     pub fn read_into(&self, range: Range<u64>, text: &mut Vec<u8>) -> io::Result<()> {
         if range.is_empty() {
             return Ok(());
@@ -162,7 +161,7 @@ impl Items {
         }
     }
 
-    /// Where the first `count` items end.
+    /// Returns the byte offset at which the first `count` items end.
     fn end_of(&self, count: u64) -> io::Result<u64> {
         let Some(place) = count.checked_sub(1) else {
             return Ok(0);

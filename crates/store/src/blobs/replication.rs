@@ -16,11 +16,11 @@ use super::usage::Account;
 use crate::blobs::directory::{disk_bytes, in_blocks};
 use crate::{BlobChunk, Stored};
 
-/// Bytes that are stored and read at once.
+/// The size of the chunks in which the database stores a blob.
 const CHUNK_BYTES: u64 = 1 << 20;
 
 impl BlobStore {
-    /// Gives the other servers what has its place here.
+    /// Copies a local blob into the database, for the other nodes.
     pub(super) async fn share(&self, stored: Stored) -> Result<(), BlobError> {
         if !self.store.may_be_shared() {
             return Ok(());
@@ -44,13 +44,13 @@ impl BlobStore {
         Ok(())
     }
 
-    /// Copies what another server has received, unless it is here. What nobody has stays missing.
+    /// Copies a blob from the database to the local disk, unless it is there already. An unknown blob is no error.
     pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), BlobError> {
         let is_here = || self.folder.place_of(stored).exists();
         if !self.store.may_be_shared() || is_here() {
             return Ok(());
         }
-        // All devices of a job ask at the same moment.
+        // All workers of a job request the blob at the same moment; only one request copies it.
         let _alone = self.copying.acquire(stored).await;
         if is_here() {
             return Ok(());
@@ -103,7 +103,7 @@ impl BlobStore {
                     file.map_err(|error| error.error)?;
                     rooms.push(draft.room);
                 }
-                // One whose client has gone may have come first.
+                // The blocking task of a cancelled request may have published the dataset first.
                 if folder.place_dataset(whole, dataset).is_ok() {
                     let mut left = disk_bytes(&folder.place_of(stored))?;
                     for room in rooms {
@@ -116,21 +116,21 @@ impl BlobStore {
         .await
     }
 
-    /// As [`Self::bring`]: what cannot be copied is missing, as if nobody had it.
+    /// Calls [`Self::bring`] and logs any error, which leaves the blob missing.
     pub async fn bring_if_it_can(self: &Arc<Self>, stored: Stored) {
         if let Err(error) = self.bring(stored).await {
             tracing::warn!(%error, "cannot copy a file or dataset that was uploaded to another node");
         }
     }
 
-    /// Has the items here that the shards of a job work on.
+    /// Copies a job's dataset, if it has one, to the local disk.
     pub async fn bring_items(self: &Arc<Self>, spec: &JobSpec) {
         if let Some(data) = spec.program().and_then(|program| program.data) {
             self.bring_if_it_can(Stored::Dataset(data.dataset)).await;
         }
     }
 
-    /// The files that something is made of, in an order that never changes.
+    /// Returns a blob's files with their part numbers. The numbers are stored, so the order must never change.
     fn parts(&self, stored: Stored) -> Vec<(i16, PathBuf)> {
         let place = self.folder.place_of(stored);
         match stored {

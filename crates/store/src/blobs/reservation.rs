@@ -9,22 +9,23 @@ use super::error::BlobError;
 use super::handle::BlobStore;
 use super::usage::Account;
 
-/// More is taken in steps of so many bytes, if there is room for them.
+/// A reservation grows in steps of this size, as long as they fit.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// Taken until it is dropped or kept.
+/// Reserved quota, released on drop except for the part passed to [`Self::keep`].
 #[derive(Debug)]
 pub(super) struct Reservation {
     storage: Arc<BlobStore>,
     runtime: Handle,
     taken: u64,
     pub(super) account: Account,
-    /// What of it was taken, also if it is kept: what is stored counts for its owners by its row.
+    /// The bytes charged to the account. All are released on drop, because a stored blob is charged to its owners
+    /// separately.
     counted: u64,
 }
 
 impl Reservation {
-    /// None yet.
+    /// Creates an empty reservation.
     pub(super) fn new(storage: Arc<BlobStore>, account: Account) -> Self {
         Self {
             storage,
@@ -35,8 +36,7 @@ impl Reservation {
         }
     }
 
-    /// Has room for so many bytes in all, even if something that nobody needs has to go. For threads that
-    /// may block.
+    /// Grows the reservation to at least `bytes`, evicting unused blobs if necessary. Must run on a blocking thread.
     pub(super) fn reach(&mut self, bytes: u64) -> Result<(), BlobError> {
         if bytes <= self.taken {
             return Ok(());
@@ -71,14 +71,14 @@ impl Reservation {
         self.counted += bytes;
     }
 
-    /// What was written stays, and takes so many bytes.
+    /// Ends the reservation, and leaves `bytes` of the quota in use for the stored blob.
     pub(super) fn keep(mut self, bytes: u64) {
         self.taken = self.taken.saturating_sub(bytes);
     }
 }
 
 impl Reservation {
-    /// As [`Self::keep`], of as much as it has taken; what is left of `bytes`.
+    /// Calls [`Self::keep`] with as much of `bytes` as this reservation covers, and returns the remainder.
     pub(super) fn keep_of(self, bytes: u64) -> u64 {
         let own = bytes.min(self.taken);
         self.keep(own);

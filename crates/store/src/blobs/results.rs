@@ -13,9 +13,9 @@ use shared::ids::JobId;
 use super::budget::Exhausted;
 use crate::blob_index::JobUsage;
 
-/// Jobs that are counted apart. Beyond them those that take no more than the mean are counted together, for each key.
+/// The limit on jobs that are tracked individually. Above it, those of at most the mean size are merged per key.
 const MAX_JOBS: usize = 1 << 16;
-/// A key is held back only once it has one in so many parts of what all jobs take.
+/// A key is throttled only if it holds more than 1/`BLAMED_PART` of the bytes of all jobs.
 const BLAMED_PART: u64 = 64;
 
 /// The size of a job without results.
@@ -24,14 +24,14 @@ const EMPTY_JOB_BYTES: u64 = 512;
 #[derive(Debug, Default)]
 pub struct Results {
     counted: Mutex<Counted>,
-    /// The keys that have had their share, as of the last look.
+    /// The keys that had used up their share at the last check.
     full: Mutex<Vec<Arc<str>>>,
 }
 
 #[derive(Debug, Default)]
 struct Counted {
     apart: HashMap<JobId, Written>,
-    /// Small jobs of a key that came at about the same time, and how many they are.
+    /// Merged groups of a key's small jobs from about the same time, each with its number of jobs.
     together: Vec<(Written, u64)>,
 }
 
@@ -39,7 +39,7 @@ struct Counted {
 struct Written {
     key: Arc<str>,
     bytes: u64,
-    /// When the job expires, if nothing more is written.
+    /// The job's expiry, unless more is written.
     until: Option<Instant>,
 }
 
@@ -59,7 +59,7 @@ impl Counted {
         }
     }
 
-    /// Of each key, without what has expired.
+    /// Drops expired jobs, and returns the bytes of each key.
     fn bytes(&mut self) -> BTreeMap<Arc<str>, u64> {
         let now = Instant::now();
         let is_kept = |it: &Written| it.until.is_none_or(|until| until > now);
@@ -78,7 +78,7 @@ impl Counted {
 }
 
 impl Results {
-    /// A job that is kept for so long after its end takes more.
+    /// Charges `bytes` more to a job, which is `kept` for that long after it ends.
     pub fn add(&self, job: JobId, key: &Arc<str>, bytes: u64, kept: Option<Duration>) {
         let mut counted = self.counted();
         let written = Written {
@@ -92,14 +92,14 @@ impl Results {
         }
     }
 
-    /// Results of a job were deleted.
+    /// Stops charging a job for `bytes` of deleted results.
     pub(super) fn subtract(&self, job: JobId, bytes: u64) {
         if let Some(written) = self.counted().apart.get_mut(&job) {
             written.bytes = written.bytes.saturating_sub(bytes).max(EMPTY_JOB_BYTES);
         }
     }
 
-    /// A job of the key was deleted. One that is not counted apart takes off what those around it take on average.
+    /// Stops charging for a deleted job. For one in a merged group, the group's average is subtracted.
     pub fn forget(&self, job: JobId, key: &str) {
         let mut counted = self.counted();
         if counted.apart.remove(&job).is_some() {
@@ -112,7 +112,7 @@ impl Results {
         }
     }
 
-    /// Whether a key may submit another job.
+    /// Checks that a key may submit another job.
     pub fn check_share(&self, key: &str) -> Result<(), Exhausted> {
         match self.full().iter().any(|it| **it == *key) {
             true => Err(Exhausted::Jobs),
@@ -120,13 +120,13 @@ impl Results {
         }
     }
 
-    /// The bytes of each key's jobs, if all take `stored` bytes.
+    /// Returns the bytes of each key's jobs, scaled so that their sum is at most `stored`.
     pub(super) fn by_key(&self, usage: JobUsage, stored: u64) -> BTreeMap<Arc<str>, u64> {
         let mut keys = match usage {
             JobUsage::File(_) => self.counted().bytes(),
             JobUsage::ByKey(keys) => keys,
         };
-        // Short results take less on the disk than they count for.
+        // Short results take less space on disk than they are charged.
         let part = (stored as f64 / keys.values().sum::<u64>() as f64).min(1.0);
         for bytes in keys.values_mut() {
             *bytes = (*bytes as f64 * part) as u64;
@@ -134,7 +134,8 @@ impl Results {
         keys
     }
 
-    /// The keys that have had their share, where all results take `stored` bytes and `free` are left.
+    /// Returns and remembers the keys that have used up their share, given `stored` bytes of results and `free` bytes
+    /// left.
     pub(super) fn over_quota(
         &self,
         usage: JobUsage,
@@ -142,7 +143,7 @@ impl Results {
         claim: impl Fn(&str) -> Claim,
     ) -> Vec<Arc<str>> {
         let mut keys = self.by_key(usage, stored);
-        // Where nothing is free, who has little is not to blame.
+        // Even with nothing free, a key that holds little is not throttled.
         keys.retain(|key, own| {
             *own > claim(key).most_of(*own + free) && *own > stored / BLAMED_PART
         });

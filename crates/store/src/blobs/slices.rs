@@ -11,8 +11,8 @@ use shared::ids::{Digest32, ShardIndex};
 
 use super::items::Items;
 
-/// Slices that may be fetched. More are under way only if workers hold that many leaves of long items; one
-/// that is forgotten too early is handed out again.
+/// The limit on slices waiting to be fetched. It is reached only if workers hold this many assignment batches of large
+/// items. The shards of a slice that is evicted too early are assigned again.
 const MAX_SLICES: usize = 16_384;
 
 /// Items of one assignment, in the order of its shards.
@@ -27,7 +27,7 @@ impl Slice {
         Self { items, shards }
     }
 
-    /// A JSON text a line, without a line break at the end.
+    /// Returns the items as one JSON text per line, without a final line break.
     pub fn read(&self) -> io::Result<String> {
         let mut text = Vec::new();
         for run in self.shards.chunk_by(|a, b| a.0 + 1 == b.0) {
@@ -43,7 +43,7 @@ impl Slice {
     }
 }
 
-/// Slices by the hash of their text, the oldest of too many forgotten.
+/// Slices by the hash of their text. Above `MAX_SLICES` the oldest is evicted.
 #[derive(Debug, Default)]
 pub struct Slices(Mutex<Kept>);
 

@@ -12,32 +12,31 @@ use tokio::sync::{OnceCell, OwnedMutexGuard};
 use crate::blobs::directory::in_blocks;
 use crate::{OwnedBlob, Stored};
 
-/// Of all keys that have sent something while they had rivals.
+/// The usage of each key that has uploaded something while it shared the quota with other keys.
 #[derive(Debug, Default)]
 pub(super) struct UsageByKey(Mutex<HashMap<String, Arc<KeyUsage>>>);
 
-/// Of one key.
 #[derive(Debug, Default)]
 pub(super) struct KeyUsage {
     held: Mutex<Held>,
     pub(super) listed: OnceCell<()>,
-    /// Held while one of its files is read, or waits for that.
+    /// A lock held while one of the key's uploads is parsed, or queued for parsing.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Held {
     stored: HashMap<Stored, u64>,
-    /// Of these, and of what is being received.
+    /// The total of `stored` and of uploads in progress.
     pub(super) bytes: u64,
 }
 
-/// Whom something counts for. The default is nobody, as for the only key.
+/// The key that an upload is charged to. The default charges no key, which suits a server with only one.
 #[derive(Debug, Clone, Default)]
 pub struct Account {
     pub(super) claim: Claim,
     pub(super) holding: Option<Arc<KeyUsage>>,
-    /// Another server has found room for it in the budget already.
+    /// The blob is a copy from another node, which has already checked it against the quota.
     pub(super) is_for_copy: bool,
 }
 
@@ -46,28 +45,28 @@ impl UsageByKey {
         Arc::clone(lock(&self.0).entry(key.into()).or_default())
     }
 
-    /// A key has something from here on, which takes so many bytes.
+    /// Charges a blob of `bytes` to `owner`.
     pub(super) fn add(&self, owner: &str, stored: Stored, bytes: u64) {
         if let Some(holding) = lock(&self.0).get(owner) {
             holding.held().add(stored, bytes);
         }
     }
 
-    /// A key has it no more.
+    /// Stops charging a blob to `owner`.
     pub(super) fn remove(&self, owner: &str, stored: Stored) {
         if let Some(holding) = lock(&self.0).get(owner) {
             holding.held().remove(&[stored]);
         }
     }
 
-    /// Each key has what the store says.
+    /// Resets each key's usage to that in `inventory`.
     pub(super) fn replace(&self, inventory: &[OwnedBlob]) {
         for (key, holding) in lock(&self.0).iter() {
             holding.held().replace(owned(inventory, key));
         }
     }
 
-    /// Nobody has these any more.
+    /// Stops charging deleted blobs to any key.
     pub(super) fn remove_all(&self, removed: &[Stored]) {
         lock(&self.0).retain(|_, holding| {
             let is_used = Arc::strong_count(holding) > 1;
@@ -105,7 +104,7 @@ impl Held {
 }
 
 impl Account {
-    /// For the copy of what another server has received.
+    /// Returns the account for copies of blobs that another node received.
     pub(super) fn for_copy() -> Self {
         Self {
             is_for_copy: true,
@@ -113,7 +112,7 @@ impl Account {
         }
     }
 
-    /// Waits until no other file of the key is read, so that it has one in the line of all keys at most.
+    /// Waits until no other upload of this key is being parsed, so that each key has at most one in the shared queue.
     pub(super) async fn turn(&self) -> Option<OwnedMutexGuard<()>> {
         Some(Arc::clone(&self.holding.as_ref()?.turn).lock_owned().await)
     }
@@ -126,7 +125,7 @@ pub(super) fn owned(inventory: &[OwnedBlob], key: &str) -> impl Iterator<Item = 
     own.map(on_disk)
 }
 
-/// With what it takes of a disk.
+/// Returns a blob with its disk usage in bytes.
 pub(super) const fn on_disk(possession: &OwnedBlob) -> (Stored, u64) {
     let bytes = match possession.stored {
         Stored::File(_) => in_blocks(possession.bytes),

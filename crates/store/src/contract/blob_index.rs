@@ -10,7 +10,7 @@ use shared::time::UnixMillis;
 use super::samples::{StoreLocation, delta, persist, sharded_job};
 use crate::{NewDataset, NewFile, NewJob, Removal, Store, StoreError, Stored};
 
-/// Later than anything was used.
+/// A time after the last use of any blob.
 const LATER: UnixMillis = UnixMillis(i64::MAX as u64);
 
 async fn add_file(store: &dyn Store, text: &str, owner: &str) -> Digest32 {

@@ -22,7 +22,7 @@ async fn usage(store: &dyn Store) -> u64 {
     }
 }
 
-/// The position and shard of each stored result.
+/// Returns the position and shard of each stored result.
 async fn stored(store: &dyn Store, number: u8) -> Vec<(u64, u64)> {
     let arrivals = store.arrivals(job_id(number), 0).await.unwrap();
     arrivals.iter().map(|it| (it.place, it.shard.0)).collect()

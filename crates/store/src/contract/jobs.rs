@@ -30,7 +30,7 @@ fn result(value: &str) -> ShardResult {
     }
 }
 
-/// The state after folding `count` results.
+/// Returns the reducer state after folding `count` results.
 fn folded(spec: &JobSpec, count: usize) -> ReducerState {
     let mut state = ReducerState::default();
     for _ in 0..count {
@@ -206,7 +206,7 @@ pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn StoreLoca
     persist(&*store, last).await.unwrap();
     assert_eq!(arrived(&*store, 4).await, [(5, 2, true), (6, 4, true)]);
 
-    // What failed comes once more, after everything else.
+    // A retried shard gets a new position, after all earlier ones.
     let Reopening::Reopened(reopened) = store.reopen_job(id).await.unwrap() else {
         panic!("a shard has failed");
     };

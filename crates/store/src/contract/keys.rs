@@ -54,7 +54,7 @@ pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn StoreLo
     };
     store.insert_job(job(1, "", "one")).await.unwrap();
     store.insert_job(job(2, "ada", "two")).await.unwrap();
-    // The job is there already, so that nothing of this is stored.
+    // The job id is taken, so the record must not be stored either.
     assert!(store.insert_job(job(2, "ada", "three")).await.is_err());
     drop(store);
     let store = home.open();

@@ -16,7 +16,7 @@ use crate::{
     UnfinishedJob,
 };
 
-/// A place where a store lives, so that it can be closed and opened again.
+/// The location of a test database, which can be closed and opened again.
 pub(crate) trait StoreLocation {
     fn open(&self) -> Arc<dyn Store>;
 }
@@ -25,7 +25,7 @@ pub(crate) fn job_id(number: u8) -> JobId {
     JobId::from_random([number; 16])
 }
 
-/// One that keeps a result of each of its shards.
+/// Builds a job that keeps the result of each shard.
 pub(crate) fn collecting_job(number: u8, shards: u64) -> NewJob {
     let body = serde_json::json!({
         "code": "return 1", "executionModel": "sharded", "reducer": {"type": "collect"},
@@ -37,7 +37,7 @@ pub(crate) fn collecting_job(number: u8, shards: u64) -> NewJob {
     }
 }
 
-/// Four calls, whose client acknowledges their results.
+/// Builds a job of four calls, whose client acknowledges their results.
 pub(crate) fn call_job(number: u8, code: &str) -> NewJob {
     let items = InlineItems(vec!["7".repeat(10_000); 4].join("\n").into());
     let request =
@@ -144,7 +144,7 @@ pub(crate) fn entry(worker: WorkerId, secret: &[u8], invite: Option<(&str, bool)
     }
 }
 
-/// An invite that holds from second 1000 to 2000.
+/// Builds an invite that is valid from second 1000 to 2000.
 pub(crate) fn invite(jti: &str, codes: &[&str], phrases: &[&str]) -> NewInvite {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     NewInvite {

@@ -12,7 +12,7 @@ use crate::records::{encode_result, encode_state};
 use crate::sql::number;
 use crate::{postgres, sqlite};
 
-/// What both sides have to have.
+/// Totals that must be equal in the source and the destination.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Sums {
     pub(super) jobs: u64,
@@ -39,7 +39,7 @@ impl Sums {
         })
     }
 
-    /// All parts of a job count.
+    /// Computes the totals in PostgreSQL, including each node's part of a job.
     pub(super) fn of_server(session: &mut Session) -> Result<Self, MoveError> {
         let states = "SELECT count(*) AS jobs, (coalesce(sum(completed), 0) + \
                       (SELECT coalesce(sum(completed), 0) FROM job_parts))::bigint AS completed \
@@ -201,7 +201,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<S
         }
         let last = rows_to_file(session, file, job, &mut bytes)?;
         if state.arrived > last {
-            // The places of results that were to come once more stay taken.
+            // The positions of results that were deleted for a retry stay taken.
             sqlite::add_arrivals(file, job, state.arrived + 1, &RangeSetBlaze::new())?;
         }
     }
@@ -226,7 +226,7 @@ fn rows_to_file(
             *bytes += result.len() as u64;
             insert.execute(params![job.as_bytes(), arrival.shard.0, result])?;
         }
-        // Shards that came together are in order; the places between are of results that came once more.
+        // Each run has consecutive positions and ascending shards. Gaps are left by results that were retried.
         for run in page.chunk_by(|a, b| a.place + 1 == b.place && a.shard < b.shard) {
             let shards: RangeSetBlaze<u64> = run.iter().map(|it| it.shard.0).collect();
             sqlite::add_arrivals(file, job, run[0].place, &shards)?;

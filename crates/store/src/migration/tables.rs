@@ -10,7 +10,7 @@ use crate::sql::{Param, Sql};
 struct Table {
     name: &'static str,
     columns: &'static [&'static str],
-    /// The column that the database numbers by itself.
+    /// The auto-increment column, whose sequence must be advanced after the copy.
     serial: Option<&'static str>,
 }
 
@@ -30,7 +30,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
     }
 }
 
-/// Those that others refer to come first.
+/// The tables to copy, with the targets of foreign keys first.
 const TABLES: [Table; 21] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
@@ -106,12 +106,12 @@ const TABLES: [Table; 21] = [
     ),
 ];
 
-/// Copies them; how many rows.
+/// Copies all `TABLES` from SQLite to PostgreSQL, and returns the number of rows.
 pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result<u64, MoveError> {
     let mut all = 0;
     for table in &TABLES {
         let (name, columns) = (table.name, table.columns.join(", "));
-        // Invites of before there were links have no token.
+        // Invites from before short links existed have no token.
         let read = columns.replace(" token", " coalesce(token, '') AS token");
         let order = if name == "jobs" { "rowid" } else { "1" };
         let places: Vec<String> = (1..=table.columns.len()).map(|n| format!("${n}")).collect();
@@ -148,7 +148,7 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
     Ok(all)
 }
 
-/// The same the other way.
+/// Copies all `TABLES` from PostgreSQL to SQLite, and returns the number of rows.
 pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u64, MoveError> {
     let mut all = 0;
     for table in &TABLES {
@@ -188,7 +188,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
     Ok(all)
 }
 
-/// Jobs that are being deleted are left behind.
+/// Returns the `WHERE` clause that skips a table's rows of jobs that are being deleted.
 fn without_removed(table: &str) -> &'static str {
     match table {
         "jobs" => "WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5)",
@@ -214,7 +214,7 @@ pub(super) fn check(what: &str, read: u64, written: u64) -> Result<(), MoveError
     })
 }
 
-/// Which columns hold texts in the file.
+/// Returns, for each column of `table`, whether its SQLite type is `TEXT`.
 fn texts(file: &Transaction<'_>, table: &Table) -> rusqlite::Result<Vec<bool>> {
     let sql = "SELECT type = 'TEXT' FROM pragma_table_info(?1) WHERE name = ?2";
     let mut statement = file.prepare(sql)?;

@@ -16,10 +16,10 @@ use crate::sqlite::SqliteStore;
 use crate::workers::WorkerStore;
 use crate::{Store, nobody};
 
-/// All that clients could ask of a store.
+/// Dumps the data that clients can read from a store, for comparison.
 async fn told(store: &dyn Store) -> String {
     let mut jobs = store.jobs(None, 100).await.unwrap();
-    // How far shards may have been handed out tells the two databases nothing of each other.
+    // The two databases track the high-water mark differently.
     jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
     let mut told = format!("{jobs:?}");
     for number in 1..=5 {

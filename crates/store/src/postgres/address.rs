@@ -73,7 +73,7 @@ impl Address {
 struct Options(BTreeMap<String, Vec<u8>>);
 
 impl Options {
-    /// `url` is what follows the scheme.
+    /// Parses the part of a URL after its scheme.
     fn from_url(url: &str) -> Result<Self, String> {
         let mut options = Self::default();
         let mut set = |key: &str, value| options.set(key, percent_decode_str(value).collect());

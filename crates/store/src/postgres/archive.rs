@@ -53,9 +53,9 @@ fn remove(session: &mut Session, id: JobId) -> Result<JobRemoval, PostgresError>
     Ok(JobRemoval::Removed(Box::new(stored), files))
 }
 
-/// Shards whose last result is a failure, kept as a row or left out.
+/// Returns the shards whose last result is a failure, whether stored as a row or skipped.
 fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>, PostgresError> {
-    // The second byte, after that of the version, is the status; 0 is `ResultStatus::Returned`.
+    // A record's second byte is its status; 0 is `ResultStatus::Returned`.
     let sql = "SELECT shard FROM job_rows WHERE job = $1 AND get_byte(result, 1) <> 0";
     let kept = session.all(sql, &[&job.as_bytes().as_slice()], |row| row.count("shard"))?;
     Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
@@ -87,8 +87,8 @@ fn reopen(writing: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
                RETURNING length(result) + $3::bigint AS bytes) \
                UPDATE job_states SET row_bytes = row_bytes - (SELECT coalesce(sum(bytes), 0) FROM gone) WHERE job = $1";
     session.execute(sql, &[&key, &failed_text, &ROW_OVERHEAD_BYTES])?;
-    // The others keep their order no longer, but the places of all that came stay taken: whoever has read them goes on
-    // with what comes.
+    // The remaining results are renumbered in shard order. `arrived` stays, so a client that has read them all
+    // continues with the retried ones.
     let sql = "UPDATE job_rows r SET place = kept.place FROM \
                (SELECT shard, row_number() OVER (ORDER BY shard) AS place FROM job_rows WHERE job = $1) kept \
                WHERE r.job = $1 AND r.shard = kept.shard AND r.place <> kept.place";

@@ -82,9 +82,10 @@ impl NodeStore for PostgresStore {
     }
 }
 
-/// Gives back what servers have that were not heard of for too long. They never write again.
+/// Retires the nodes whose lease has expired, and releases their shards. They can never write again.
 fn retire_expired(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
-    // After an outage of the database everybody has been silent: only who has been there for a while since may judge.
+    // After a database outage all leases have expired, so only a node that has been back for a whole lease may retire
+    // others.
     let sql = "SELECT node FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen < clock_timestamp() - make_interval(secs => $2) \
                AND EXISTS (SELECT 1 FROM nodes me WHERE me.node = $1 \
@@ -98,14 +99,15 @@ fn retire_expired(session: &mut Session, own: NodeId) -> Result<(), PostgresErro
     Ok(())
 }
 
-/// Three statements, as each has to see what was committed while the one before it waited.
+/// Retires one node. The statements are separate because each must see what was committed while the previous one
+/// waited.
 fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
-    // One that was stopped in the middle of a transaction still holds its locks.
+    // A node that was suspended in the middle of a transaction still holds its locks.
     let sql =
         "SELECT pg_terminate_backend(pid, 1000) FROM pg_stat_activity WHERE application_name = $1";
     session.run("SAVEPOINT terminate")?;
     match session.has(sql, &[&application_name(node)]) {
-        // It has another login. Its idle timeout releases the locks, and a later heartbeat retires it.
+        // That node uses another login. Its idle timeout releases the locks, and a later heartbeat retires it.
         Err(error) if error.is_permission_denied() => session.run("ROLLBACK TO terminate")?,
         terminated => terminated.map(drop)?,
     }
@@ -158,8 +160,8 @@ fn news(
     })?;
     let numbers: BTreeMap<String, u64> = numbers.into_iter().collect();
     let number = |subject: &str| numbers.get(subject).copied().unwrap_or_default();
-    // Of jobs that it has shards of, a server hears always: it may have to leave them to others. So it
-    // does where it waits for some of theirs, and of jobs that are checked: what those wait for depends on the devices of all.
+    // Some jobs are reported on every poll, changed or not: those of which this node holds shards (it may have to hand
+    // them over) or waits for other nodes' shards, and checked jobs, which depend on the devices of all nodes.
     let sql = "SELECT s.job, own.node IS NOT NULL AS is_own, \
                s.changed >= $1::text::xid8 OR ($3 AND NOT isempty(own.open)) OR NOT isempty(own.wanted) \
                OR EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.node <> $2 \
@@ -203,7 +205,7 @@ fn news(
     })
 }
 
-/// How a job stands at the other servers; `None` once it has ended.
+/// Returns a job's progress on the other nodes, or `None` once it has ended.
 fn elsewhere(
     session: &mut Session,
     own: NodeId,

@@ -8,10 +8,10 @@ use super::session::{Columns, Session};
 use crate::error::corrupt;
 use crate::nodes::{CommonSetting, NodeId};
 
-/// Of who compares: one server at a time.
+/// An advisory lock that lets one node at a time compare its settings.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 3)";
 
-/// Notes what a server was told, unless it does not fit. The name of the first setting that does not.
+/// Stores this node's settings if they are compatible. Otherwise returns the name of the first that is not.
 pub(super) fn agree(
     session: &mut Session,
     own: NodeId,
@@ -37,7 +37,7 @@ pub(super) fn agree(
     Ok(None)
 }
 
-/// What the other servers were told. Those of the release before say it in `common_settings` alone.
+/// Returns the settings of the other live nodes. Nodes of the previous release store them only in `common_settings`.
 fn of_others(session: &mut Session, own: NodeId) -> Result<Vec<CommonSetting>, PostgresError> {
     let sql = "SELECT settings FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen > clock_timestamp() - make_interval(secs => $2)";

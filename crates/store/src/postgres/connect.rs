@@ -17,11 +17,11 @@ use crate::pool::Connector;
 /// Rounds of the pooler check. Other clients of a busy pool can hide the pooler from a single round.
 const POOLER_PROBES: usize = 3;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a server may be silent before its connection counts as lost.
+/// The time without a response from PostgreSQL after which a connection counts as lost.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Before each session. A machine that is gone loses its connections, and with them the lock, within half a minute.
-/// Statements that take longer have met a lock or a disk that hangs; results of jobs are never acknowledged before they
-/// are on the disk.
+/// Statements run on each new connection. Keepalives release a dead machine's connections and locks within 30 s. The
+/// timeouts end statements that are stuck on a lock or a hung disk. Synchronous commit ensures that no result is
+/// acknowledged before it is on disk.
 const SESSION_SETTINGS: &str = "
     SET search_path = cluster;
     SET tcp_keepalives_idle = 10;
@@ -31,7 +31,7 @@ const SESSION_SETTINGS: &str = "
     SET lock_timeout = '10s';
     SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
-/// Where the database is.
+/// The parameters for connecting to the database.
 #[derive(Debug, Clone)]
 pub(super) struct Database {
     config: Arc<Config>,
@@ -41,7 +41,7 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// Not connected yet. The database calls its connections `name`.
+    /// Parses `url` without connecting. `name` becomes the `application_name` of each connection.
     pub(super) fn new(url: &str, name: &str) -> Result<Self, OpenError> {
         let address = Address::parse(url, |name| std::env::var(name).ok());
         let Address { mut config, tls } = address.map_err(OpenError::Address)?;
@@ -63,7 +63,7 @@ impl Database {
         })
     }
 
-    /// Rings when a connection is notified of something.
+    /// Returns the signal that is raised when any connection receives a `NOTIFY`.
     pub(super) fn doorbell(&self) -> Arc<Notify> {
         Arc::clone(&self.doorbell)
     }

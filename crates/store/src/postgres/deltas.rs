@@ -13,21 +13,21 @@ use crate::ranges::between;
 use crate::records::encode_state;
 use crate::sql::number;
 
-/// What follows from a change.
+/// The effects of writing a job's deltas.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Written {
     pub(super) has_ended: bool,
-    /// It leaves rows that can never be read.
+    /// The job has left rows that can never be read, for the sweeper to delete.
     pub(super) has_garbage: bool,
 }
 
-/// Another server has ended the job.
+/// The result when another node has already ended the job.
 const OVER: Written = Written {
     has_ended: true,
     has_garbage: false,
 };
 
-/// What there is of a job.
+/// Looks up whether a job is open, and the last sequence number that this node stored for it.
 pub(super) fn find(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -46,7 +46,7 @@ pub(super) fn find(
     Ok(found.unwrap_or(Found::Unknown))
 }
 
-/// Writes what was folded. `now` is the time by the wall clock and by the running time.
+/// Writes a job's merged deltas. `now` is wall time and running time.
 pub(super) fn write(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -66,7 +66,7 @@ pub(super) fn write(
     if changes_job {
         match parts::lock(session, job)? {
             Some(found) => free = found,
-            // Another server has ended it since it was looked for; nothing of this counts.
+            // Another node has ended the job since `find`, so the deltas are discarded.
             None => return Ok(OVER),
         }
     }
@@ -112,7 +112,7 @@ pub(super) fn write(
     })
 }
 
-/// Makes what this server has of a job, if there is none yet.
+/// Creates this node's part of a job, unless it exists.
 fn ensure_part(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -126,8 +126,8 @@ fn ensure_part(
     Ok(())
 }
 
-/// Counts completed shards, all of which have to be open at this server. Whether nothing is any more; `None` where the
-/// job has ended.
+/// Records completed shards, all of which must be open on this node. Returns whether the node has no open shards left,
+/// or `None` if the job has ended.
 fn update_part(
     session: &mut Session,
     (job, node): (JobId, NodeId),

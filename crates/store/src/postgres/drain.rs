@@ -13,20 +13,16 @@ use super::session::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Why a server was not drained. The texts say what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum DrainError {
-    /// There is nothing to drain.
     #[error(
         "no server runs on this data directory with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server"
     )]
     Nobody,
-    /// Nobody would go on with its work.
     #[error(
         "no other server shares the database to take over the workers; start one first, or just stop this one, which loses nothing"
     )]
     Alone,
-    /// The database.
     #[error(transparent)]
     Database(#[from] OpenError),
 }
@@ -37,7 +33,7 @@ impl From<PostgresError> for DrainError {
     }
 }
 
-/// A server has ended, and others go on with all that it had.
+/// The message for the operator after a node has handed over its work and exited.
 #[derive(Debug)]
 pub struct Drained;
 
@@ -50,10 +46,7 @@ impl fmt::Display for Drained {
     }
 }
 
-/// Returns once the server has ended.
-///
-/// # Errors
-/// [`DrainError`]; the server goes on then.
+/// Drains the node that runs on `data_dir`, and returns once it has exited.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let folder = of_dir(data_dir)?;
     let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
@@ -71,7 +64,7 @@ pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     Ok(Drained)
 }
 
-/// Whether a server of which `what` holds has been heard of lately.
+/// Returns whether a node that matches the SQL `condition` has a current lease.
 fn is_there(session: &mut Session, what: &str, folder: &[u8; 16]) -> Result<bool, PostgresError> {
     let sql = format!(
         "SELECT 1 FROM nodes WHERE {what} AND NOT retired \

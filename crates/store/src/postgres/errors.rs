@@ -6,56 +6,42 @@ use crate::data_dir::DataDirError;
 use crate::error::{Corrupt, StoreError};
 use crate::sql::SqlError;
 
-/// Something went wrong between us and the database.
 #[derive(Debug, thiserror::Error)]
 pub enum PostgresError {
     #[error("{}", describe(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error(transparent)]
     Damaged(#[from] Corrupt),
-    /// Other servers have given back what this one had.
     #[error("this node timed out, and other nodes took over its shards")]
     Taken,
 }
 
-/// Why the database cannot be used. The texts say what to do.
+/// A failure to open the PostgreSQL database at startup.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The data folder, where files and secrets are.
+    /// The data directory, which still holds blobs and secrets, cannot be used.
     #[error(transparent)]
     Folder(#[from] DataDirError),
-    /// Not the address of a database.
     #[error("invalid DATABASE_URL: {0}; the format is postgres://USER:PASSWORD@HOST/DATABASE")]
     Address(String),
-    /// A server of before, which does not share, runs on it.
     #[error(
         "a server of an older version is using the database of DATABASE_URL, and this version must upgrade the schema; stop all older servers, then start this one (jobs resume where they were)"
     )]
     InUse,
-    /// Written by a later version of this program.
     #[error(
         "the database has schema {found}, but this version supports up to {known}; use the newer program"
     )]
-    Newer {
-        /// In the database.
-        found: i32,
-        /// Known here.
-        known: i32,
-    },
-    /// Server connections are shared between clients.
+    Newer { found: i32, known: i32 },
     #[error(
         "DATABASE_URL points to a connection pooler (such as PgBouncer) in transaction or statement mode, which does not keep settings, prepared statements or LISTEN; use the database's direct address, or a pool in session mode"
     )]
     Pooler,
-    /// The role may not create the schema.
     #[error(
         "the role of DATABASE_URL has no permission to create the schema `cluster`; grant it CREATE on the database, or run `CREATE SCHEMA cluster AUTHORIZATION role` as an administrator"
     )]
     NoSchema,
-    /// It lacks what we need.
     #[error("the database is PostgreSQL {0}; version 14 or later is needed")]
     Old(String),
-    /// Anything else that it says.
     #[error("cannot use the database of DATABASE_URL: {0}")]
     Database(String),
 }
@@ -72,7 +58,7 @@ impl From<PostgresError> for OpenError {
     }
 }
 
-/// What the server said, or else why there is no connection to it.
+/// Returns PostgreSQL's message and code, or else the cause of the connection failure.
 pub(super) fn describe(error: &tokio_postgres::Error) -> String {
     if let Some(said) = error.as_db_error() {
         return format!("{} ({})", said.message(), said.code().code());
@@ -82,7 +68,7 @@ pub(super) fn describe(error: &tokio_postgres::Error) -> String {
 }
 
 impl PostgresError {
-    /// Another server has written the same at the same moment: once more, it may be taken.
+    /// Returns whether the transaction conflicted with another node's, so that a retry may succeed.
     pub(super) fn is_collision(&self) -> bool {
         let Self::Database(error) = self else {
             return false;
@@ -99,7 +85,7 @@ impl PostgresError {
         matches!(self, Self::Database(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE))
     }
 
-    /// What it means for who waits for the store.
+    /// Classifies the error for the store's callers.
     pub(super) fn kind(&self) -> StoreError {
         match self {
             Self::Damaged(_) => StoreError::Damaged,
@@ -130,11 +116,11 @@ fn of_code(code: &SqlState) -> StoreError {
         return StoreError::Away;
     }
     match code.code().get(..2) {
-        // Connections; an operator; resources, of which connections are one.
+        // Connection exception, operator intervention, insufficient resources (such as too many connections).
         Some("08" | "57" | "53") => StoreError::Away,
-        // Values, rules, limits of the program.
+        // Data exception, constraint violation, program limit exceeded.
         Some("22" | "23" | "54") => StoreError::Refused,
-        // Deadlocks; locks.
+        // Transaction rollback (such as a deadlock), object not in prerequisite state (such as a lock timeout).
         Some("40" | "55") => StoreError::Locked,
         Some("58") => StoreError::Disk,
         Some("XX") => StoreError::Damaged,

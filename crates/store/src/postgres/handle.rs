@@ -22,7 +22,7 @@ use crate::queue::Queue;
 use crate::sql::{Sql, SqlResult};
 use crate::tables::{DeleteRows, SqlStore, Tx, WorkerIds};
 
-/// A database on a server.
+/// The marker type of the PostgreSQL backend.
 #[derive(Debug)]
 pub(super) enum Postgres {}
 
@@ -31,19 +31,18 @@ impl Backend for Postgres {
     type Error = PostgresError;
 }
 
-/// A transaction that was begun, and what goes with it.
+/// An open transaction, with the times and caches that writes need.
 #[derive(Debug)]
 pub(super) struct WriteContext<'w> {
     pub(super) session: &'w mut Session,
-    /// By the wall clock.
+    /// Wall time.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
     pub(super) names: &'w mut WorkerIds,
-    /// This server.
     pub(super) node: NodeId,
 }
 
-/// A database that is open.
+/// An open PostgreSQL database.
 #[derive(Debug)]
 pub struct PostgresStore {
     pub(super) writes: Queue<Postgres>,
@@ -58,13 +57,13 @@ pub struct PostgresStore {
 }
 
 impl PostgresStore {
-    /// Clocks that go on from where those of the last server on this store were.
+    /// Returns the clocks, resumed from their readings saved in this database.
     pub const fn clock(&self) -> Clock {
         self.clock
     }
 
-    /// Has the writing thread make a change; its answer comes once that is stored. The function may be
-    /// called more than once, and what it does counts once.
+    /// Queues a change for the writer thread, and resolves after its commit. The function may be called more than once,
+    /// but only one call is committed.
     pub(super) fn write<T: Send + 'static>(
         &self,
         change: impl Fn(&mut WriteContext<'_>) -> Result<T, PostgresError> + Send + 'static,
@@ -72,7 +71,7 @@ impl PostgresStore {
         self.writes.write(change)
     }
 
-    /// Runs a query on a thread that may block.
+    /// Runs a query on a blocking thread.
     pub(super) fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&mut Session) -> Result<T, PostgresError> + Send + 'static,

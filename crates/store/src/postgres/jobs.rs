@@ -51,7 +51,7 @@ impl JobStore for PostgresStore {
 
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()> {
         self.write(move |writing| {
-            // After a restart only those are counted that came later.
+            // The count starts again after a restart, so keep the maximum.
             let sql = "UPDATE job_states SET workers = greatest(workers, $2) WHERE job = $1";
             let key = job.as_bytes().as_slice();
             writing.session.execute(sql, &[&key, &number(workers)])?;
@@ -100,13 +100,13 @@ fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresEr
     }
 }
 
-/// What is read of a job, the sum of all its parts but for what is folded.
+/// The columns for [`stored_job`]. Counts include all nodes' parts, but the reducer state does not.
 pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, owner, outcome, result, error, paused, checks, workers, \
      free::text AS free, reducer_state, greatest(updated_ms, last_ms) AS updated_ms, greatest(s.seq, last) AS seq, \
      completed + coalesce(done, 0)::bigint AS completed, failed_shards + coalesce(failed, 0)::bigint AS failed_shards, \
      (SELECT data FROM programs WHERE hash = jobs.program AND programs.owner = jobs.owner) AS code";
 
-/// From where.
+/// The `FROM` clause for [`JOB_COLUMNS`].
 pub(super) const JOB_TABLES: &str = "job_states s JOIN jobs ON id = s.job LEFT JOIN LATERAL \
      (SELECT max(updated_ms) AS last_ms, max(p.seq) AS last, sum(p.completed) AS done, sum(p.failed_shards) AS failed \
       FROM job_parts p WHERE p.job = s.job) parts ON true";
@@ -131,7 +131,7 @@ pub(super) fn job(session: &mut Session, job: JobId) -> Result<Option<StoredJob>
     Ok(Some(stored))
 }
 
-/// Adds what servers have folded of a job to what is folded in its row.
+/// Merges the reducer states of the nodes' parts into the job's own.
 fn add_states(stored: &mut StoredJob, parts: &[Part]) {
     let own = Part {
         state: stored.progress.reducer_state.take(),
@@ -142,7 +142,7 @@ fn add_states(stored: &mut StoredJob, parts: &[Part]) {
     stored.progress.reducer_state = whole.ok().and_then(|whole| whole.state);
 }
 
-/// Shards that were left out.
+/// Returns the failed shards that were left out of the result.
 pub(super) fn skipped(
     session: &mut Session,
     job: JobId,
@@ -165,7 +165,7 @@ fn unfinished_jobs(
     Ok(unfinished)
 }
 
-/// A job as `node` has it; `None` once it has ended.
+/// Returns a job with the part of `node`, or `None` once it has ended.
 pub(super) fn unfinished_job(
     session: &mut Session,
     node: NodeId,
@@ -239,7 +239,7 @@ fn ended_jobs(session: &mut Session, newest: usize) -> Result<EndedJobs, Postgre
     Ok(ended)
 }
 
-/// Jobs that have ended since a look at what others do, and few others.
+/// Returns the jobs that have ended since the poll at `since`, possibly with a few that were reported before.
 pub(super) fn ended_since(
     session: &mut Session,
     since: Mark,
@@ -247,7 +247,7 @@ pub(super) fn ended_since(
     if since == Mark::default() {
         return Ok(Vec::new());
     }
-    // The first condition is for the index: none has ended an hour before others were.
+    // The bound on `ended_ms`, an hour before the latest end, only serves to use the index.
     let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, completed, failed_shards, outcome \
                FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
                AND ended_ms > (SELECT max(ended_ms) - 3600000 FROM job_states WHERE outcome IS NOT NULL) \
@@ -277,7 +277,7 @@ pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
     let workers: Option<i64> = row.value("workers")?;
     let spec = programs::whole_spec(row.try_get("spec")?, row.try_get("code")?)?;
     let total = spec.plan().total_shards();
-    // All below the last of the free ones may have been handed out.
+    // Every shard before the trailing free range may have been assigned.
     let free = row.set("free")?;
     let last = free.ranges().next_back();
     let last = last.filter(|range| range.end() + 1 == total);

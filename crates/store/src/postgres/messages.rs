@@ -7,15 +7,15 @@ use super::errors::PostgresError;
 use super::session::{Columns, Session};
 use crate::nodes::{MessageCursor, NodeId, NodeMessage};
 
-/// For so long a letter is kept, in seconds.
+/// How long a message is kept.
 const KEPT_SEC: f64 = 10.0;
 
-/// Where a server is told of its letters, or all are.
+/// Returns the `NOTIFY` channel of a node, or the broadcast channel for `None`.
 fn channel(node: Option<NodeId>) -> String {
     node.map_or_else(|| "cluster".into(), |node| format!("cluster_{node}"))
 }
 
-/// Has the connection told of letters for a server.
+/// Subscribes the connection to notifications of messages for `node`.
 pub(super) fn listen(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
     session.run(&format!(
         "LISTEN {}; LISTEN {}",
@@ -47,7 +47,7 @@ pub(super) fn send(
     Ok(())
 }
 
-/// The first look finds none.
+/// Returns a new cursor and the messages since `since`. The first poll returns no messages.
 pub(super) fn fetch(
     session: &mut Session,
     own: NodeId,

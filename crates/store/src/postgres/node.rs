@@ -14,14 +14,14 @@ use crate::data_dir::DataDir;
 use crate::nodes::NodeId;
 use crate::sql::number;
 
-/// For so long a server may be silent, in seconds. Much longer than a commit takes on a busy disk, and what the others
-/// wait before they go on with its work.
+/// The time without a heartbeat after which other nodes take over a node's shards. It is much longer than a commit
+/// takes on a busy disk.
 pub(super) const LEASE_SEC: f64 = 5.0;
 
-/// How connections are named, so that those of a dead server can be ended; its number follows.
+/// The prefix of `application_name`. The node id follows, so that a dead node's connections can be terminated.
 pub(super) const APPLICATION: &str = "cluster-server";
 
-/// In the connection's name, as the database cuts names off after 63 bytes.
+/// Returns the name of a node's connections. PostgreSQL truncates names after 63 bytes.
 pub(super) fn application_name(node: NodeId) -> String {
     format!("{APPLICATION} {node}")
 }
@@ -71,7 +71,7 @@ fn try_enter(
             &schema_version,
         ],
     )?;
-    // Of a folder that was copied under a server, both copies say this. The later start counts.
+    // If a snapshot of the directory runs beside the original with the same id, the later start wins.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
                RETURNING node";
     let before = session.all(sql, &[&folder, &node], |row| {
@@ -81,14 +81,15 @@ fn try_enter(
         let sql = "UPDATE job_parts SET node = $1, changed = pg_current_xact_id() WHERE node = $2";
         session.execute(sql, &[&node, before])?;
     }
-    // Nobody asks any more for those that are long gone.
+    // Rows of nodes that were retired long ago are no longer needed.
     let sql = "DELETE FROM nodes WHERE retired AND seen < clock_timestamp() - interval '1 day'";
     session.execute(sql, &[])?;
     session.run("COMMIT")
 }
 
-/// The first statement of every transaction, of a server that knows of so many `commits`; the number of this one. A
-/// standby that has taken over may lack some, and the server's memory is then ahead of it for good.
+/// Renews the node's lease as the first statement of every transaction, and returns this transaction's number. Fails if
+/// the node was retired, or if the database has fewer than `commits` of its commits: a promoted standby may have lost
+/// some, which leaves the node's memory ahead of it for good.
 pub(super) fn fence(
     session: &mut Session,
     node: NodeId,
@@ -103,14 +104,15 @@ pub(super) fn fence(
     number.ok_or(PostgresError::Taken)
 }
 
-/// Whether another server is there.
+/// Returns whether another node has a current lease.
 pub(super) fn has_others(session: &mut Session, node: NodeId) -> Result<bool, PostgresError> {
     let sql = "SELECT 1 FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen > clock_timestamp() - make_interval(secs => $2)";
     session.has(sql, &[&node.0.as_slice(), &LEASE_SEC])
 }
 
-/// Leaves all that a server has to others, if there are any; else the next one on its folder takes it up.
+/// Retires this node and releases its shards, if other nodes are live. Otherwise the next start on its data directory
+/// inherits them.
 pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
     if !has_others(session, node)? {
         return Ok(());
@@ -120,7 +122,7 @@ pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresE
     release(session, node).map(|_| ())
 }
 
-/// Frees the shards of a server that is retired; of how many jobs.
+/// Frees the shards of a retired node, and returns the number of jobs affected.
 pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
     let key = node.0.as_slice();
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() FROM job_parts p \
@@ -132,7 +134,7 @@ pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, Postgr
     Ok(jobs)
 }
 
-/// What a data folder is called.
+/// Returns the id of a data directory.
 pub(super) fn of_dir(folder: &Path) -> Result<[u8; 16], OpenError> {
     let folder = DataDir(folder);
     let (known, file) = folder.node().map_err(|cause| folder.unusable(cause))?;

@@ -24,20 +24,21 @@ use crate::records::{decode_spec, decode_state, encode_state};
 use crate::sql::number;
 use crate::tables::blob_refs;
 
-/// Of what a server asks for, one part in so many is taken even where little is left: each time costs a commit.
+/// A claim gets at least 1/`FINEST` of the shards it asks for, if that many are free, because each claim costs a
+/// commit.
 const FINEST: u64 = 8;
 
-/// Shards of the job `$1` that are kept for other servers than `$2`: their workers have brought them along.
+/// The shards of job `$1` that are reserved for nodes other than `$2`, because workers that hold them have moved there.
 const RESERVED: &str = "(SELECT coalesce(range_agg(r), '{}') FROM job_parts o, unnest(o.wanted) r \
                         WHERE o.job = $1 AND o.node <> $2 AND o.wanted_until > clock_timestamp())";
 
-/// What a server has of a job. The job's own row is one that has nothing open.
+/// One node's part of a job. The job's own row is read as a part without open shards.
 #[derive(Debug, Default)]
 pub(super) struct Part {
     pub(super) node: Option<NodeId>,
     pub(super) seq: u64,
     pub(super) open: RangeSetBlaze<u64>,
-    /// Shards of others that its workers hold.
+    /// Shards that are open on other nodes, but held by this node's workers.
     pub(super) wanted: RangeSetBlaze<u64>,
     pub(super) completed: u64,
     pub(super) failed: u64,
@@ -45,7 +46,6 @@ pub(super) struct Part {
     pub(super) checked: Option<Checked>,
 }
 
-/// All parts of a job.
 pub(super) fn of_job(session: &mut Session, job: JobId) -> Result<Vec<Part>, PostgresError> {
     let sql = "SELECT node, seq, open::text AS open, completed, failed_shards, reducer_state, checks, \
                CASE WHEN wanted_until > clock_timestamp() THEN wanted::text ELSE '{}' END AS wanted \
@@ -60,7 +60,7 @@ pub(super) fn of_job(session: &mut Session, job: JobId) -> Result<Vec<Part>, Pos
     })
 }
 
-/// What a row tells of completed shards.
+/// Reads a row's progress: its counts, reducer state and checks.
 pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
     let state: Option<&[u8]> = row.try_get("reducer_state")?;
     let checks: Option<&[u8]> = row.try_get("checks")?;
@@ -75,7 +75,7 @@ pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
     })
 }
 
-/// The sum of several. States need the reducer that made them.
+/// Adds up several parts. Merging their reducer states needs the job's `reducer`.
 pub(super) fn sum<'p>(
     parts: impl IntoIterator<Item = &'p Part>,
     reducer: Option<&Reducer>,
@@ -100,13 +100,13 @@ pub(super) fn sum<'p>(
     Ok(sum)
 }
 
-/// How a job stands at servers that have these `parts` of it, with `free` shards at none.
+/// Sums the `parts` of other nodes into a job's remote progress. `free` counts the shards that no node has.
 pub(super) fn elsewhere<'p>(
     parts: impl IntoIterator<Item = &'p Part>,
     reducer: Option<&Reducer>,
     free: u64,
 ) -> RemoteState {
-    // What exceeds a bound ends the job when it is whole.
+    // If the merged state exceeds a limit, `end` fails the job later.
     let sum = sum(parts, reducer).unwrap_or_default();
     RemoteState {
         has_servers: false,
@@ -122,7 +122,7 @@ pub(super) fn elsewhere<'p>(
     }
 }
 
-/// Locks a job that has not ended; its free shards.
+/// Locks a job's row and returns its free shards, or `None` if the job has ended.
 pub(super) fn lock(
     session: &mut Session,
     job: JobId,
@@ -132,7 +132,7 @@ pub(super) fn lock(
     session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("free"))
 }
 
-/// Gives a server shards of a job that is locked, by the delta `seq`.
+/// Assigns `shards` to a node in response to its delta `seq`. The job must be locked.
 pub(super) fn take(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -155,7 +155,7 @@ pub(super) fn take(
     Ok(())
 }
 
-/// Does what a server asks for by the delta `seq`, of a job that is locked and has these `free` shards.
+/// Applies the claim in a node's delta `seq`. The job must be locked, and `free` must be its free shards.
 pub(super) fn claim(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -189,7 +189,7 @@ pub(super) fn claim(
     take(session, (job, node), &(held | any), seq)
 }
 
-/// The first of the free shards, so many that something is left for the other servers: all shall end together.
+/// Picks the lowest free shards, leaving enough for the other nodes so that all finish at about the same time.
 fn share(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -214,7 +214,7 @@ fn share(
     Ok(first(&free, wanted.min(most)))
 }
 
-/// The first `most` of a set.
+/// Returns the lowest `most` elements of a set.
 fn first(set: &RangeSetBlaze<u64>, most: u64) -> RangeSetBlaze<u64> {
     let mut left = most;
     let ranges = set.ranges().map_while(|range| {
@@ -226,7 +226,7 @@ fn first(set: &RangeSetBlaze<u64>, most: u64) -> RangeSetBlaze<u64> {
     ranges.collect()
 }
 
-/// Gives back all that a server has of a job that is locked.
+/// Releases all of a node's open shards. The job must be locked.
 pub(super) fn leave(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -242,7 +242,7 @@ pub(super) fn leave(
     Ok(())
 }
 
-/// What came of a server's delta `seq` that asked for shards; `None` for any other.
+/// Returns the shards granted to a node's delta `seq`, or `None` if that was not its latest claim.
 pub(super) fn granted(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -268,7 +268,7 @@ pub(super) fn granted(
     }))
 }
 
-/// How a job ended; `None` while it has not. Of one that is not known any more little is.
+/// Returns how a job ended, or `None` while it is open. A deleted job is reported as cancelled.
 pub(super) fn over(
     session: &mut Session,
     job: JobId,
@@ -296,14 +296,14 @@ pub(super) fn over(
     }))
 }
 
-/// Ends a job that is locked if all of it is completed. Whether it was.
+/// Ends a locked job if all its shards are completed, and returns whether it did.
 pub(super) fn end_if_complete(
     session: &mut Session,
     job: JobId,
     seq: u64,
     now: (UnixMillis, UnixMillis),
 ) -> Result<bool, PostgresError> {
-    // A statement of its own: it sees what was committed while the lock was waited for.
+    // A separate statement, so that it sees what was committed during the wait for the lock.
     let sql = "SELECT 1 FROM job_states s WHERE job = $1 AND isempty(free) \
                AND NOT EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND NOT isempty(p.open))";
     let is_complete = session.has(sql, &[&job.as_bytes().as_slice()])?;
@@ -313,7 +313,7 @@ pub(super) fn end_if_complete(
     Ok(is_complete)
 }
 
-/// Ends a job that is locked with what all servers have done of it. `seq` is of the delta that does so.
+/// Ends a locked job with the merged progress of all nodes. `seq` is that of the delta that ends it.
 pub(super) fn end(
     session: &mut Session,
     job: JobId,

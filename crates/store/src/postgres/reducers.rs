@@ -10,7 +10,7 @@ use super::errors::PostgresError;
 use super::session::Session;
 use crate::records::decode_spec;
 
-/// Reducers of unfinished jobs, which never change: what is folded elsewhere is added up with them at each look.
+/// The reducers of unfinished jobs. They never change, and each poll needs them to merge other nodes' states.
 #[derive(Debug, Default)]
 pub(super) struct Reducers(Mutex<HashMap<JobId, Option<Reducer>>>);
 

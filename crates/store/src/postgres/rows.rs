@@ -13,12 +13,12 @@ use crate::records::{decode_result, encode_result};
 use crate::sql::{Sql, SqlResult, number};
 use crate::tables::receipts;
 
-/// Bytes of rows that are read at once; one more row is, so that there is always one.
+/// A page ends with the row that reaches this size, so it always has at least one.
 const PAGE_BYTES: i64 = 256 * 1024;
-/// Rows that are read at once at most.
+/// The limit on rows per page.
 const PAGE_ROWS: i64 = 8192;
 
-/// Adds results that come now.
+/// Appends results at the job's next arrival positions.
 pub(super) fn add(
     session: &mut Session,
     job: JobId,
@@ -49,7 +49,7 @@ pub(super) fn add(
     Ok(())
 }
 
-/// A [`DeleteRows`](crate::tables::DeleteRows).
+/// Implements [`DeleteRows`](crate::tables::DeleteRows).
 pub(super) fn delete_through(
     db: &mut dyn Sql,
     job: JobId,
@@ -71,8 +71,8 @@ pub(super) fn delete_through(
     Ok((arrived, deleted))
 }
 
-/// A page in order of the shards from `from` on; at least one row, if there is one. `None` for a job that is not
-/// known after that: rows may have gone meanwhile.
+/// Returns a page of results in shard order, starting at `from`. Returns `None` if rows may be missing, because the job
+/// was deleted or results were acknowledged.
 pub(super) fn by_shard(
     session: &mut Session,
     job: JobId,
@@ -86,7 +86,7 @@ pub(super) fn by_shard(
     Ok(page.filter(|_| is_whole))
 }
 
-/// The same in the order in which they came, from the one after the first `after` on.
+/// Returns a page of results in arrival order, starting after position `after`, or `None` if the job was deleted.
 pub(super) fn by_position(
     session: &mut Session,
     job: JobId,

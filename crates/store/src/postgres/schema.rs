@@ -12,10 +12,10 @@ use super::session::{Columns, Session};
 use crate::ranges::between;
 use crate::records::decode_spec;
 
-/// The first that has sets of ranges.
+/// PostgreSQL 14, the first version with multiranges.
 const MIN_SERVER: i32 = 140_000;
 
-/// Version `n` is reached by the first `n` of these.
+/// Schema version `n` results from the first `n` migrations.
 const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/1.sql")),
     Migration {
@@ -31,12 +31,12 @@ const MIGRATIONS: &[Migration] = &[
 /// The schema version that this program writes.
 pub(super) const VERSION: i32 = MIGRATIONS.len() as i32;
 
-/// Made after the last version, in this order.
+/// Backward-compatible changes, applied in this order after the migrations.
 const ADDITIONS: &[&str] = &[include_str!("schema/2-addition-1.sql")];
 
-/// "clus" in ASCII, and which of its locks. Servers of the first version hold it as long as they run.
+/// Advisory lock 1 of "clus" in ASCII. Servers with schema version 1 hold it as long as they run.
 const VERSION_1_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS taken";
-/// Of who makes the tables: one server at a time.
+/// An advisory lock that lets one node at a time migrate.
 const MIGRATION_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
 
 type Fill = fn(&mut Session) -> Result<(), PostgresError>;
@@ -44,7 +44,7 @@ type Fill = fn(&mut Session) -> Result<(), PostgresError>;
 /// A step from one version to the next.
 struct Migration {
     sql: &'static str,
-    /// What SQL cannot tell.
+    /// A step between `sql` and `after`, for data that SQL cannot compute.
     fill: Option<Fill>,
     after: &'static str,
 }
@@ -59,7 +59,7 @@ impl Migration {
     }
 }
 
-/// No server has any shard of the jobs that one server alone has worked on.
+/// Marks all uncompleted shards as free, because version 1 did not assign shards to nodes.
 fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
     let sql = "SELECT id, spec, high_water, open::text AS open FROM job_states JOIN jobs ON id = job \
                WHERE outcome IS NULL";
@@ -76,7 +76,7 @@ fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
     Ok(())
 }
 
-/// Refuses a server that is too old.
+/// Fails if PostgreSQL is older than `MIN_SERVER`.
 pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
     let sql = "SELECT current_setting('server_version_num')::int AS number, \
                current_setting('server_version') AS name";
@@ -91,7 +91,7 @@ pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
     }
 }
 
-/// Brings the tables to the newest version.
+/// Creates the tables, or migrates them to the current version.
 pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     session.run("BEGIN")?;
     session.has(MIGRATION_LOCK, &[])?;
@@ -135,14 +135,14 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
     ))?)
 }
 
-/// A node that was stopped a moment ago still has its lease, but no connection.
+/// Returns whether a node has both a lease and a connection. One that was just stopped has only its lease.
 fn has_running_nodes(session: &mut Session) -> Result<bool, PostgresError> {
     let sql = "SELECT 1 FROM nodes JOIN pg_stat_activity ON application_name = $1 || ' ' || encode(node, 'hex') \
                WHERE NOT retired AND seen > clock_timestamp() - make_interval(secs => $2)";
     session.has(sql, &[&APPLICATION, &LEASE_SEC])
 }
 
-/// Makes the additions that are missing. Those of later programs may be there.
+/// Applies the missing additions. Those of later releases may be present too.
 fn add(session: &mut Session) -> Result<(), PostgresError> {
     session.run("CREATE TABLE IF NOT EXISTS schema_additions (number int PRIMARY KEY)")?;
     for (sql, number) in ADDITIONS.iter().zip(1_i32..) {

@@ -59,7 +59,6 @@ impl Drop for Background {
     }
 }
 
-/// A connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     client: Client,
@@ -78,7 +77,7 @@ impl Session {
         }
     }
 
-    /// It has ended, and another one is needed.
+    /// Returns whether the connection has closed or was invalidated, and must be replaced.
     pub(crate) fn is_closed(&self) -> bool {
         self.client.is_closed()
             || self.generation != self.runtime.generation.load(Ordering::Relaxed)
@@ -89,7 +88,7 @@ impl Session {
         self.runtime.generation.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The id of the server process, read without a prepared statement.
+    /// Returns the id of the server process, read without a prepared statement.
     pub(super) fn backend_pid(&self) -> Result<Option<String>, PostgresError> {
         let query = self.client.simple_query("SELECT pg_backend_pid()");
         Ok(self.runtime.block_on(query)?.iter().find_map(|message| {
@@ -100,19 +99,19 @@ impl Session {
         }))
     }
 
-    /// Runs statements without values.
+    /// Runs statements that have no parameters.
     pub(crate) fn run(&mut self, sql: &str) -> Result<(), PostgresError> {
         Ok(self.runtime.block_on(self.client.batch_execute(sql))?)
     }
 
-    /// Changes rows; how many.
+    /// Runs a statement and returns the number of rows changed.
     pub(crate) fn execute(&mut self, sql: &str, values: Values<'_>) -> Result<u64, PostgresError> {
         let statement = self.prepare(sql)?;
         let changed = self.client.execute(&statement, values);
         Ok(self.runtime.block_on(changed)?)
     }
 
-    /// All rows, read by `read`.
+    /// Runs a query and maps each row with `read`.
     pub(crate) fn all<T>(
         &mut self,
         sql: &str,
@@ -124,7 +123,6 @@ impl Session {
         self.runtime.block_on(rows)?.iter().map(read).collect()
     }
 
-    /// The first row, if there is one.
     pub(crate) fn first<T>(
         &mut self,
         sql: &str,
@@ -134,12 +132,12 @@ impl Session {
         Ok(self.all(sql, values, read)?.into_iter().next())
     }
 
-    /// Whether there is a row.
+    /// Returns whether the query yields any row.
     pub(crate) fn has(&mut self, sql: &str, values: Values<'_>) -> Result<bool, PostgresError> {
         Ok(self.first(sql, values, |_| Ok(()))?.is_some())
     }
 
-    /// How many rows a table has.
+    /// Returns the number of rows in a table.
     pub(crate) fn count(&mut self, table: &str) -> Result<u64, PostgresError> {
         let sql = format!("SELECT count(*) AS rows FROM {table}");
         let rows = self.first(&sql, &[], |row| row.count("rows"))?;
@@ -199,7 +197,7 @@ pub(crate) trait Columns {
     fn count(&self, column: &str) -> Result<u64, PostgresError>;
     fn id<const N: usize>(&self, column: &str) -> Result<[u8; N], PostgresError>;
 
-    /// Of a column that is selected as text.
+    /// Reads a shard set from an `int8multirange` column that was selected as text.
     fn set(&self, column: &str) -> Result<RangeSetBlaze<u64>, PostgresError> {
         Ok(ranges::from_text(&self.value::<String>(column)?)?)
     }

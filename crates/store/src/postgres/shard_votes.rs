@@ -9,12 +9,13 @@ use super::session::{Columns, Session};
 use crate::nodes::NodeId;
 use crate::sql::number;
 
-/// For so many seconds a server does not take such shards again. After that it may have further devices.
+/// The time for which a node does not reclaim shards that it gave away for confirmation. Later it may have new devices.
 const COOLDOWN_SEC: f64 = 5.0;
-/// Shards of a server that wait so, beyond which it takes no others.
+/// Once this many of a node's shards wait for confirmation elsewhere, it claims no further shards.
 const MAX_WAITING: u128 = 1 << 16;
 
-/// Stores what a server gives away, in place of what it was given last: it has that, or it would not ask again.
+/// Stores the votes that a node gives away, and deletes those of its previous grant. It has received those, or it would
+/// not claim again.
 pub(super) fn give(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -38,7 +39,7 @@ pub(super) fn give(
     Ok(())
 }
 
-/// Those of the `free` shards that a server may take.
+/// Returns the `free` shards that a node may claim: not those that it has just given away.
 pub(super) fn without_own(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -55,7 +56,7 @@ pub(super) fn without_own(
     })
 }
 
-/// Those of the shards that a server was given last.
+/// Returns the votes on the shards that a node was last granted.
 pub(super) fn granted(
     session: &mut Session,
     (job, node): (JobId, NodeId),
@@ -68,7 +69,7 @@ pub(super) fn granted(
     })
 }
 
-/// Of a job that has ended.
+/// Deletes the votes of a job that has ended.
 pub(super) fn forget(session: &mut Session, job: JobId) -> Result<(), PostgresError> {
     session.execute(
         "DELETE FROM job_ballots WHERE job = $1",

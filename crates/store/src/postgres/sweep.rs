@@ -9,14 +9,14 @@ use crate::outcomes::REMOVED;
 use crate::sql::number;
 use crate::tables::programs;
 
-/// Rows that a slice deletes.
+/// The limit on rows deleted per slice.
 const SLICE_ROWS: u64 = 5_000;
-/// Jobs that a slice deletes.
+/// The limit on jobs deleted per slice.
 const SLICE_JOBS: i64 = 64;
-/// Jobs that expire together.
+/// The limit on jobs marked as expired per slice.
 const EXPIRING: i64 = 64;
 
-/// Deletes a slice; whether there may be more.
+/// Deletes a bounded batch, and returns whether there may be more.
 pub(super) fn slice(
     session: &mut Session,
     expired_before: Option<UnixMillis>,
@@ -47,7 +47,7 @@ pub(super) fn slice(
     Ok(true)
 }
 
-/// Makes jobs unknown that ended before `before`; whether there were any.
+/// Marks jobs that ended before `before` as deleted, and returns whether there were any.
 fn expire(session: &mut Session, before: UnixMillis) -> Result<bool, PostgresError> {
     let sql = "UPDATE job_states SET outcome = $1, sweep = true WHERE job IN \
                (SELECT job FROM job_states WHERE outcome IS NOT NULL AND outcome <> $1 AND ended_ms < $2 \

@@ -36,7 +36,7 @@ impl Own {
         }
     }
 
-    /// With what a dump says.
+    /// Creates a database from an SQL dump.
     fn with(postgres: &Postgres, dump: &'static str) -> Self {
         let own = Self::new(postgres);
         own.run(dump);
@@ -52,7 +52,7 @@ impl Own {
         blocking(|| session.run(sql)).unwrap();
     }
 
-    /// Another server on the same database.
+    /// Returns the location of another node on the same database.
     fn another(&self) -> Self {
         Self {
             url: self.url.clone(),
@@ -164,7 +164,7 @@ async fn usage_per_key_follows_jobs_and_results_on_every_node() {
     );
 }
 
-/// A delta that asks for so many shards.
+/// Builds a delta that claims `wanted` shards.
 fn asking(seq: u64, completed: std::ops::RangeInclusive<u64>, wanted: u64) -> Delta {
     Delta {
         claim: Some(Claim {
@@ -198,7 +198,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
     };
     one.insert_job(job).await.unwrap();
 
-    // Whoever asks gets a part of what is left, and the same again where the answer was lost.
+    // A claim gets a part of the free shards, and a repeated claim gets the same ones.
     let other = two.unfinished_job(job_id(1)).await.unwrap().unwrap();
     assert_eq!(other.own.as_ref().unwrap().share.elsewhere.free, 16);
     let ask = Delta {
@@ -245,7 +245,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
         failed: 0,
     };
     assert_eq!(end.over, Some(over));
-    // Who comes too late is told how it ended.
+    // A delta after the end is told how the job ended.
     assert_eq!(
         told(&two, asking(3, 4..=4, 0)).await.unwrap().over,
         Some(over)
@@ -282,7 +282,7 @@ async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
     assert!(one.lost().is_cancelled());
     assert_eq!(two.nodes().await.unwrap().len(), 1);
 
-    // It begins anew, with nothing of its own.
+    // After a restart the node has no shards.
     drop(one);
     let again = first.try_open().unwrap();
     let own = again
@@ -319,7 +319,7 @@ async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
     let none = RangeSetBlaze::new;
     told(&one, asking(1, 0..=2, 0)).await.unwrap();
 
-    // One is completed, two are another server's, one is nobody's.
+    // Shard 2 is completed, 3 and 4 are open on another node, and 10 is free.
     let held = |held| Claim {
         held,
         ..Claim::default()
@@ -456,9 +456,9 @@ async fn what_was_stored_stays_when_the_database_is_killed_and_more_is_stored_on
     assert_eq!(completed.ranges().collect::<Vec<_>>(), [1..=6]);
 }
 
-/// Completed shards of the job that had not ended.
+/// The number of completed shards of the unfinished job in [`RELEASED`].
 const DONE: u64 = 674;
-/// What a server of commit 82766a8 wrote, the last that had the database for itself: see `docs/DURABILITY.md`.
+/// A dump from commit 82766a8, the last release without shared databases. See `docs/DURABILITY.md`.
 const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
 
 #[tokio::test]
@@ -501,7 +501,7 @@ async fn what_a_server_alone_has_written_opens_whole() {
     store.remove_job(jobs[2].job).await.unwrap();
     assert!(before - usage(&store, "").await > 200 * 160);
 
-    // The one that had not ended goes on with what is left, and what was folded counts.
+    // The unfinished job continues with its remaining shards and its reducer state.
     let going = only_unfinished(&store).await;
     assert_eq!(going.completed.len(), u128::from(DONE));
     let share = going.own.unwrap().share;
@@ -554,7 +554,7 @@ async fn what_servers_of_the_second_version_have_written_opens_whole() {
     let rows = store.rows(ended.job, shared::ids::ShardIndex(0)).await;
     assert_eq!(rows.unwrap().len(), 20);
 
-    // What a later program adds is in nobody's way.
+    // Additions by a later release do not prevent opening.
     own.run("INSERT INTO schema_additions VALUES (1000); ALTER TABLE job_parts ADD later int");
     let other = own.another().try_open().unwrap();
     assert_eq!(only_unfinished(&other).await.completed, shards([0..=29]));

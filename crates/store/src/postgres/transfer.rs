@@ -13,22 +13,22 @@ use crate::error::corrupt;
 use crate::jobs::{Arrival, StoredJob};
 use crate::nodes::NodeId;
 
-/// A job with all that its row says.
+/// A job with all columns of its state row.
 #[derive(Debug)]
 pub(crate) struct WholeJob {
     pub(crate) stored: StoredJob,
-    /// Of one that has not ended.
+    /// Empty once the job has ended.
     pub(crate) completed: RangeSetBlaze<u64>,
     pub(crate) outcome: Option<i16>,
     pub(crate) result: Option<Vec<u8>>,
     pub(crate) error: Option<String>,
     pub(crate) ended_ms: Option<i64>,
     pub(crate) is_swept: bool,
-    /// Places of results that are taken.
+    /// The highest arrival position that a result has taken.
     pub(crate) arrived: u64,
 }
 
-/// Connects to a database, whose tables are there and up to date then.
+/// Connects to a database, and creates or migrates its tables.
 pub(crate) fn connect(url: &str) -> Result<Session, OpenError> {
     let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
     schema::check_version(&mut session)?;

@@ -22,19 +22,19 @@ use crate::tables::WorkerIds;
 use crate::write_health::Health;
 use crate::writer::{CommitOutcome, Transactor};
 
-/// Four servers that commit as often as they can take half as many shards a second on one database. At full speed a worker
-/// has a quarter of the results waiting that it may have.
+/// The minimum time between commits that hold only progress. Without it, four nodes on one database complete half as
+/// many shards per second. At this pace a worker at full speed uses a quarter of its limit on unacknowledged results.
 const PACE: Duration = Duration::from_millis(40);
-/// How often a change is made again at once that met one of another server.
+/// The limit on immediate retries of a transaction that conflicted with another node's.
 const MAX_COLLISIONS: u32 = 10;
 
-/// Writes, over one connection.
+/// The state of the writer thread, with its single connection.
 #[derive(Debug)]
 pub(super) struct Writer {
     database: Database,
     session: Session,
     node: NodeId,
-    /// Transactions that it knows to be stored.
+    /// The number of this node's transactions that are known to have committed.
     commits: i64,
     lost: CancellationToken,
     times: ClockSaver,
@@ -74,7 +74,7 @@ impl Writer {
         }
     }
 
-    /// Connects again where the connection was lost.
+    /// Reconnects if the connection was lost.
     fn reconnect(&mut self) -> Result<(), PostgresError> {
         if !self.session.is_closed() {
             return Ok(());
@@ -85,8 +85,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Runs `change` in a transaction, and again where it met one of another server. After an error nothing of it is
-    /// stored, unless the connection was lost while it was committed.
+    /// Runs `change` in a transaction, retrying after conflicts with other nodes. After an error nothing is stored,
+    /// unless the connection was lost during the commit.
     fn transaction<T>(
         &mut self,
         mut change: impl FnMut(&mut Self) -> Result<T, PostgresError>,
@@ -115,7 +115,7 @@ impl Writer {
             self.session.run("COMMIT")?;
             self.commits = *number;
         } else {
-            // Where this fails there is no transaction any more.
+            // If the rollback fails, the transaction has ended anyway.
             let _ = self.session.run("ROLLBACK");
             self.names.recount();
             self.times = ClockSaver::new(self.times.clock);
@@ -140,7 +140,7 @@ impl Writer {
         let (now, running) = (clock.wall(), clock.running());
         let mut folds = MergedDeltas::default();
         let mut verdicts = Vec::with_capacity(writes.len());
-        // Deltas of jobs that are shared, by their places.
+        // The deltas of jobs shared between nodes, with their indices in `writes`.
         let mut shared = Vec::new();
         let mut ended = BTreeSet::new();
         for (place, write) in writes.iter_mut().enumerate() {
@@ -191,7 +191,7 @@ impl Writer {
                 ended.extend(sharing.granted.is_none().then_some(*job));
             }
         }
-        // With the last of its deltas: whoever hears of the end takes those after it for not stored.
+        // A job's end is reported with its last delta, because the scheduler treats deltas after the end as not stored.
         for (place, job, ..) in shared.into_iter().rev() {
             if let Some(Ok(sharing)) = verdicts.get_mut(place)
                 && ended.remove(&job)
@@ -213,7 +213,7 @@ impl Writer {
         kind
     }
 
-    /// If this fails, they are noted later, or with the next change.
+    /// Saves the clocks if due. After a failure they are saved later, or with the next write.
     fn save_clocks(&mut self, interval: SaveInterval) {
         let noted = self.reconnect();
         let noted =
@@ -261,7 +261,7 @@ impl Transactor<Postgres> for Writer {
         attempt
     }
 
-    /// It is tried where no transaction was just now: one that notes the clocks.
+    /// Reuses the outcome of a recent transaction, or else tests with one that saves the clocks.
     fn probe(&mut self) -> Result<(), StoreError> {
         if let Some(outcome) = self.health.known() {
             return outcome;

@@ -53,7 +53,7 @@ pub(super) fn spec(version: u8, body: &[u8]) -> Result<impl Serialize, Corrupt> 
     })
 }
 
-/// `body` starts after the status byte.
+/// Decodes a result from `body`, which starts after the status byte.
 pub(super) fn result(body: &[u8]) -> Result<impl Serialize, Corrupt> {
     let mut reader = Reader(body);
     let mut result: ShardResult = reader.read()?;

@@ -7,7 +7,7 @@ use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
 use crate::error::{Corrupt, corrupt};
 
-/// There is one per shard, so the two fields that every result has get one-letter names.
+/// A stored result. There is one per shard, so the two fields that every result has get one-letter names.
 #[derive(Serialize, Deserialize)]
 pub(super) struct ResultRecord<'a> {
     #[serde(rename = "t")]

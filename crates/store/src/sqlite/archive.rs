@@ -43,7 +43,8 @@ impl ArchiveStore for SqliteStore {
     }
 
     fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
-        // Looked for by a reader, for there may be millions of rows; nothing changes a job that has ended.
+        // A reader scans for them, because there may be millions of rows. That is safe, as an ended job does not
+        // change.
         let failed = self.read(move |connection| failed_shards(connection, id));
         let (writes, clock) = (self.writes.clone(), self.clock);
         Box::pin(async move {
@@ -73,7 +74,7 @@ fn jobs(
     jobs.collect()
 }
 
-/// Also returns whether rows are left.
+/// Deletes a job and a first slice of its rows. The flag in the result says whether rows may remain.
 fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<(JobRemoval, bool)> {
     let Some(stored) = job(transaction, id)? else {
         return Ok((JobRemoval::Unknown, false));
@@ -93,9 +94,9 @@ fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<(JobRemo
     Ok((JobRemoval::Removed(Box::new(stored), files), has_rows))
 }
 
-/// Shards whose last result is a failure, kept as a row or left out.
+/// Returns the shards whose last result is a failure, whether stored as a row or skipped.
 fn failed_shards(connection: &Connection, job: JobId) -> rusqlite::Result<RangeSetBlaze<u64>> {
-    // The second byte, after that of the version, is the status; 0 is `ResultStatus::Returned`.
+    // A record's second byte is its status; 0 is `ResultStatus::Returned`.
     let sql = "SELECT shard FROM job_rows WHERE job = ?1 AND substr(result, 2, 1) <> x'00'";
     let mut statement = connection.prepare_cached(sql)?;
     let rows = statement.query_map((job.as_bytes(),), |row| row.get::<_, u64>(0))?;

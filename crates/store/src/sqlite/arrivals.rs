@@ -17,10 +17,10 @@ use crate::records::decode_result;
 use crate::sql::{Sql, SqlResult};
 use crate::tables::receipts;
 
-/// Bytes of rows that are read at once.
+/// A page ends with the row that reaches this size.
 pub(super) const PAGE_BYTES: usize = 256 * 1024;
 
-/// Notes that the results of `shards` come now.
+/// Assigns the next arrival positions to the results of `shards`.
 pub(super) fn note(
     transaction: &Transaction<'_>,
     job: JobId,
@@ -38,8 +38,8 @@ pub(super) fn note(
     Ok(())
 }
 
-/// Some results are about to be taken away, and to come once more. The others keep their order no longer, but
-/// the places of all that came stay taken: whoever has read them goes on with what comes.
+/// Prepares for a retry of failed shards. The remaining results fall back to shard order, but all earlier positions
+/// stay taken, so a client that has read them continues with the retried ones.
 pub(super) fn reset_order(transaction: &Transaction<'_>, job: JobId) -> rusqlite::Result<()> {
     let count = next_position(transaction, job)? - 1;
     transaction
@@ -54,7 +54,8 @@ pub(super) fn reset_order(transaction: &Transaction<'_>, job: JobId) -> rusqlite
     Ok(())
 }
 
-/// A [`DeleteRows`](crate::tables::DeleteRows). Acknowledged jobs are never retried, so all their rows have ranges.
+/// Implements [`DeleteRows`](crate::tables::DeleteRows). Acknowledged jobs are never retried, so all their rows have
+/// ranges.
 pub(super) fn delete_through(
     db: &mut dyn Sql,
     job: JobId,
@@ -99,15 +100,15 @@ pub(super) fn next_position(connection: &Connection, job: JobId) -> rusqlite::Re
     Ok(next.optional()?.unwrap_or(1))
 }
 
-/// Results that came together.
+/// The results of one commit.
 struct Group {
-    /// The place of the first, from 1.
+    /// The position of the first result, counted from 1.
     first: u64,
     count: u64,
     shards: Option<RangeSetBlaze<u64>>,
 }
 
-/// Those at `place`, or else the next ones.
+/// Returns the group that contains `position`, or else the next group.
 fn group_at(connection: &Connection, job: JobId, place: u64) -> rusqlite::Result<Option<Group>> {
     let sql = "SELECT first, count, ranges FROM job_arrivals WHERE job = ?1 AND first <= ?2 \
                ORDER BY first DESC LIMIT 1";
@@ -135,8 +136,7 @@ fn group(row: &Row<'_>) -> rusqlite::Result<Group> {
     })
 }
 
-/// A page of what a job has collected, from the result after `after` on; at least one, if there is one. `None`
-/// for a job that is not known after that.
+/// Returns a page of results in arrival order, starting after position `after`, or `None` if the job was deleted.
 pub(super) fn page(
     connection: &Connection,
     job: JobId,
@@ -175,7 +175,7 @@ impl Page<'_> {
         self.bytes >= PAGE_BYTES
     }
 
-    /// Adds the results of `shards` but for the first `skipped`.
+    /// Adds the results of `shards`, except the first `skipped`.
     fn add_ranges(
         &mut self,
         shards: &RangeSetBlaze<u64>,
@@ -201,7 +201,7 @@ impl Page<'_> {
         Ok(())
     }
 
-    /// Adds the results that no other group has but for the first `skipped`.
+    /// Adds the results that belong to no other group, except the first `skipped`.
     fn add_others(&mut self, first: u64, skipped: u64) -> rusqlite::Result<()> {
         let sql = "SELECT ranges FROM job_arrivals WHERE job = ?1 AND ranges IS NOT NULL";
         let mut statement = self.connection.prepare_cached(sql)?;
@@ -216,8 +216,8 @@ impl Page<'_> {
         self.add(0, last, first, skipped, |shard| !others.contains(shard))
     }
 
-    /// Adds the results of the shards from `start` to `end` that are `wanted`, but for the first `skipped`. The
-    /// first of them that is wanted has `place`.
+    /// Adds the results of the `wanted` shards in `start..=end`, except the first `skipped`. The first wanted one,
+    /// skipped or not, is at `position`.
     fn add(
         &mut self,
         start: u64,

@@ -25,82 +25,61 @@ use crate::error::StoreError;
 use crate::tables::all_blobs;
 use target::Target;
 
-/// Why there is no copy. The texts say what to do.
+/// A failed backup or restore.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// Nothing to copy.
     #[error(
         "there is no database in the data directory {0}; set DATA_DIR (--data-dir) to that of the server"
     )]
     NoDatabase(PathBuf),
-    /// Nothing to restore.
     #[error("there is no file {0}")]
     NoFile(PathBuf),
-    /// The place is taken.
     #[error("{0} exists; choose another name, or replace it with --force")]
     Exists(PathBuf),
-    /// It would take the place of what a server works with.
     #[error("{0} is in the data directory, or is one of its files; choose a path elsewhere")]
     InDataDir(PathBuf),
-    /// Not even `--force` replaces it.
+    /// Not even `--force` replaces such a path.
     #[error("{0} exists and is not a file; choose another name")]
     NotAFile(PathBuf),
-    /// SQLite would take what is beside the copy for a part of it.
+    /// A WAL or journal file lies beside the destination.
     #[error("{0} would be mistaken for a part of the backup; remove it, or choose another name")]
     Beside(PathBuf),
-    /// Restoring begins with writing over it.
+    /// The source is the temporary file that a restore overwrites first.
     #[error("{0} was left by an interrupted restore; restore the backup itself")]
     Draft(PathBuf),
-    /// The file belongs to another program, or to none.
     #[error("{0} is not a database of this program")]
     Foreign(PathBuf),
-    /// Written by a later version of this program.
     #[error(
         "{path} has schema {found}, but this version supports up to {known}; use the newer program"
     )]
     Newer {
-        /// Which file.
         path: PathBuf,
-        /// In the file.
         found: usize,
-        /// Known here.
         known: usize,
     },
-    /// The file is not what was written.
     #[error("{path} is damaged: {what}; nothing was changed")]
     Damaged {
-        /// Which file.
         path: PathBuf,
-        /// What SQLite says.
+        /// SQLite's description of the damage.
         what: String,
     },
-    /// A name that SQLite cannot be told.
+    /// SQLite accepts only UTF-8 paths.
     #[error("the name {0} is not UTF-8; choose another")]
     Name(PathBuf),
-    /// A file cannot be read or written.
     #[error("cannot write {path}: {cause}")]
-    Write {
-        /// Which file.
-        path: PathBuf,
-        /// What went wrong.
-        cause: io::Error,
-    },
-    /// Anything else that SQLite says.
+    Write { path: PathBuf, cause: io::Error },
+    /// Any other SQLite error.
     #[error("cannot copy {from} to {to}: {cause}")]
     Copy {
-        /// Where from.
         from: PathBuf,
-        /// Where to.
         to: PathBuf,
-        /// What went wrong.
         cause: rusqlite::Error,
     },
-    /// The data folder cannot be used.
     #[error(transparent)]
     Folder(#[from] DataDirError),
 }
 
-/// What a copy holds.
+/// A summary of a backup's database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Content {
     schema: usize,
@@ -119,13 +98,13 @@ impl fmt::Display for Content {
     }
 }
 
-/// The files and data sets that a copy tells of.
+/// A summary of the blob directory beside a database.
 #[derive(Debug)]
 struct Beside {
     folder: PathBuf,
-    /// As the copy says.
+    /// The number of blobs that the database refers to.
     known: usize,
-    /// Those that are in the folder.
+    /// The number of those that exist in the directory.
     there: usize,
 }
 
@@ -146,7 +125,7 @@ impl fmt::Display for Beside {
     }
 }
 
-/// A backup that was made. Its text tells the operator so.
+/// A summary of a finished backup, displayed to the operator.
 #[derive(Debug)]
 pub struct Backup {
     file: PathBuf,
@@ -172,7 +151,7 @@ impl fmt::Display for Backup {
     }
 }
 
-/// A backup that is in place. Its text tells the operator so.
+/// A summary of a finished restore, displayed to the operator.
 #[derive(Debug)]
 pub struct Restored {
     file: PathBuf,
@@ -200,11 +179,8 @@ impl fmt::Display for Restored {
     }
 }
 
-/// Copies the database of a data folder, as it is at one moment, to a file for its owner alone. A
-/// server may use the folder meanwhile; it does not wait.
-///
-/// # Errors
-/// [`BackupError`]; `file` is then as it was.
+/// Writes a snapshot of a data directory's database to a file that only its owner can read. A running server is not
+/// blocked. An error before the final rename leaves `file` unchanged.
 pub fn backup(data_dir: &Path, file: &Path, force: bool) -> Result<Backup, BackupError> {
     let folder = DataDir(data_dir);
     let database = folder.database();
@@ -216,7 +192,7 @@ pub fn backup(data_dir: &Path, file: &Path, force: bool) -> Result<Backup, Backu
     let written = writing(file);
     let draft = target.draft().map_err(&written)?;
     let (ours, beside) = (BlobDir::of(&database), BlobDir::of(file));
-    // Before the copy, as they may go after it; and after it, as some may have come before.
+    // Link the blobs twice: some may be deleted after the snapshot, and others added just before it.
     beside.add_all_of(&ours).map_err(&written)?;
     let (content, known) = copy(&database, &draft, file)?;
     beside.add_all_of(&ours).map_err(&written)?;
@@ -242,12 +218,11 @@ pub fn backup(data_dir: &Path, file: &Path, force: bool) -> Result<Backup, Backu
     })
 }
 
-/// Puts the copy in `file` in the place of the database of a data folder. What is there is kept beside
-/// it, with the time in its name.
+/// Replaces a data directory's database with the backup in `file`. The old database is kept beside it under a name with
+/// a timestamp.
 ///
-/// # Errors
-/// [`BackupError`]; a server uses the folder, or the file is not fit. The database is then as it was.
-/// Where the database cannot be put in place, the same can be done again.
+/// If a server uses the directory or the backup is invalid, nothing is changed. If the swap fails, the restore can be
+/// repeated.
 pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
     if !file.exists() {
         return Err(BackupError::NoFile(file.into()));
@@ -275,7 +250,7 @@ pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
     })
 }
 
-/// Removes what a copy does not tell of from the folder beside it.
+/// Deletes the blobs that the database does not refer to, and counts the rest.
 fn settle(folder: &BlobDir, known: &BTreeSet<Stored>) -> io::Result<Beside> {
     Ok(Beside {
         folder: folder.path().into(),
@@ -291,7 +266,7 @@ fn writing(path: &Path) -> impl Fn(io::Error) -> BackupError {
     }
 }
 
-/// Copies a database as it is at one moment and reads the copy again. `to` is for the texts.
+/// Copies a snapshot of a database into `draft` and verifies it. `to` is used only in error messages.
 fn copy(
     from: &Path,
     draft: &NamedTempFile,
@@ -315,7 +290,7 @@ fn copy(
     known_schema(&source, from)?;
     let written = source.execute("VACUUM INTO ?1", params![name]);
     drop(source);
-    // It is there if the disk is full.
+    // A full disk leaves the journal behind.
     let _ = std::fs::remove_file(data_dir::journal(path));
     written.map_err(failed)?;
     let copy = open(path).map_err(failed)?;
@@ -329,7 +304,7 @@ fn open(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Reads a copy of `original` as a whole.
+/// Runs an integrity check on a copy of `original`, and returns its summary and the blobs that it refers to.
 fn check(copy: &Connection, original: &Path) -> Result<(Content, BTreeSet<Stored>), BackupError> {
     let schema = known_schema(copy, original)?;
     let found = || -> rusqlite::Result<_> {
@@ -357,7 +332,7 @@ fn check(copy: &Connection, original: &Path) -> Result<(Content, BTreeSet<Stored
     }
 }
 
-/// The schema of one of our databases.
+/// Returns the schema version, or an error if the file is not a Cluster database that this release supports.
 fn known_schema(connection: &Connection, path: &Path) -> Result<usize, BackupError> {
     match schema::version(connection) {
         Ok(0) | Err(OpenError::Foreign) => Err(BackupError::Foreign(path.into())),
@@ -386,7 +361,7 @@ mod tests {
     use crate::data_dir::DATABASE;
     use crate::sqlite::SqliteStore;
 
-    /// What a server makes of a data folder that starts and stops.
+    /// Opens and closes the store, as a server does that starts and stops.
     pub(super) fn open_and_close(data_dir: &Path) -> Result<(), OpenError> {
         let store = SqliteStore::open(data_dir, None, crate::nobody())?;
         let runtime = tokio::runtime::Builder::new_current_thread()

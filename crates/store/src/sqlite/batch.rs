@@ -12,7 +12,7 @@ use crate::sqlite::context::{Sqlite, WriteContext};
 use crate::tables::WorkerIds;
 use crate::writer::CommitOutcome;
 
-/// The clocks, and what the writer remembers of what it writes; that can be forgotten at any time.
+/// The writer's clocks and caches. The caches can be cleared at any time.
 #[derive(Debug)]
 pub(super) struct WriterState {
     pub(super) times: ClockSaver,
@@ -29,15 +29,15 @@ impl WriterState {
         }
     }
 
-    /// Forgets everything that can be read again.
+    /// Clears all caches.
     pub(super) fn forget(&mut self) {
         self.times = ClockSaver::new(self.times.clock);
         self.deltas = Deltas::default();
         self.names.recount();
     }
 
-    /// Applies `writes` in one transaction; whether each counts, in the same order. After an error
-    /// nothing is applied and the ledger must be forgotten.
+    /// Applies `writes` in one transaction, and returns the outcome of each in order. After an error nothing is stored,
+    /// and the caller must call [`Self::forget`].
     pub(super) fn apply(
         &mut self,
         connection: &mut Connection,

@@ -7,7 +7,7 @@ use crate::clock::{Clock, OwnTimes};
 use crate::clock_state;
 use crate::clock_state::{ClockSaver, SaveInterval};
 
-/// Notes them, if it is time to.
+/// Saves the clocks if `interval` has passed since the last save.
 pub(super) fn note(
     times: &mut ClockSaver,
     interval: SaveInterval,
@@ -23,7 +23,7 @@ pub(super) fn note(
     })
 }
 
-/// Clocks that go on from what was noted.
+/// Resumes the clocks from their saved readings.
 pub(super) fn resume(connection: &Connection) -> rusqlite::Result<Clock> {
     let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
     let noted = connection

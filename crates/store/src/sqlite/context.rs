@@ -6,7 +6,7 @@ use shared::time::UnixMillis;
 use crate::change::Backend;
 use crate::tables::WorkerIds;
 
-/// The database of a file.
+/// The marker type of the SQLite backend.
 #[derive(Debug)]
 pub(super) enum Sqlite {}
 
@@ -15,11 +15,11 @@ impl Backend for Sqlite {
     type Error = rusqlite::Error;
 }
 
-/// A transaction, and what goes with it.
+/// An open transaction, with the times and caches that writes need.
 #[derive(Debug)]
 pub(super) struct WriteContext<'w> {
     pub(super) transaction: &'w Transaction<'w>,
-    /// By the wall clock.
+    /// Wall time.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
     pub(super) names: &'w mut WorkerIds,

@@ -18,29 +18,28 @@ use crate::records::{encode_result, encode_state};
 use crate::tables::blob_refs;
 use crate::writer::CommitOutcome;
 
-/// Bytes of completed shards that are not worth compacting.
+/// A job's completed-shard rows are compacted only after more than this many bytes were added.
 const MIN_COMPACTED_BYTES: u64 = 64 * 1024;
-/// What a row of completed shards takes beside its ranges.
+/// The overhead of a completed-shard row, beyond its encoded ranges.
 const ROW_BYTES: u64 = 64;
 
-/// What is remembered of the unfinished jobs that are written; it can be forgotten at any time.
+/// A cache of the unfinished jobs being written. It can be cleared at any time.
 #[derive(Debug, Default)]
 pub(super) struct Deltas {
     open: HashMap<JobId, OpenJob>,
-    /// A job has left rows that can never be read.
+    /// Whether a job has left rows that can never be read, for the sweeper to delete.
     has_garbage: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct OpenJob {
-    /// Of the last delta.
+    /// The sequence number of the last delta.
     seq: u64,
     completed: Growth,
 }
 
-/// How much there is of a job's completed shards. They are made one row when as much was added as there
-/// was after the last time: so each byte is written again a bounded number of times, and never more
-/// than about twice of what is worth keeping is kept.
+/// The size of a job's completed-shard rows. They are compacted into one whenever they have doubled since the last
+/// compaction. So each byte is rewritten a bounded number of times, and at most about half the space is wasted.
 #[derive(Debug, Clone, Copy, Default)]
 struct Growth {
     bytes: u64,
@@ -48,14 +47,14 @@ struct Growth {
 }
 
 impl Growth {
-    /// After a row more: whether it is time to make one of all.
+    /// Counts a new row, and returns whether a compaction is due.
     const fn add(&mut self, ranges_bytes: u64) -> bool {
         self.bytes += ranges_bytes + ROW_BYTES;
         let added = self.bytes - self.compacted_bytes;
         added > self.compacted_bytes && added > MIN_COMPACTED_BYTES
     }
 
-    /// All of it is one row.
+    /// Returns the size just after a compaction into one row.
     const fn compacted(ranges_bytes: u64) -> Self {
         let bytes = ranges_bytes + ROW_BYTES;
         Self {
@@ -66,12 +65,12 @@ impl Growth {
 }
 
 impl Deltas {
-    /// Whether a job has left rows that can never be read, since this was asked last.
+    /// Returns whether a job has left unreadable rows since the previous call.
     pub(super) const fn take_garbage(&mut self) -> bool {
         std::mem::replace(&mut self.has_garbage, false)
     }
 
-    /// Folds a delta into those of its job, if it counts.
+    /// Merges a delta into its job's if it is the next in sequence.
     pub(super) fn fold<'d>(
         &mut self,
         transaction: &Transaction<'_>,
@@ -99,7 +98,7 @@ impl Deltas {
             None => Found::Unknown,
             Some((seq, false, ..)) => Found::Ended(seq),
             Some((seq, true, rows, bytes)) => {
-                // Where it was compacted last is not known: it may be done once too early.
+                // The size after the last compaction is unknown, so the next one may come early.
                 let completed = match rows {
                     0 => Growth::default(),
                     1 => Growth::compacted(bytes),
@@ -114,7 +113,7 @@ impl Deltas {
         })
     }
 
-    /// Writes what was folded. `at` is the time by the wall clock and by the running time.
+    /// Writes the merged deltas. `at` is wall time and running time.
     pub(super) fn write(
         &mut self,
         transaction: &Transaction<'_>,
@@ -235,7 +234,7 @@ mod tests {
 
     #[test]
     fn compaction_writes_each_byte_a_bounded_number_of_times() {
-        // From a set that never grows to one of which nothing can be left out.
+        // The percentage of bytes that survive a compaction.
         for kept_share in [0, 1, 10, 50, 90, 100] {
             let mut growth = Growth::default();
             let (mut added, mut rewritten) = (0, 0);

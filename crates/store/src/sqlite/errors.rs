@@ -5,33 +5,23 @@ use rusqlite::ErrorCode;
 use crate::data_dir::{DATABASE, DataDirError};
 use crate::error::{Corrupt, StoreError};
 
-/// Why the database cannot be used. The texts say what to do.
+/// A failure to open the SQLite database at startup.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The folder cannot be used, or the database is not what it was.
     #[error(transparent)]
     Folder(#[from] DataDirError),
-    /// The file belongs to another program.
     #[error(
         "{DATABASE} in the data directory is not a database of this program; set DATA_DIR to another directory"
     )]
     Foreign,
-    /// Written by a later version of this program.
     #[error(
         "the database has schema {found}, but this version supports up to {known}; use the newer program"
     )]
-    Newer {
-        /// In the file.
-        found: usize,
-        /// Known here.
-        known: usize,
-    },
-    /// The file is not what was written.
+    Newer { found: usize, known: usize },
     #[error(
         "the database {DATABASE} in the data directory is damaged; restore a backup (`cluster-server restore FILE`), or set DATA_DIR to another directory"
     )]
     Damaged,
-    /// Anything else that SQLite says.
     #[error("cannot open the database {DATABASE} in the data directory: {0}")]
     Sqlite(rusqlite::Error),
 }
@@ -52,7 +42,7 @@ impl From<rusqlite::Error> for OpenError {
     }
 }
 
-/// What an error of SQLite means for who waits for the store.
+/// Classifies a SQLite error for the store's callers.
 pub(super) fn classify(error: &rusqlite::Error) -> StoreError {
     match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => StoreError::Full,
@@ -73,7 +63,7 @@ pub(super) fn classify(error: &rusqlite::Error) -> StoreError {
     }
 }
 
-/// A column does not hold what was written there.
+/// Returns whether a stored value could not be decoded.
 const fn is_unreadable(error: &rusqlite::Error) -> bool {
     matches!(
         error,
@@ -83,7 +73,7 @@ const fn is_unreadable(error: &rusqlite::Error) -> bool {
     )
 }
 
-/// A value is none that a column can hold.
+/// Returns whether a parameter could not be converted to an SQL value.
 const fn is_unwritable(error: &rusqlite::Error) -> bool {
     matches!(error, rusqlite::Error::ToSqlConversionFailure(_))
 }

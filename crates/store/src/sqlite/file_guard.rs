@@ -17,38 +17,27 @@ use crate::error::StoreError;
 use crate::platform::Identity;
 use crate::sqlite::watermarks::Watermarks;
 
-/// Why nothing may be written.
+/// A problem with the database's files that forbids writing.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FileError {
-    /// The file is not there, or another is in its place.
+    /// The file is missing, or was replaced by another.
     #[error("{path} is not the file that was opened")]
     Moved {
-        /// Which file.
         path: PathBuf,
-        /// It is the log, and the database itself is in its place.
+        /// Only the WAL is affected; the database file is still in place.
         is_log: bool,
     },
-    /// It cannot be told.
     #[error("cannot check {path}: {cause}")]
-    Hidden {
-        /// Which file.
-        path: PathBuf,
-        /// What went wrong.
-        cause: io::Error,
-    },
-    /// A page was read that is not what was written.
+    Hidden { path: PathBuf, cause: io::Error },
     #[error("a damaged page was read since the start")]
     Damaged,
-    /// It is the file that was opened, but something earlier is in it, or no database.
+    /// The file is the one that was opened, but now holds an older database or none.
     #[error("{path} was overwritten by another program")]
-    Overwritten {
-        /// Which file.
-        path: PathBuf,
-    },
+    Overwritten { path: PathBuf },
 }
 
 impl FileError {
-    /// What it means for who waits for the store.
+    /// Classifies the error for the store's callers.
     pub(super) const fn kind(&self) -> StoreError {
         match self {
             Self::Moved { .. } => StoreError::Moved,
@@ -58,7 +47,7 @@ impl FileError {
     }
 }
 
-/// The files of an open database.
+/// A monitor of the files of an open database.
 #[derive(Debug, Clone)]
 pub(super) struct FileGuard {
     shared: Arc<Shared>,
@@ -66,7 +55,8 @@ pub(super) struct FileGuard {
 
 #[derive(Debug)]
 struct Shared {
-    /// The log comes last: where only that is gone, everything else is in place.
+    /// The database, the lock and the WAL. The WAL is checked last, so an error about it implies that the others are
+    /// intact.
     files: [Watched; 3],
     marks: Mutex<Watermarks>,
     is_damaged: AtomicBool,
@@ -79,7 +69,7 @@ struct Watched {
 }
 
 impl FileGuard {
-    /// The files of a folder whose database is open, with a write-ahead log.
+    /// Starts monitoring a data directory whose database is open in WAL mode.
     pub(super) fn of(folder: DataDir<'_>) -> io::Result<Self> {
         let database = folder.database();
         let wal = data_dir::wal(&database);
@@ -98,7 +88,8 @@ impl FileGuard {
         })
     }
 
-    /// Asks the file system, which costs a microsecond or two. What was overwritten or damaged stays so.
+    /// Checks the files, which takes a microsecond or two. Once found damaged or overwritten, they fail every later
+    /// check.
     pub(super) fn check(&self) -> Result<(), FileError> {
         if self.shared.is_damaged.load(Ordering::Relaxed) {
             return Err(FileError::Damaged);
@@ -115,7 +106,7 @@ impl FileGuard {
         Ok(())
     }
 
-    /// Whether the files are those that were opened.
+    /// Checks that the paths still lead to the files that were opened.
     pub(super) fn check_path(&self) -> Result<(), FileError> {
         let [database, lock, log] = &self.shared.files;
         database.check(false)?;
@@ -123,8 +114,8 @@ impl FileGuard {
         log.check(true)
     }
 
-    /// What an error of SQLite means here, which it takes note of: one that says that a page is damaged holds until the
-    /// end. SQLite takes a quota that is used up, and an index that cannot grow, for faults of the disk.
+    /// Classifies a SQLite error, and remembers corruption until the process ends. SQLite reports an exhausted disk
+    /// quota and a WAL index that cannot grow as I/O errors, so those are checked for a full disk.
     pub(super) fn classify_error(&self, error: &rusqlite::Error) -> StoreError {
         self.note(error);
         let [database, ..] = &self.shared.files;

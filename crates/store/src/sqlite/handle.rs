@@ -18,7 +18,7 @@ use crate::sql::{Sql, SqlResult};
 use crate::sqlite::context::{Sqlite, WriteContext};
 use crate::tables::{DeleteRows, SqlStore, Tx};
 
-/// A database that is open.
+/// An open SQLite database.
 #[derive(Debug)]
 pub struct SqliteStore {
     pub(super) writes: Queue<Sqlite>,
@@ -28,13 +28,13 @@ pub struct SqliteStore {
 }
 
 impl SqliteStore {
-    /// Clocks that go on from where those of the last server on this store were.
+    /// Returns the clocks, resumed from their readings saved in this database.
     pub const fn clock(&self) -> Clock {
         self.clock
     }
 
-    /// Has the writing thread make a change; its answer comes once that is stored. The function may be
-    /// called more than once, and what it does counts once.
+    /// Queues a change for the writer thread, and resolves after its commit. The function may be called more than once,
+    /// but only one call is committed.
     pub(super) fn write<T: Send + 'static>(
         &self,
         change: impl Fn(&mut WriteContext<'_>) -> rusqlite::Result<T> + Send + 'static,
@@ -42,7 +42,7 @@ impl SqliteStore {
         self.writes.write(change)
     }
 
-    /// Runs a query on a thread that may block. All its statements see the same snapshot.
+    /// Runs a query on a blocking thread. All its statements see the same snapshot.
     pub(super) fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,

@@ -49,7 +49,7 @@ impl JobStore for SqliteStore {
 
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()> {
         self.write(move |writing| {
-            // After a restart only those are counted that came later.
+            // The count starts again after a restart, so keep the maximum.
             let sql =
                 "UPDATE job_states SET workers = max(coalesce(workers, 0), ?2) WHERE job = ?1";
             let mut statement = writing.transaction.prepare_cached(sql)?;
@@ -182,8 +182,8 @@ fn ended_job(row: &Row<'_>) -> rusqlite::Result<EndedJob> {
     })
 }
 
-/// A page of what a job has collected; at least one row, if there is one. `None` for a job that is
-/// not known after that: rows may have gone meanwhile.
+/// Returns a page of results in shard order, starting at `from`. Returns `None` if rows may be missing, because the job
+/// was deleted or results were acknowledged.
 fn rows(
     connection: &Connection,
     job: JobId,

@@ -9,12 +9,12 @@ use crate::error::StoreError;
 use crate::pool::Connector;
 use crate::sqlite::file_guard::FileGuard;
 
-/// Bytes that the write-ahead log keeps on the disk after it was large.
+/// The size to which a larger write-ahead log is truncated after a checkpoint.
 const MAX_LOG_BYTES: u32 = 16 * 1024 * 1024;
-/// How long a statement waits for another program that holds the database.
+/// The time that a statement waits for another connection's lock.
 pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A connection to a database that is there.
+/// Connects to an existing database, with the settings for durability.
 pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
@@ -23,7 +23,6 @@ pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     connection.pragma_update(None, "synchronous", "full")?;
     // On macOS a plain fsync leaves the data in the drive's cache. Other systems ignore this.
     connection.pragma_update(None, "fullfsync", true)?;
-    // macOS keeps what was synchronised in the disk's own memory unless it is asked for more. Elsewhere it means nothing.
     connection.pragma_update(None, "fullfsync", true)?;
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
     connection.pragma_update(None, "foreign_keys", true)?;
@@ -42,7 +41,7 @@ impl Connector for Readers {
     type Connection = Connection;
     type Error = rusqlite::Error;
 
-    /// Only a new connection needs the files in place; an open one reads on wherever they are.
+    /// Opens a connection. Only new connections need the files in place; open ones keep reading after a move.
     fn open(&self) -> Result<Connection, StoreError> {
         self.guard.check_path().map_err(|file_error| {
             tracing::debug!("a query cannot begin: {file_error}");

@@ -5,13 +5,13 @@ use rusqlite::{Connection, TransactionBehavior};
 use super::errors::OpenError;
 use super::shrink;
 
-/// Marks our files: "clus" in ASCII.
+/// The `application_id` of Cluster's databases: "clus" in ASCII.
 const APPLICATION_ID: i32 = 0x636c_7573;
 
-/// The first version that knows files and data sets.
+/// The first schema version with files and datasets.
 pub(super) const WITH_FILES: usize = 10;
 
-/// Version `n` is reached by the first `n` of these.
+/// Schema version `n` results from the first `n` migrations.
 const MIGRATIONS: &[&str] = &[
     "
     -- What was submitted; never changed.
@@ -320,7 +320,7 @@ const MIGRATIONS: &[&str] = &[
     ",
 ];
 
-/// Brings a database to the newest version.
+/// Creates the tables, or migrates them to the current version.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
     shrink::enable(connection)?;
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
@@ -334,10 +334,8 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// The version of a database, 0 for an empty one; at most that of this program.
-///
-/// # Errors
-/// It is newer, or belongs to another program.
+/// Returns the schema version, which is 0 for an empty database. Fails if the database is newer than this release, or
+/// belongs to another program.
 pub(super) fn version(connection: &Connection) -> Result<usize, OpenError> {
     check_owner(connection)?;
     let found = usize::try_from(pragma(connection, "user_version")?).unwrap_or(usize::MAX);
@@ -349,7 +347,7 @@ pub(super) fn version(connection: &Connection) -> Result<usize, OpenError> {
     }
 }
 
-/// Refuses the database of another program.
+/// Fails if the database belongs to another program.
 fn check_owner(connection: &Connection) -> Result<(), OpenError> {
     let id = pragma(connection, "application_id")?;
     let tables: i64 =

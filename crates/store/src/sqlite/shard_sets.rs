@@ -8,13 +8,11 @@ use crate::error::corrupt;
 use crate::ranges;
 use crate::ranges::Union;
 
-/// Completed shards.
 pub(super) fn completed(connection: &Connection, job: JobId) -> rusqlite::Result<Union> {
     let sql = "SELECT ranges FROM job_completed WHERE job = ?1";
     union(connection, sql, job)
 }
 
-/// Shards that were left out.
 pub(super) fn skipped(connection: &Connection, job: JobId) -> rusqlite::Result<RangeSetBlaze<u64>> {
     let sql = "SELECT ranges FROM job_skipped WHERE job = ?1";
     union(connection, sql, job).map(Union::into_set)

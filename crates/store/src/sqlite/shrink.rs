@@ -4,10 +4,11 @@ use rusqlite::Connection;
 
 /// Free pages that are kept for reuse, so that a steady load moves none: 16 MiB.
 const SPARE_PAGES: u64 = 4096;
-/// Pages that a slice returns: 4 MiB.
+/// Pages released per slice: 4 MiB.
 const SLICE_PAGES: u64 = 1024;
 
-/// Takes effect only before the first table is created. Databases of earlier releases only reuse their free pages.
+/// Enables incremental vacuum, which is possible only before the first table is created. Databases of earlier releases
+/// only reuse their free pages.
 pub(super) fn enable(connection: &Connection) -> rusqlite::Result<()> {
     if pragma(connection, "page_count")? > 0 {
         return Ok(());
@@ -20,12 +21,12 @@ pub(super) fn is_due(connection: &Connection) -> rusqlite::Result<bool> {
         && pragma(connection, "auto_vacuum")? > 0)
 }
 
-/// Returns some pages if too many are free; whether there are more.
+/// Releases some pages if too many are free, and returns whether more are due.
 pub(super) fn slice(connection: &Connection) -> rusqlite::Result<bool> {
     if !is_due(connection)? {
         return Ok(false);
     }
-    // Each step of the statement returns one page.
+    // Each step of the statement releases one page.
     connection.pragma(None, "incremental_vacuum", SLICE_PAGES, |_| Ok(()))?;
     // The file is truncated by a checkpoint, which an idle server would not make.
     connection.query_row("PRAGMA wal_checkpoint(PASSIVE)", (), |_| Ok(()))?;

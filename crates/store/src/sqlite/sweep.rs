@@ -13,15 +13,15 @@ use crate::outcomes::REMOVED;
 use crate::sweeper::Sweeper;
 use crate::tables::programs;
 
-/// Bytes that a slice deletes, about: a few milliseconds.
+/// The approximate bytes deleted per slice, which takes a few milliseconds.
 const SLICE_BYTES: u64 = 1024 * 1024;
-/// What a row or a job takes beside its own bytes.
+/// The cost charged for deleting a job, beyond its own bytes. A row is charged a sixteenth of it.
 const OVERHEAD_BYTES: u64 = 4096;
-/// Jobs that expire together.
+/// The limit on jobs marked as expired at once.
 const EXPIRING: u64 = 64;
 
 impl Sweeper {
-    /// Deletes a slice; `now` by the running time.
+    /// Deletes one slice. `now` is running time.
     pub(super) fn sweep(&mut self, connection: &mut Connection, now: UnixMillis) {
         let slice = self.slice(connection, now);
         self.swept(slice);
@@ -41,8 +41,7 @@ impl Sweeper {
 
 const SWEPT: &str = "SELECT job, outcome FROM job_states WHERE sweep = 1 LIMIT 1";
 
-/// Jobs that ended before ?1, at most ?2; those that are removed already are not among them, as they
-/// are swept.
+/// Selects up to ?2 jobs that ended before ?1. Jobs marked as deleted need no filter, because they are swept first.
 const EXPIRED: &str = "SELECT job FROM job_states INDEXED BY kept_jobs \
      WHERE outcome IS NOT NULL AND ended_ms < ?1 ORDER BY ended_ms LIMIT ?2";
 
@@ -58,7 +57,7 @@ fn is_due(connection: &Connection, before: Option<UnixMillis>) -> rusqlite::Resu
     }
 }
 
-/// Deletes about [`SLICE_BYTES`]; whether there may be more.
+/// Deletes about [`SLICE_BYTES`], and returns whether there may be more.
 fn delete_slice(
     transaction: &Transaction<'_>,
     expired_before: Option<UnixMillis>,
@@ -83,7 +82,7 @@ fn delete_slice(
     Ok(true)
 }
 
-/// Makes jobs that ended before `before` unknown; how many.
+/// Marks jobs that ended before `before` as deleted, and returns how many.
 fn expire(transaction: &Transaction<'_>, before: UnixMillis) -> rusqlite::Result<usize> {
     let sql = format!("UPDATE job_states SET outcome = ?3, sweep = 1 WHERE job IN ({EXPIRED})");
     transaction
@@ -91,7 +90,7 @@ fn expire(transaction: &Transaction<'_>, before: UnixMillis) -> rusqlite::Result
         .execute(params![before.0, EXPIRING, REMOVED])
 }
 
-/// Deletes a slice of a job's rows; whether there may be more.
+/// Deletes a slice of a job's rows, and returns whether there may be more.
 pub(super) fn delete_some_rows(
     transaction: &Transaction<'_>,
     job: JobId,
@@ -99,7 +98,8 @@ pub(super) fn delete_some_rows(
     Ok(delete_rows(transaction, job.as_bytes(), SLICE_BYTES)? >= SLICE_BYTES)
 }
 
-/// Deletes rows of a job up to about `budget` bytes; how many bytes. Fewer than the budget: all.
+/// Deletes about `budget` bytes of a job's rows, and returns the bytes deleted. Less than `budget` means that none
+/// remain.
 fn delete_rows(
     transaction: &Transaction<'_>,
     job: &[u8; 16],
@@ -122,7 +122,8 @@ fn delete_rows(
     Ok(bytes)
 }
 
-/// After the last row: the job itself, if it was removed.
+/// Ends the sweep of a job that has no rows left, and deletes the job itself if it is marked so. Returns the cost in
+/// bytes.
 fn finish(transaction: &Transaction<'_>, job: &[u8; 16], outcome: i16) -> rusqlite::Result<u64> {
     let sql = if outcome == REMOVED {
         programs::release(&mut Db(transaction), JobId::from_bytes(*job))?;

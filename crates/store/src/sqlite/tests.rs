@@ -163,7 +163,7 @@ async fn what_waits_for_a_disk_that_hangs_is_bounded_and_the_rest_is_told_at_onc
     store.insert_job(sharded_job(1)).await.unwrap();
 }
 
-/// Before 3.51.3 a commit could be lost where two connections copied the log into the database at once.
+/// Before SQLite 3.51.3, a commit could be lost if two connections checkpointed the WAL at once.
 #[test]
 fn the_database_is_of_a_version_that_loses_no_commit_when_its_log_begins_anew() {
     assert!(rusqlite::version_number() >= 3_051_003);
@@ -241,13 +241,13 @@ async fn one_change_that_cannot_be_stored_does_not_take_others_with_it() {
     assert_eq!(third.await, Ok(()));
 }
 
-/// What completing shards one after the other took.
+/// The space and time that completing a sequence of shards took.
 struct Taken {
-    /// Bytes of the completed set at the end.
+    /// The stored size of the completed set at the end.
     set_bytes: u64,
-    /// Bytes of all files at most.
+    /// The peak size of the database and its WAL.
     file_bytes: u64,
-    /// The longest time that a commit waited.
+    /// The duration of the slowest commit.
     slowest: Duration,
 }
 
@@ -265,7 +265,7 @@ impl std::fmt::Display for Taken {
     }
 }
 
-/// Completes these shards in steps of some hundred.
+/// Completes `shards` in deltas of 500.
 async fn complete(shards: &[u64]) -> Taken {
     let folder = Folder::new();
     let store = folder.open();
@@ -302,7 +302,7 @@ async fn complete(shards: &[u64]) -> Taken {
     }
 }
 
-/// Numbers below `count` in an order that is as good as random, and always the same.
+/// Returns the numbers below `count` in a fixed pseudo-random order.
 fn shuffled(count: u64) -> Vec<u64> {
     let mut numbers: Vec<_> = (0..count).collect();
     let mut state = 1_u64;
@@ -316,7 +316,7 @@ fn shuffled(count: u64) -> Vec<u64> {
     numbers
 }
 
-/// `STORE_SHARDS` asks for more of them, to measure.
+/// Set `STORE_SHARDS` to measure with more shards.
 #[tokio::test]
 async fn completed_shards_take_what_their_ranges_take_whatever_their_order() {
     const FILES_BYTES: u64 = 6 * 1024 * 1024;
@@ -326,7 +326,7 @@ async fn completed_shards_take_what_their_ranges_take_whatever_their_order() {
     let in_order = complete(&ordered).await;
     println!("{count} shards in order: {in_order}");
     assert!(in_order.set_bytes < 128 * 1024 && in_order.file_bytes < FILES_BYTES);
-    // With half of them there are as many ranges as there can be.
+    // A random half of the shards is about the most fragmented set.
     let half = &shuffled(count)[..ordered.len() / 2];
     let scattered = complete(half).await;
     println!("half of them, scattered: {scattered}");

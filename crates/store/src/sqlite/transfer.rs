@@ -11,7 +11,7 @@ use crate::jobs::Arrival;
 use crate::ranges;
 use crate::records::decode_spec;
 
-/// Makes the tables of a new file, or brings them up to date.
+/// Creates or migrates the tables.
 pub(crate) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
     schema::migrate(connection)
 }
@@ -53,7 +53,7 @@ pub(crate) fn add_skipped(
     shard_sets::insert_skipped(transaction, job, seq, shards)
 }
 
-/// A page of results in the order in which they came; `None` for a job that was removed.
+/// Returns a page of results in arrival order, or `None` for a deleted job.
 pub(crate) fn arrivals(
     connection: &Connection,
     job: JobId,
@@ -62,12 +62,12 @@ pub(crate) fn arrivals(
     places::page(connection, job, after)
 }
 
-/// How many places of results are taken.
+/// Returns the highest arrival position that a result has taken.
 pub(crate) fn arrived(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
     places::next_position(connection, job).map(|next| next - 1)
 }
 
-/// Notes that the results of `shards` came one after the other, the first at `place`.
+/// Records that the results of `shards` arrived consecutively, starting at `position`.
 pub(crate) fn add_arrivals(
     transaction: &Transaction<'_>,
     job: JobId,

@@ -12,19 +12,20 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension};
 
 use crate::platform::read_exact_at;
 
-/// How every database begins (SQLite, "Database File Format", 1.3).
+/// The first bytes of every database (SQLite, "Database File Format", 1.3).
 const MAGIC: [u8; 16] = *b"SQLite format 3\0";
-/// Where the header has the number of changes, which a backup begins anew, and where that ends.
+/// The bytes of the header's file change counter, which starts again in a backup.
 const CHANGES: std::ops::Range<usize> = 24..28;
 
-/// The marks of a file that is open.
+/// The highest values seen in an open database file.
 #[derive(Debug)]
 pub(super) struct Watermarks {
-    /// As long as the connections: closing it would end their locks (SQLite, "How To Corrupt", 2.2).
+    /// Kept open as long as the connections, because closing it would release their locks (SQLite, "How To Corrupt",
+    /// 2.2).
     file: File,
-    /// What SQLite calls it without its log.
+    /// A URI that makes SQLite open the file without its WAL.
     uri: String,
-    /// When the file had been changed as it was last looked at.
+    /// The file's modification time at the last check.
     looked_at: Option<SystemTime>,
     last: Option<Seen>,
 }
@@ -32,7 +33,7 @@ pub(super) struct Watermarks {
 #[derive(Debug, Clone, Copy)]
 struct Seen {
     changes: u32,
-    /// The running time that was noted, in milliseconds.
+    /// The saved running time, in milliseconds.
     noted: u64,
 }
 
@@ -51,11 +52,10 @@ impl Watermarks {
         Ok(marks)
     }
 
-    /// Whether the file is an earlier one than before, or no database any more. Costs next to nothing where it
-    /// was not changed.
+    /// Returns whether the file now holds an older database, or none at all. Costs one `stat` if it is unchanged.
     ///
-    /// One that cannot be read tells nothing. While somebody reads, SQLite brings only a part of the log into the
-    /// file: of pages that were changed again since, not even what they were before.
+    /// A database that cannot be queried proves nothing: while a reader is active, a checkpoint copies only part of the
+    /// WAL, and skips pages that were changed again later.
     pub(super) fn went_back(&mut self) -> bool {
         let modified = self.file.metadata().and_then(|found| found.modified()).ok();
         if modified.is_some() && modified == self.looked_at {
@@ -95,7 +95,7 @@ impl Watermarks {
     }
 }
 
-/// Why a file has no marks.
+/// The reason why a file's watermarks cannot be read.
 #[derive(Debug, thiserror::Error)]
 enum Unreadable {
     #[error("it is not a database")]
@@ -108,7 +108,7 @@ enum Unreadable {
 mod tests {
     use super::*;
 
-    /// Happened where thousands of workers joined while somebody asked for their list.
+    /// Regression test: this happened when thousands of workers joined while a client was listing them.
     #[test]
     fn a_file_that_has_a_part_of_its_log_is_not_an_earlier_one() {
         let folder = tempfile::tempdir().unwrap();

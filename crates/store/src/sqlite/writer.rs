@@ -17,10 +17,10 @@ use crate::write_health::Health;
 use crate::writer;
 use crate::writer::{CommitOutcome, Transactor};
 
-/// Pages are read again that were read longer ago.
+/// The interval at which the page cache is dropped.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts the thread.
+/// Starts the writer thread.
 pub(super) fn start(
     connection: Connection,
     guard: FileGuard,
@@ -40,7 +40,7 @@ pub(super) fn start(
 struct Writer {
     connection: Connection,
     guard: FileGuard,
-    /// When pages that were read before were forgotten last.
+    /// The time at which the page cache was last dropped.
     refreshed: Instant,
     writer_state: WriterState,
     health: Health,
@@ -48,7 +48,7 @@ struct Writer {
 }
 
 impl Writer {
-    /// If this fails, they are noted later, or with the next change.
+    /// Saves the clocks if due. After a failure they are saved later, or with the next write.
     fn save_clocks(&mut self, interval: SaveInterval) {
         if self.guard.check().is_err() {
             return;
@@ -60,7 +60,7 @@ impl Writer {
         }
     }
 
-    /// Writes where the next start finds it: what could not be found there counts as not written.
+    /// Checks the files before and after `write`, so that a write which the next start would not find counts as failed.
     fn guarded<T>(
         &mut self,
         write: impl FnOnce(&mut Self) -> Result<T, StoreError>,
@@ -76,8 +76,8 @@ impl Writer {
         found.map_err(|file_error| self.file_error(&file_error))
     }
 
-    /// Nothing is written. Where only the log is gone, what is in it is brought into the database,
-    /// which is in its place, so that nothing that was acknowledged goes with it.
+    /// Reports a problem with the files. If only the WAL is gone, checkpoints the still open log into the database, so
+    /// that no acknowledged write is lost.
     fn file_error(&mut self, file_error: &FileError) -> StoreError {
         let kind = file_error.kind();
         if self.health.failed(&kind, file_error)
@@ -91,7 +91,7 @@ impl Writer {
         kind
     }
 
-    /// Has pages read again that were read long ago, so that damage is met before more is written.
+    /// Drops the page cache periodically, so that corruption on disk is noticed before more is written.
     fn refresh(&mut self) {
         if self.refreshed.elapsed() < REFRESH_INTERVAL {
             return;
@@ -156,8 +156,8 @@ impl Transactor<Sqlite> for Writer {
         attempt
     }
 
-    /// Whether a transaction can be written. It is tried where none was just now: setting the
-    /// version of the schema to what it is writes a page.
+    /// Reuses the outcome of a recent transaction, or else tests by rewriting the schema version, which writes one
+    /// page.
     fn probe(&mut self) -> Result<(), StoreError> {
         self.check_path()?;
         if let Some(outcome) = self.health.known() {
@@ -176,7 +176,7 @@ fn touch(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, VERSION, version)
 }
 
-/// Brings everything that is in the log into the database.
+/// Checkpoints the whole WAL into the database.
 fn empty_log(connection: &Connection) -> rusqlite::Result<()> {
     let is_busy = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |row| row.get(0))?;
     if is_busy {

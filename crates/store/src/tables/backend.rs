@@ -20,7 +20,7 @@ pub(crate) type DeleteRows = fn(&mut dyn Sql, JobId, u64) -> SqlResult<(u64, Vec
 pub(crate) trait SqlStore {
     const DELETE_ROWS: DeleteRows;
 
-    /// The current time on the running clock.
+    /// Returns the current running time.
     fn running(&self) -> UnixMillis;
 
     fn usage(&self) -> StoreFuture<JobUsage>;

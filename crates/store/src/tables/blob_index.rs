@@ -13,7 +13,7 @@ use crate::error::StoreFuture;
 use crate::sql::{Row, Sql, SqlResult};
 use crate::tables::blob_refs;
 
-/// Blobs deleted in one transaction.
+/// The limit on blobs deleted in one transaction.
 const MAX_REMOVED: i64 = 256;
 
 impl<S: SqlStore> BlobIndex for S {
@@ -141,7 +141,7 @@ pub(crate) fn all_blobs(db: &mut dyn Sql) -> SqlResult<Vec<Stored>> {
 }
 
 fn remove_unused(db: &mut dyn Sql, before: UnixMillis, bytes: u64) -> SqlResult<Vec<Stored>> {
-    // A file without an owner was part of a result, and goes as soon as its job has.
+    // A file without an owner was part of a result, and is deleted as soon as its job is gone.
     let sql = "SELECT hash AS id, bytes, used_ms FROM files f \
                WHERE (used_ms < $1 OR NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = f.hash)) \
                AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = f.hash) \
@@ -177,7 +177,7 @@ const fn id_of(stored: &Stored) -> &[u8] {
     }
 }
 
-/// The length of the id tells files from datasets.
+/// Reads a blob id, whose length tells files from datasets.
 fn stored(row: &Row<'_>) -> SqlResult<Stored> {
     let id: Vec<u8> = row.get("id")?;
     Ok(match id[..].try_into() {

@@ -22,7 +22,7 @@ pub(crate) fn hold(db: &mut dyn Sql, job: JobId, spec: &JobSpec) -> SqlResult<()
         .map(drop)
 }
 
-/// Whether every blob that a job uses still exists.
+/// Returns whether every blob that a job uses still exists.
 pub(crate) fn all_exist(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
     let Some(program) = spec.program() else {
         return Ok(true);
@@ -43,7 +43,7 @@ pub(crate) fn all_exist(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
     Ok(true)
 }
 
-/// The unfinished jobs that use a file, directly or through an item of their dataset.
+/// Returns the unfinished jobs that use a file, directly or through an item of their dataset.
 pub(super) fn jobs_using(db: &mut dyn Sql, file: Digest32) -> SqlResult<Vec<JobId>> {
     let sql = "SELECT job FROM job_needs WHERE file = $1 UNION \
                SELECT n.job FROM dataset_files f JOIN job_needs n ON n.dataset = f.dataset WHERE f.file = $1";

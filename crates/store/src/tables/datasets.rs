@@ -90,7 +90,7 @@ pub(super) fn remove(db: &mut dyn Sql, id: DatasetId, owner: &str) -> SqlResult<
     }
 }
 
-/// The files that it refers to inherit its last use.
+/// Deletes a dataset. The files that it refers to inherit its time of last use.
 pub(super) fn delete(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
     let sql = "UPDATE files SET used_ms = greatest(used_ms, (SELECT used_ms FROM datasets WHERE id = $1)) \
                WHERE hash IN (SELECT file FROM dataset_files WHERE dataset = $1)";

@@ -129,8 +129,8 @@ fn linked(db: &mut dyn Sql, link: &InviteLink) -> SqlResult<Option<LinkedInvite>
     })
 }
 
-/// The uses of an invite that would admit `worker`. `None` if no use would be counted: the invite has admitted this
-/// worker before, or it is unlimited and no longer stored.
+/// Returns the uses of an invite that would admit `worker`. `None` means that no use would be counted: the invite has
+/// admitted this worker before, or it is unlimited and no longer stored.
 pub(super) fn uses(
     db: &mut dyn Sql,
     invite: &EntryInvite,

@@ -10,7 +10,7 @@ use crate::error::StoreFuture;
 use crate::logs::{LogStore, MAX_JOB_LOG_LINES, NewLines};
 use crate::sql::{Sql, SqlResult};
 
-/// Tries to append while other nodes do the same. Each conflict means that one of them has succeeded.
+/// The limit on attempts to append while other nodes do the same. Each conflict means that one of them has succeeded.
 const MAX_TRIES: usize = 64;
 
 impl<S: SqlStore> LogStore for S {

@@ -55,7 +55,8 @@ pub(crate) fn release(db: &mut dyn Sql, job: JobId) -> SqlResult<()> {
     db.execute(sql, &[&hash, &owner]).map(drop)
 }
 
-/// Whether a program exists. The lock keeps one node from deleting it while another adds a job that uses it.
+/// Locks a program's row, and returns whether it exists. The lock keeps one node from deleting it while another adds a
+/// job that uses it.
 fn lock(db: &mut dyn Sql, hash: &[u8; 32], owner: &str, mode: &str) -> SqlResult<bool> {
     let mode = if db.is_shared() { mode } else { "" };
     let sql = format!("SELECT 1 FROM programs WHERE hash = $1 AND owner = $2 {mode}");

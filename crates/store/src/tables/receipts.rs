@@ -63,7 +63,7 @@ pub(crate) fn insert(db: &mut dyn Sql, job: &NewJob, running: UnixMillis) -> Sql
     Ok(())
 }
 
-/// Notes that a job has something new for its client.
+/// Records that a job has something new for its client.
 pub(super) fn touch(tx: &mut Tx<'_>, job: JobId) -> SqlResult<()> {
     let sql = "UPDATE job_receipts SET used_ms = $2 WHERE job = $1 AND used_ms IS NOT NULL";
     tx.db
@@ -79,7 +79,7 @@ fn find(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<Receipt>> {
     })
 }
 
-/// The position up to which a job's results are deleted.
+/// Returns the position up to which a job's results are deleted.
 pub(crate) fn deleted_through(db: &mut dyn Sql, job: JobId) -> SqlResult<u64> {
     Ok(match find(db, job)? {
         None => 0,
@@ -129,7 +129,7 @@ fn acknowledge(
                 .extend(files.into_iter().map(Digest32::from_bytes));
         }
     }
-    // A job whose client has everything is only closed.
+    // A job whose client already has every result is closed, not marked as expired.
     let seq = match receipt == Receipt::Expired && !rows.is_empty() {
         true => EXPIRED,
         false => number(wanted.min(arrived).max(deleted_through(tx.db, job)?)),

@@ -11,9 +11,9 @@ use crate::workers::{IsHere, MAX_SKIPPED, MAX_WORKERS};
 /// The writer's cached state of the table.
 pub(crate) struct WorkerIds {
     is_here: IsHere,
-    /// Stored ids that are not banned, if they have been counted.
+    /// The number of stored ids that are not banned, if they have been counted.
     count: Option<u64>,
-    /// Bans and unbans so far.
+    /// The number of bans and unbans so far.
     changes: u64,
 }
 
@@ -23,7 +23,7 @@ impl fmt::Debug for WorkerIds {
     }
 }
 
-/// The digest of a worker's secret, and the time it was last seen.
+/// Returns the digest of a worker's secret, and the time it was last seen.
 pub(super) fn worker(db: &mut dyn Sql, id: &WorkerId) -> SqlResult<Option<(Digest32, UnixMillis)>> {
     let sql = "SELECT secret_digest, last_seen_ms FROM workers WHERE id = $1";
     db.first(sql, &[&id.as_str()], |row| {

@@ -9,7 +9,7 @@ fn parse(text: &str, variables: &[(&str, &str)]) -> Result<Address, String> {
     })
 }
 
-/// `USER:PASSWORD HOSTS PORTS DATABASE`.
+/// Formats a parsed address as `USER:PASSWORD HOSTS PORTS DATABASE`.
 fn summary(text: &str, variables: &[(&str, &str)]) -> String {
     let config = parse(text, variables).unwrap().config;
     assert_eq!(

@@ -222,7 +222,7 @@ async fn pgbouncer_works_in_session_mode_and_is_rejected_in_the_others() {
     assert_eq!(only_unfinished(&store).await.completed, shards([0..=4]));
 }
 
-/// A store with one job, whose address lists a primary and then its synchronous standby.
+/// Opens a store with one job, whose address lists a primary and then its synchronous standby.
 async fn replicated(primary: &Postgres) -> (Postgres, Own, PostgresStore) {
     let url = primary.create_database().unwrap();
     let standby = primary.start_standby().unwrap();

@@ -13,7 +13,7 @@ use crate::blobs::BlobDir;
 use crate::clock::Clock;
 use crate::data_dir::{DataDir, sync_dir, wal, wal_index};
 
-/// A file gets another name, if it is there.
+/// A durable rename, skipped if the source does not exist.
 #[derive(Debug, PartialEq, Eq)]
 struct Step {
     from: PathBuf,
@@ -30,8 +30,8 @@ impl Step {
     }
 }
 
-/// Gives the draft the name of the database of a folder that is locked, and adds its `files` there; the
-/// one that it replaces.
+/// Makes `draft` the database of a locked data directory, and adds the blobs in `files`. Returns the new path of the
+/// replaced database, if there was one.
 pub(super) fn swap_in(
     folder: DataDir<'_>,
     draft: NamedTempFile,
@@ -54,8 +54,8 @@ pub(super) fn swap_in(
     Ok(replaced.symlink_metadata().is_ok().then_some(replaced))
 }
 
-/// The time in the names: since when a copy is about to take its place, else from here on. What was
-/// set aside as a whole keeps its names for itself.
+/// Returns the timestamp for the file names: that of an interrupted restore, or else the current time. The old one is
+/// not reused if that would overwrite a database that was already set aside.
 fn time(folder: DataDir<'_>, began: Option<&str>) -> String {
     let is_there = |path: PathBuf| path.symlink_metadata().is_ok();
     let is_taken =
@@ -66,8 +66,7 @@ fn time(folder: DataDir<'_>, began: Option<&str>) -> String {
         .map_or_else(now, Into::into)
 }
 
-/// What is committed but not yet in the database goes before it: where the database has gone, no part
-/// of it is left.
+/// Lists the renames in order. The WAL moves before its database, so it is never left behind for the new one.
 fn steps(folder: DataDir<'_>, draft: PathBuf, began: &str, time: &str) -> [Step; 6] {
     let database = folder.database();
     let placing = folder.placing_since(time);

@@ -13,25 +13,21 @@ use tempfile::NamedTempFile;
 use super::{BackupError, writing};
 use crate::data_dir::{DataDir, dir_of, journal, wal};
 
-/// A backup before it gets its name; letters and digits follow.
+/// The prefix of a backup's temporary file.
 const DRAFT: &str = ".cluster-backup-";
-/// How many letters and digits.
+/// The number of random letters and digits after the prefix.
 const DRAFT_RANDOM: usize = 6;
-/// A draft that nobody wrote to for so long is nobody's.
+/// A temporary file that has not been written for this long belongs to a dead process.
 const ABANDONED: Duration = Duration::from_secs(3600);
 
-/// The place of a backup that may be written.
+/// A validated destination for a backup.
 #[derive(Debug)]
 pub(super) struct Target {
     folder: PathBuf,
 }
 
 impl Target {
-    /// The place `file` for a backup of the database of a data folder. With `force` it may be in the
-    /// place of a file.
-    ///
-    /// # Errors
-    /// [`BackupError`]: it may not be written.
+    /// Checks that a backup of `data` may be written to `file`. With `force` it may replace a regular file.
     pub(super) fn new(data: DataDir<'_>, file: &Path, force: bool) -> Result<Self, BackupError> {
         let folder = dir_of(file).canonicalize();
         let folder = folder.map_err(writing(file))?;
@@ -60,10 +56,7 @@ impl Target {
         Ok(Self { folder })
     }
 
-    /// An empty file beside the place, for its owner alone.
-    ///
-    /// # Errors
-    /// The folder cannot be written.
+    /// Creates an empty private file in the destination's directory.
     pub(super) fn draft(&self) -> io::Result<NamedTempFile> {
         remove_abandoned(&self.folder)?;
         tempfile::Builder::new()
@@ -73,7 +66,7 @@ impl Target {
     }
 }
 
-/// Removes the drafts of backups that were killed. What cannot be removed does not matter here.
+/// Removes the temporary files of backups that were killed. A failure to remove one is ignored.
 fn remove_abandoned(folder: &Path) -> io::Result<()> {
     for entry in folder.read_dir()? {
         let entry = entry?;
@@ -85,7 +78,7 @@ fn remove_abandoned(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a name is that of a draft, or of what SQLite has beside one.
+/// Returns whether `name` is that of a backup's temporary file, or of its SQLite journal.
 fn is_draft(name: &str) -> bool {
     let random = name
         .strip_prefix(DRAFT)
@@ -112,7 +105,7 @@ mod tests {
     use super::super::tests::open_and_close;
     use super::*;
 
-    /// A folder with a database in `data`.
+    /// Returns a temporary directory with a database in `data`.
     fn home() -> TempDir {
         let home = tempfile::tempdir().unwrap();
         open_and_close(&home.path().join("data")).unwrap();

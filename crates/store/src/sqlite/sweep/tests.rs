@@ -54,7 +54,7 @@ async fn collected(store: &SqliteStore, number: u8, end: JobEnd) {
     persist(store, end).await.unwrap();
 }
 
-/// Of a store that was just made.
+/// Returns the running time of a newly created store.
 fn now() -> UnixMillis {
     Clock::start().running()
 }
@@ -75,7 +75,7 @@ fn count(connection: &Connection, table: &str, number: u8) -> u64 {
         .unwrap()
 }
 
-/// Sweeps as a writer does that has nothing else to do; the number of slices.
+/// Sweeps until nothing is left, like an idle writer, and returns the number of slices.
 fn sweep_all(connection: &mut Connection, retention: Option<Duration>) -> u32 {
     let sweeper = Sweeper::new(retention);
     let mut slices = 0;
@@ -148,7 +148,7 @@ async fn rows_of_jobs_without_a_result_go_soon_after_the_end() {
     collected(&store, 2, JobEnd::Cancelled).await;
     collected(&store, 3, JobEnd::Reduced).await;
     let connection = database(&folder);
-    // The writing thread does it by itself, without being told again.
+    // The writer thread sweeps without further requests.
     while count(&connection, "job_rows", 1) + count(&connection, "job_rows", 2) > 0 {
         std::thread::yield_now();
     }

@@ -11,7 +11,7 @@ use crate::data_dir::DATABASE;
 use crate::sqlite::SqliteStore;
 use crate::workers::{Admission, Entry, WorkerStore};
 
-/// Where there are as many names as there may be, each of them here later than the one before.
+/// A database with `MAX_WORKERS` ids, each last seen later than the one before.
 struct Full {
     folder: TempDir,
     other: Connection,
@@ -67,7 +67,7 @@ async fn of_too_many_workers_those_are_forgotten_that_stay_away_longest() {
     let sql = "UPDATE workers SET secret_digest = randomblob(32) WHERE id = 'worker-000001'";
     full.other.execute_batch(sql).unwrap();
     store.ban_worker(name(1)).await.unwrap().unwrap();
-    // The second was here long ago, but comes again; the third stays away.
+    // Worker 2 reconnects, which leaves worker 3 as the least recently seen that is not banned.
     store.note_visits(vec![name(2)]).await.unwrap();
     for number in 0..2 {
         let admitted = store.admit_worker(newcomer(number)).await;

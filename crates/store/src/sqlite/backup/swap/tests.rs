@@ -11,14 +11,14 @@ use crate::sqlite::OpenError;
 
 const BEGAN: &str = "2026-01-02T030405.000Z";
 
-/// A data folder with a database, and a backup beside it that says something else.
+/// A data directory whose database holds the text "replaced", and a backup that holds "backed up".
 struct StoreLocation {
     folder: TempDir,
     backup: PathBuf,
 }
 
 impl StoreLocation {
-    /// What the database says is committed, but not yet in its file.
+    /// Leaves the database's latest commit in its WAL.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let home = Self {
@@ -28,7 +28,7 @@ impl StoreLocation {
         home.open().unwrap();
         say(&home.database(), "backed up");
         backup(&home.data(), &home.backup, false).unwrap();
-        // Of a server that was killed: nobody has closed the database.
+        // Copy the files while the database is open, to get the state of a killed server.
         let live = Connection::open(home.database()).unwrap();
         live.pragma_update(None, "wal_autocheckpoint", 0).unwrap();
         live.execute_batch("UPDATE said SET text = 'replaced'")
@@ -58,7 +58,7 @@ impl StoreLocation {
         open_and_close(&self.data())
     }
 
-    /// A restoration of which so many steps are done.
+    /// Simulates a restore that is interrupted after `steps_done` steps.
     fn cut_short(&self, steps_done: usize) {
         let draft = DataDir(&self.data()).restoring().unwrap();
         std::fs::copy(&self.backup, draft.path()).unwrap();
@@ -69,7 +69,7 @@ impl StoreLocation {
         }
     }
 
-    /// What each database says that was set aside.
+    /// Returns the text in each database that was set aside.
     fn kept(&self) -> Vec<String> {
         let entries = std::fs::read_dir(self.data()).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
