@@ -222,7 +222,7 @@ async fn bodies_are_read_by_their_type_and_capped() {
     );
 }
 
-/// Sends a head and all of a body before it reads anything, as most clients do.
+/// Sends the request head and the whole body before reading the response, as most clients do.
 async fn answer_to(server: &TestServer, head: &str, body: &[u8]) -> String {
     let address = server.url.strip_prefix("http://").unwrap();
     let mut socket = tokio::net::TcpStream::connect(address).await.unwrap();
@@ -508,7 +508,7 @@ async fn paths_live_under_the_base_path_in_any_case() {
     }
 }
 
-/// `brotli` of "abc" forty times.
+/// "abc" repeated forty times, compressed with Brotli.
 const PACKED: [u8; 13] = [
     0x1b, 0x77, 0, 0xf8, 0x25, 0xc3, 0xc4, 0xc6, 0x22, 0xb3, 0x20, 0xe0, 0x69,
 ];

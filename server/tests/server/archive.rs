@@ -6,12 +6,12 @@ use crate::support::{Client, TestServer, Worker, value};
 
 const SHARDS: u64 = 400;
 
-/// What the list says of the only job.
+/// Returns the only job's entry in the job list.
 async fn listed(client: &Client) -> Value {
     client.get("/api/jobs").await.json()["jobs"][0].clone()
 }
 
-/// Computes what it is given first, so that it has a part in the job, and whatever comes after that.
+/// Computes one assignment, so that the worker is sure to contribute, and then all further ones.
 async fn work(mut worker: Worker) {
     let assigned = worker.assigned().await;
     worker.compute(&assigned).await;
@@ -41,7 +41,7 @@ async fn a_list_tells_how_many_workers_computed_a_job_also_after_a_restart() {
             "{worker}"
         );
     }
-    // It is stored behind the end of the job.
+    // The worker count is stored after the job has ended.
     while listed(&server.client).await["workers"].is_null() {
         tokio::task::yield_now().await;
     }

@@ -23,14 +23,14 @@ fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// What a command says that succeeds.
+/// Asserts that a command succeeded, and returns its stdout.
 fn said(output: &Output) -> String {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stderr}");
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
-/// The one line of a command that is refused.
+/// Asserts that a command failed, and returns its single error line.
 fn refused(output: &Output) -> String {
     assert!(!output.status.success());
     assert_eq!(output.stdout, b"");
@@ -57,7 +57,7 @@ async fn completed(client: &Client, job: &str) -> u64 {
     state["task"]["shards"]["completed"].as_u64().unwrap()
 }
 
-/// Computes whatever the server has, as long as there is one.
+/// Computes assignments until the task is aborted or the server is gone.
 async fn work(mut worker: Worker) {
     loop {
         let assigned = worker.assigned().await;
@@ -66,7 +66,7 @@ async fn work(mut worker: Worker) {
     }
 }
 
-/// A folder with a stopped server's database in it, and the job that the database has.
+/// Starts a server in `directory`, submits a job and kills the server. Returns the job's id.
 async fn stopped(folder: &TempDir) -> String {
     let server = Process::start(folder.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -74,13 +74,13 @@ async fn stopped(folder: &TempDir) -> String {
     job
 }
 
-/// The same, after `backup` took the place of whatever was there.
+/// Restores `backup`, and then calls [`stopped`].
 async fn stopped_on(folder: &TempDir, backup: &Path) -> String {
     said(&run_to_end(folder.path(), &[], &["restore", text(backup)]));
     stopped(folder).await
 }
 
-/// A backup of the database in a folder.
+/// Backs up the database in `directory`, and returns the backup's path.
 fn backed_up(folder: &TempDir, name: &str) -> PathBuf {
     let file = folder.path().join(name);
     said(&run_to_end(folder.path(), &[], &["backup", text(&file)]));
@@ -182,7 +182,7 @@ async fn a_damaged_database_is_not_backed_up_as_a_good_one() {
     assert!(!file.exists());
 }
 
-/// Overwrites every page of a database but the first, and what SQLite keeps beside it.
+/// Checkpoints the WAL, and then overwrites every page of the database except the first.
 fn damage(database: &Path) {
     let _ = rusqlite::Connection::open(database).unwrap().query_row(
         "PRAGMA wal_checkpoint(TRUNCATE)",
@@ -285,7 +285,7 @@ async fn a_database_that_is_gone_is_not_taken_for_a_new_one() {
     );
     assert_eq!(std::fs::read(&database).unwrap(), b"");
 
-    // As `kill -9` and a hand leave it: what was committed is there, the file is not.
+    // After `kill -9` and a manual delete, the WAL remains without its database.
     let other = stopped_on(&folder, &good).await;
     std::fs::remove_file(&database).unwrap();
     assert!(data.join("cluster.db-wal").metadata().unwrap().len() > 0);
@@ -301,7 +301,7 @@ async fn a_database_that_is_gone_is_not_taken_for_a_new_one() {
         std::fs::remove_file(data.join(name)).unwrap();
     }
 
-    // As a restoration leaves it that was cut short.
+    // An interrupted restore leaves this file.
     std::fs::copy(&good, data.join("cluster.db.restoring")).unwrap();
     let line = refused(&run_to_end(folder.path(), &[], &[]));
     assert!(line.contains("is missing"), "{line}");

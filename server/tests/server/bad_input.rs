@@ -17,15 +17,15 @@ use crate::support::{Process, Worker, returned};
 use bodies::Body;
 use routes::{Auth, Known, Route};
 
-/// What the server may grow by from one wave of bad input to the next.
+/// The allowed growth of the server's memory from one wave of bad input to the next.
 const GROWTH_BYTES: u64 = 8 * 1024 * 1024;
-/// Requests at the same time.
+/// The number of concurrent requests.
 const ABREAST: usize = 16;
 
-/// The table makes many invites; the one that its good requests name goes on to hold.
+/// The table creates many invites. This setting keeps the one in its valid requests usable.
 const EVERY_INVITE: (&str, &str) = ("WORKER_INVITE_REQUIRE_LATEST", "false");
 
-/// One request and which statuses may answer it.
+/// A request, and the statuses allowed in its response.
 struct Case {
     what: String,
     bytes: Vec<u8>,
@@ -44,7 +44,7 @@ impl Case {
         }
     }
 
-    /// What is wrong with the answer.
+    /// Sends the request, and describes what is wrong with the response, if anything.
     async fn fault(&self, url: &str) -> Option<String> {
         let answer = answer(url, &self.bytes).await;
         let said = format!("{}: {} {}", self.what, answer.status, answer.body);
@@ -59,7 +59,7 @@ impl Case {
     }
 }
 
-/// An `error` text, or the sentence that a person gets who follows an invite link.
+/// Returns whether a response explains its error: in a JSON `error` field, or in plain text for an invite link.
 fn says_why(answer: &RawAnswer) -> bool {
     match answer.header("content-type") {
         Some("text/plain; charset=utf-8") => answer.body.starts_with("This invite"),
@@ -68,7 +68,7 @@ fn says_why(answer: &RawAnswer) -> bool {
     }
 }
 
-/// A request; the connection ends after its answer.
+/// Builds a raw request with `connection: close`.
 fn request(method: &str, path: &[u8], headers: &[&[u8]], body: &[u8]) -> Vec<u8> {
     let mut bytes = [method.as_bytes(), b" ", path, b" HTTP/1.1\r\n"].concat();
     bytes.extend_from_slice(b"host: localhost\r\nconnection: close\r\n");
@@ -132,7 +132,7 @@ fn methods(route: &Route) -> Vec<Case> {
             b"",
         )
     };
-    // A path may be a job's by its form.
+    // A path such as `/api/jobs/run` also matches `GET /api/jobs/{job}`, which responds with 404.
     let allowed: &[u16] = if other == "GET" { &[405, 404] } else { &[405] };
     let wrong = wrong.map(|method| {
         let what = &method[..method.len().min(8)];
@@ -176,11 +176,11 @@ fn paths(route: &Route) -> Vec<Case> {
         )
     };
     let refused: &[u16] = match route.name {
-        // Whatever stands between or after the words of a phrase is taken for a space.
+        // Any separator between or after the words of a phrase counts as a space.
         "/p/{invite}" => &[400, 404, 302],
-        // Signs that chats and people put behind a code are passed over.
+        // Punctuation that chat programs or people append to a code is ignored.
         "/j/{invite}" => &[400, 404, 405, 302],
-        // The credential is looked at first.
+        // The credential is checked before the path.
         name if name.starts_with("/api/content/") => &[400, 404, 405, 401],
         _ => &[400, 404, 405],
     };
@@ -220,12 +220,12 @@ fn headers(route: &Route) -> Vec<Case> {
     ];
     let usual: u16 = match route.name {
         "/ws/worker" | "/frames" => 403,
-        // It was forwarded, and is no longer taken for this machine's own.
+        // A forwarded request no longer counts as local.
         "/metrics/prometheus" => 401,
         _ => route.good,
     };
     let of_odd_query = match route.name {
-        // Results that are not meant would be taken for those that are.
+        // These routes reject a bad query, because ignoring it would silently return other results.
         "/api/jobs/{job}/results" | "/api/jobs/{job}/logs" => 400,
         _ => route.good,
     };
@@ -237,7 +237,7 @@ fn headers(route: &Route) -> Vec<Case> {
     ]
 }
 
-/// What is no credential is refused as such, whatever else is right.
+/// Builds requests with invalid credentials, which must be rejected even if the rest is valid.
 fn credentials(route: &Route) -> Vec<Case> {
     let (names, queries): (&[&str], &[&str]) = match route.auth {
         Auth::Nobody => (&[], &[]),
@@ -279,7 +279,7 @@ fn bodies_of(route: &Route) -> Vec<Case> {
     {
         let status = match (route.reads_body, route.name, status) {
             (false, _, _) => route.good,
-            // Its limit is higher.
+            // This route has a higher body limit.
             (true, "/api/calls", 413) => 400,
             (true, _, _) => status,
         };
@@ -327,7 +327,7 @@ fn bodies_of(route: &Route) -> Vec<Case> {
     cases
 }
 
-/// Everything in the table, once.
+/// Sends every case of every route once.
 async fn wave(server: &Process, routes: &[Route]) {
     let cases: Vec<_> = routes.iter().flat_map(cases).collect();
     let root = server.url.as_str();
@@ -349,7 +349,7 @@ fn resident_bytes(server: &Process) -> u64 {
     kib.parse::<u64>().unwrap() * 1024
 }
 
-/// A worker is let in, works, and its result counts.
+/// Asserts that a worker can still join and complete a job.
 async fn assert_works(server: &Process) {
     let mut worker = Worker::join(&server.url, &server.client.invite().await).await;
     let sum = json!({"a": 2, "b": 40});
@@ -360,7 +360,7 @@ async fn assert_works(server: &Process) {
     assert_eq!(server.client.job(&id).await["result"], 42);
 }
 
-/// Whether a page has script or style of its own in its text.
+/// Returns whether a page has an inline script, style or event handler.
 fn has_inline_code(html: &str) -> bool {
     let html = html.to_ascii_lowercase();
     let own_script = html.split("<script").skip(1).any(|rest| {
@@ -441,19 +441,19 @@ fn the_table_has_every_route_of_the_server() {
     assert!(gone.is_empty(), "the server has no {gone:?}");
 }
 
-/// The tests of Mozilla's HTTP Observatory that headers and pages decide, none with a penalty: together they make an A+.
-/// Leading from http to https is the proxy's part.
+/// Repeats the checks of Mozilla's HTTP Observatory that depend on headers and pages; passing all gives an A+.
+/// Redirecting http to https is left to the proxy.
 #[tokio::test]
 async fn pages_have_every_header_that_an_observatory_marks() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[("TRUST_PROXY", "1")]);
     let https = [("host", "grid.example"), ("x-forwarded-proto", "https")];
     let anyone = server.client.without_key();
-    // Where it begins, and is led on without leaving host or scheme.
+    // The first redirect must keep the host and the scheme.
     let first = anyone.get_with("/", &https).await;
     assert_eq!(first.header("location"), Some("/client"));
     assert!(first.header("strict-transport-security").is_some());
-    // It asks as another site would.
+    // The Observatory sends the `Origin` of another site.
     let foreign = [("origin", "https://other.example"), ("accept", "text/html")];
     let https = [https, foreign].concat();
     for (path, status) in [
@@ -502,7 +502,7 @@ async fn pages_have_every_header_that_an_observatory_marks() {
         ] {
             assert_eq!(header(name), best, "{path}: {name}");
         }
-        // Scripts are the server's own, so that none needs a hash to hold it to.
+        // All scripts are same-origin, so none needs a subresource integrity hash.
         let is_foreign = |rest: &str| rest.split('>').next().is_some_and(|tag| tag.contains("//"));
         assert!(
             !answer.text.split("<script").skip(1).any(is_foreign),

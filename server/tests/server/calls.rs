@@ -16,7 +16,7 @@ fn job(items: Value) -> Value {
     json!({"job": {"code": "return item", "session": "a", "items": items}})
 }
 
-/// The lines of a response, except progress.
+/// Returns the JSON lines of a response, except progress lines.
 fn lines(response: &Answer) -> Vec<Value> {
     assert_eq!(response.status, 200, "{}", response.text);
     let lines = response.text.lines().filter(|it| !it.is_empty());

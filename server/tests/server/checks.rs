@@ -19,7 +19,7 @@ fn device(number: u8, invite: &str) -> Offer {
     }
 }
 
-/// Three devices that compute, and one that makes something up.
+/// Joins three honest devices, and one that returns a wrong result.
 async fn join_all(url: &str, client: &Client) {
     let invite = client.invite().await;
     for number in [1, 2, 3, LIAR] {
@@ -119,7 +119,7 @@ async fn devices_that_have_proved_themselves_are_trusted_after_a_restart() {
     join_all(&server.url, &server.client).await;
     run(&server.client, "quorum").await;
     let strangers = run(&server.client, "adaptive").await;
-    // What is known of devices is written at the end of a server, too.
+    // Reputation is also saved at shutdown.
     server.signal(rustix::process::Signal::TERM);
     assert!(server.wait().success());
     let sql = "SELECT min(answers) FROM device_proofs WHERE answers > 1";

@@ -14,12 +14,12 @@ use shared::wire::{Disposition, Stage, ToServer};
 
 use crate::support::{Assigned, FakeClock, Offer, Process, Worker, held, returned};
 
-/// A year ahead, a year back, right again; as `libfaketime` reads it.
+/// A year ahead, a year back, and correct again, in `libfaketime` syntax.
 const JUMPS: [&str; 3] = ["+1y", "-1y", "+0"];
-/// What does not come within this time does not come.
+/// The timeout for each wait.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// A machine with a clock that a test sets.
+/// A server's directory, with a fake system clock.
 struct Machine {
     folder: tempfile::TempDir,
     clock: FakeClock,
@@ -36,7 +36,7 @@ impl Machine {
         self.folder.path().join(name)
     }
 
-    /// Starts the server; it keeps results for a day.
+    /// Starts the server with a retention of one day.
     fn start(&self) -> Process {
         let mut values = self.clock.environment().to_vec();
         values.push(("FAKETIME_DONT_FAKE_MONOTONIC", "1"));
@@ -57,7 +57,7 @@ impl Machine {
         Connection::open(self.path("data/cluster.db")).unwrap()
     }
 
-    /// Puts a row in the database that is deleted when the server looks for what is too old.
+    /// Inserts a row that the next retention sweep deletes, so that the sweep can be observed.
     fn put_bait(&self, cancelled: &str) {
         let id = format!("x'{}'", cancelled.replace('-', ""));
         let sql = format!(
@@ -67,7 +67,7 @@ impl Machine {
         self.database().execute_batch(&sql).unwrap();
     }
 
-    /// Waits until the server has looked for what is too old, and has found the bait.
+    /// Waits until a sweep has deleted the row of [`Self::put_bait`].
     async fn swept(&self) {
         let count = || -> u64 {
             let sql = "SELECT count(*) FROM job_rows";
@@ -80,7 +80,7 @@ impl Machine {
         }
     }
 
-    /// Waits until the log has this many lines with a text.
+    /// Waits until the log contains `text` at least `lines` times.
     async fn logs(&self, text: &str, lines: usize) {
         let began = Instant::now();
         while self.log().matches(text).count() < lines {
@@ -90,7 +90,7 @@ impl Machine {
     }
 }
 
-/// What a worker remembers from one socket to the next, and holds against what it is given.
+/// A worker's replay protection, which outlives its sockets.
 struct Memory(NonceCache);
 
 impl Memory {
@@ -98,7 +98,7 @@ impl Memory {
         Self(NonceCache::new(NONCE_CACHE_CAPACITY))
     }
 
-    /// Takes what is fresh, as a worker does that asked for the time when it joined.
+    /// Asserts that an assignment passes a worker's freshness check, using the time received when it joined.
     fn take(&mut self, worker: &Worker, assigned: &Assigned) {
         let me = Identity {
             worker: worker.welcome().worker.clone(),
@@ -125,7 +125,7 @@ async fn ended_job(server: &Process, worker: &mut Worker) -> String {
     job
 }
 
-/// Jobs of which no shard is handed out.
+/// Submits `count` jobs and pauses them.
 async fn paused_jobs(server: &Process, count: usize) -> Vec<String> {
     let mut jobs = Vec::new();
     for _ in 0..count {
@@ -163,7 +163,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
     assert_eq!(durable, Some(assigned.attempts()), "{disposed:?}");
 }
 
-/// Everything that is left of a job, whose sum is exact then.
+/// Computes the rest of a job, and asserts that its sum is exact.
 async fn finish(server: &Process, worker: &mut Worker, memory: &mut Memory, job: &str, count: u64) {
     loop {
         let state = server.client.job(job).await;
@@ -183,7 +183,7 @@ async fn invite_id(server: &Process) -> String {
     listed["invites"][0]["jti"].as_str().unwrap().to_owned()
 }
 
-/// An invite that was revoked at once.
+/// Creates an invite, revokes it, and returns its token.
 async fn revoked_invite(server: &Process) -> String {
     let invite = server.client.invite().await;
     let path = format!("/api/invites/{}", invite_id(server).await);
@@ -223,8 +223,7 @@ async fn a_clock_that_is_set_while_the_server_runs_changes_nothing_but_what_is_s
         assert_eq!(shown, right + 1 - [0, 2, 1][round], "{offset}");
         machine.logs("the system clock has jumped", round + 1).await;
 
-        // What was running comes back, and what is signed from here on is fresh, on this socket and
-        // on the next one of the session.
+        // Running shards are still accepted, and new assignments are fresh, both on this socket and after a reconnect.
         bring(&mut worker, &assigned).await;
         assigned = worker.assigned().await;
         memory.take(&worker, &assigned);
@@ -284,7 +283,7 @@ async fn a_clock_that_is_set_between_two_runs_changes_nothing_but_what_is_shown(
         kept.push(cancel_one(&server, &mut spare).await);
         revoked_invite(&server).await;
 
-        // A worker of before goes on with its session, and with what it ran.
+        // A worker from before the restart resumes its session and its running shards.
         let resumed = Offer {
             held: vec![held(&assigned, Stage::Running)],
             ..Offer::with_token(&welcome, true)
@@ -297,7 +296,7 @@ async fn a_clock_that_is_set_between_two_runs_changes_nothing_but_what_is_shown(
         assigned = worker.assigned().await;
         memory.take(&worker, &assigned);
 
-        // And who has an invite of today comes in.
+        // A new invite admits a new worker.
         let fresh = Offer {
             worker: format!("worker-of{}", offset.replace('+', "-")),
             credit: 0,

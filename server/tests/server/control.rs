@@ -149,7 +149,7 @@ async fn a_cancelled_job_has_failed_and_its_results_are_stale() {
     assert_eq!(refusal(&server.client, &id, "resume").await, "terminal");
 }
 
-/// A job of which a worker has computed a part; how many shards that are.
+/// Submits a huge job and completes one assignment of it. Returns its id and the number of completed shards.
 async fn begun(client: &Client, worker: &mut Worker) -> (String, u64) {
     let id = client
         .submit("/api/jobs/run-js", &sharded(1_000_000_000))

@@ -21,7 +21,7 @@ const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
 const PREVIOUS: &str = "the invite secret of the day before";
 const METRICS_TOKEN: &str = "a metrics token + nothing else";
 
-/// Settings with every secret, of a server that says all it can.
+/// Settings that include every secret and the most verbose logging.
 struct Setup {
     values: BTreeMap<String, String>,
     secrets: Secrets,
@@ -29,7 +29,7 @@ struct Setup {
 
 impl Setup {
     fn new() -> Self {
-        // What is started from here on may write its memory out.
+        // Allow core dumps in child processes.
         let limit = getrlimit(Resource::Core);
         let current = limit.maximum;
         setrlimit(Resource::Core, Rlimit { current, ..limit }).unwrap();
@@ -61,7 +61,7 @@ impl Setup {
         values.chain(changes.iter().copied()).collect()
     }
 
-    /// Starts a server that does not come far. How it has ended, and what it has said.
+    /// Runs a server that fails at startup, and asserts that it prints no secret. Returns its exit status and output.
     fn fail(&self, folder: &Path, changes: &[(&str, &str)]) -> (ExitStatus, String) {
         let output = run_to_end(folder, &self.with(changes), &[]);
         let said = [output.stdout, output.stderr].concat();
@@ -71,7 +71,8 @@ impl Setup {
         (output.status, text)
     }
 
-    /// A server that has had all its secrets in its hands, with its log in its folder.
+    /// Starts a server that logs to a file in its directory, and has it use its secrets for an invite and an
+    /// assignment.
     async fn at_work(&mut self) -> (TempDir, Process, Worker) {
         let folder = tempfile::tempdir().unwrap();
         let log = File::create(folder.path().join("log")).unwrap();
@@ -87,7 +88,7 @@ impl Setup {
 
     fn assert_nothing_is_left(&self, folder: &Path, status: ExitStatus) {
         assert!(!status.core_dumped(), "{status}");
-        // Invites are in the database, and nowhere else.
+        // Invite tokens belong in the database, so only the log is searched for them.
         let log = std::fs::read_to_string(folder.join("log")).unwrap_or_default();
         assert_eq!(self.secrets.find_in_log(&log), None, "{log}");
         for file in files(folder) {
@@ -101,14 +102,14 @@ impl Setup {
 async fn a_server_that_panics_or_is_aborted_leaves_no_secret_and_no_core() {
     let mut setup = Setup::new();
 
-    // A runtime without threads is a panic that comes once the settings are read.
+    // Zero runtime threads cause a panic after the settings have been read.
     let folder = tempfile::tempdir().unwrap();
     let (status, said) = setup.fail(folder.path(), &[("TOKIO_WORKER_THREADS", "0")]);
     assert!(said.contains("panicked at"), "{said}");
     assert!(said.contains("stack backtrace"), "{said}");
     setup.assert_nothing_is_left(folder.path(), status);
 
-    // As systemd's watchdog ends it, and Ctrl-\.
+    // systemd's watchdog sends SIGABRT, and Ctrl-\ sends SIGQUIT.
     for signal in [Signal::ABORT, Signal::QUIT] {
         let (folder, server, _worker) = setup.at_work().await;
         server.signal(signal);
@@ -125,7 +126,7 @@ async fn a_server_that_panics_or_is_aborted_leaves_no_secret_and_no_core() {
     setup.assert_nothing_is_left(folder.path(), status);
 }
 
-/// Leaves the server no more memory than it has, and sends it what needs some.
+/// Forbids the server further memory, and sends requests that need some.
 fn run_out_of_memory(server: &mut Process) {
     const BODY_BYTES: usize = 1 << 20;
     let none = Rlimit {
@@ -144,7 +145,7 @@ fn run_out_of_memory(server: &mut Process) {
         let Ok(mut socket) = TcpStream::connect(server.url.trim_start_matches("http://")) else {
             return;
         };
-        // It ends somewhere in the middle.
+        // The server may die in the middle of the request.
         let _ = socket.write_all(request.as_bytes());
         let _ = socket.read_to_end(&mut Vec::new());
     }
@@ -176,7 +177,7 @@ fn a_server_that_cannot_start_says_why_without_a_secret() {
         setup.assert_nothing_is_left(folder.path(), status);
     }
 
-    // Files that were edited by hand, or appended to where their last line had no end.
+    // Files that were edited by hand, or appended to without a final line break.
     let unset = [(PRIVATE_KEY, ""), (PUBLIC_KEY, "")];
     for (file, text) in [
         (".env", format!("CLIENT_API_KEY: {KEY}\n")),

@@ -119,7 +119,7 @@ async fn an_item_that_cannot_be_searched_for_files_is_named() {
     assert!(refused.starts_with("Item 2 has"), "{refused}");
 }
 
-/// What comes of asking for the table of a job over `items` that returns `value` for each.
+/// Runs a job over `items` that returns `value` for each, and requests its results as CSV.
 async fn table_of(items: &str, value: fn(u64) -> String) -> Answer {
     let server = TestServer::start().await;
     let made = post(&server.client, "", items.as_bytes()).await.json();

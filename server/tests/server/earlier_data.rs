@@ -1,7 +1,7 @@
 //! Data directories of released versions, taken after `kill -9`: this version must open them and return the same responses.
 //!
-//! `released/data-COMMIT.tar.gz` is a data folder, with `must-be-found.json` beside it. How to add one is in
-//! `docs/DURABILITY.md`.
+//! `released/data-COMMIT.tar.gz` holds a data directory and `must-be-found.json`. `docs/DURABILITY.md` says how to add
+//! one.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use shared::ids::Digest32;
 
 use crate::support::{Client, Process};
 
-/// What a program of one release left.
+/// The unpacked data directory of one release.
 pub(crate) struct Release {
     pub(crate) folder: tempfile::TempDir,
-    /// Where `data` and `must-be-found.json` are.
+    /// The directory that contains `data` and `must-be-found.json`.
     pub(crate) home: PathBuf,
 }
 
@@ -46,7 +46,7 @@ impl Release {
 
     /// Starts this version on the data, and returns a client with the release's key.
     pub(crate) fn start(&self, environment: &[(&str, &str)]) -> (Process, Client) {
-        // The key is the one in its `secrets.env`.
+        // The API key comes from the release's `secrets.env`.
         let values = [environment, &[("CLIENT_API_KEY", "")]].concat();
         let server = Process::start(&self.home, &values);
         let client = Client::new(&server.url, self.must_be_found()["key"].as_str().unwrap());

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::support::TestServer;
 use crate::support::raw::{RawAnswer, answer, exchange};
 
-/// A refusal with a text and with all that every answer carries.
+/// Asserts an error response with a message and all standard headers.
 fn assert_refused(what: &str, answer: &RawAnswer, status: u16) {
     assert_eq!(answer.status, status, "{what}: {}", answer.body);
     assert!(

@@ -28,7 +28,7 @@ fn kinds(page: &Value) -> Vec<&str> {
         .collect()
 }
 
-/// Answers every attempt that comes until the job is over; shard 0 throws.
+/// Completes every attempt until the job ends. Shard 0 throws.
 async fn work_off(worker: &mut Worker, client: &Client, id: &str) {
     while client.job(id).await["status"] == "running" {
         let assigned = worker.assigned().await;

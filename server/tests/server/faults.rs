@@ -17,9 +17,9 @@ use tokio::task::JoinHandle;
 use crate::support::{Offer, Process, Worker, returned, run_to_end, value};
 
 const SHARDS: u64 = 20_000;
-/// Of a job that only shows that jobs go on.
+/// The size of a job that only proves that other jobs still run.
 const FEW_SHARDS: u64 = 100;
-/// Refusals after which it is certain that nothing is stored meanwhile.
+/// The number of rejected submissions to wait for while checking that nothing is acknowledged.
 const REFUSALS: usize = 2;
 
 fn sharded() -> Value {
@@ -30,14 +30,14 @@ fn sharded() -> Value {
     })
 }
 
-/// A worker that computes all that it is given, and how many of its results are stored for good.
+/// A worker that computes every assignment, and its count of durable results.
 struct Working {
     durable: Arc<AtomicU32>,
     task: JoinHandle<()>,
 }
 
 impl Working {
-    /// With this many attempts at the same time.
+    /// Starts a worker that holds up to `credit` attempts.
     async fn at(server: &Process, credit: u32) -> Self {
         let offer = Offer {
             credit,
@@ -74,7 +74,7 @@ impl Working {
     }
 }
 
-/// Submits until it is refused; why.
+/// Submits jobs until one is rejected, and returns the error message.
 async fn refusal(server: &Process) -> String {
     loop {
         let answer = server
@@ -87,7 +87,7 @@ async fn refusal(server: &Process) -> String {
     }
 }
 
-/// Lives through a fault in the middle of a job: `fail` begins it and gives what ends it.
+/// Asserts that a job survives an outage. `fail` starts the outage, and returns the function that ends it.
 async fn assert_survives<H: FnOnce()>(
     folder: &Path,
     log: &Path,
@@ -123,8 +123,8 @@ async fn assert_survives<H: FnOnce()>(
     assert_ends_exactly(folder, &job, durable).await;
 }
 
-/// Submissions are refused with this reason, and nothing is acknowledged to workers; how much was
-/// before.
+/// Asserts that submissions are rejected with the reason `text`, and that no result is acknowledged meanwhile. Returns
+/// the number acknowledged before.
 async fn assert_stands_still(server: &Process, working: &Working, text: &str) -> u32 {
     let error = refusal(server).await;
     assert_eq!(
@@ -143,7 +143,7 @@ async fn assert_stands_still(server: &Process, working: &Working, text: &str) ->
     durable
 }
 
-/// A new server knows all that was acknowledged, and brings the job to its end.
+/// Asserts that a restarted server has all acknowledged results, and finishes the job with the exact sum.
 async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
     let server = Process::start(folder, &[("RECLAIM_SEC", "0")]);
     let state = server.client.job_without_result(job).await;
@@ -360,7 +360,7 @@ async fn a_database_that_is_overwritten_takes_nothing_in_from_the_first_sight_of
     assert!(said.contains("cluster-server restore FILE"), "{said}");
 }
 
-/// Has the database refuse changes of a job, as a rule of it that is broken would.
+/// Adds a trigger that rejects a job's updates that match the SQL condition `which`, like a violated constraint.
 fn refuse(folder: &Path, job: &str, which: &str) -> rusqlite::Connection {
     let database = rusqlite::Connection::open(folder.join("data/cluster.db")).unwrap();
     database.busy_timeout(Duration::from_secs(30)).unwrap();
@@ -373,7 +373,7 @@ fn refuse(folder: &Path, job: &str, which: &str) -> rusqlite::Connection {
     database
 }
 
-/// How a job stands once it stands so.
+/// Polls a job's status until `is_so` accepts it.
 async fn until(
     server: &Process,
     working: &Working,
@@ -468,7 +468,7 @@ mod root {
         .await;
     }
 
-    /// A quota holds for whoever may not ignore it, as root may.
+    /// Root may exceed disk quotas, so the server runs without that capability.
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
     async fn a_quota_that_is_used_up_is_a_full_disk_too() {

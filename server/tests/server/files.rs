@@ -29,7 +29,7 @@ fn packed(bytes: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// Files below a folder, whatever they are.
+/// Counts the files in a directory, recursively.
 fn files_in(folder: &Path) -> usize {
     let entries = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap());
     let count = |entry: std::fs::DirEntry| match entry.file_type().unwrap().is_dir() {
@@ -124,7 +124,7 @@ async fn what_is_refused_leaves_nothing_behind() {
     assert!(no_hash.contains("SHA-256"), "{no_hash}");
     assert_eq!(files_in(&server.folder.path().join("cluster.db-files")), 0);
 
-    // What came within the last hour does not make room.
+    // Files uploaded within the last hour are not evicted.
     for text in [b"1", b"2", b"3", b"4"] {
         assert_eq!(put(client, &path_of(text), text).await.status, 201);
     }
@@ -191,7 +191,7 @@ async fn a_backup_has_the_files_beside_it_and_brings_them_back() {
     assert_eq!(client.get(&path_of(b"later")).await.status, 404);
     server.kill();
 
-    // What was replaced is a backup, too.
+    // The replaced database is a valid backup too.
     let replaced = told.split("kept as ").nth(1).unwrap();
     said(&["restore", replaced.trim_end().trim_end_matches('.')]);
     let server = Process::start(folder.path(), &[]);

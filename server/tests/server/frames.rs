@@ -21,7 +21,7 @@ async fn begin(server: &TestServer, path: &str, length: usize) -> BufReader<TcpS
     BufReader::new(socket)
 }
 
-/// The rest of the next line that begins so.
+/// Skips to the next line that starts with `beginning`, and returns the rest of it.
 async fn line(socket: &mut BufReader<TcpStream>, beginning: &str) -> String {
     loop {
         let mut line = String::new();

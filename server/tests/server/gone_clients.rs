@@ -11,12 +11,12 @@ use tokio::net::TcpStream;
 use crate::support::server::KEY;
 use crate::support::{Offer, TestServer, Worker};
 
-/// How long a request may need to reach the store: it is tried again with more.
+/// The initial time allowed for a request to reach the store. It doubles with each retry.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LAST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Asks for something that has to be stored, and goes away while the store is held up; until
-/// `is_stored`, which tells whether it was taken up at all.
+/// Sends a write request while the database is locked, and disconnects before the response. Repeats this until
+/// `is_stored` shows that the server had started to handle it.
 async fn ask_and_go(server: &TestServer, request: &str, is_stored: impl Fn(&Connection) -> bool) {
     let authority = server.url.strip_prefix("http://").unwrap();
     let database = Connection::open(server.folder.path().join("cluster.db")).unwrap();
@@ -31,7 +31,7 @@ async fn ask_and_go(server: &TestServer, request: &str, is_stored: impl Fn(&Conn
         drop(socket);
         server.client.get("/healthz").await;
         database.execute_batch("ROLLBACK").unwrap();
-        // What is stored after it is stored once this is answered.
+        // Writes are committed in order, so the abandoned one is settled once this one returns.
         server
             .client
             .submit("/api/jobs", &json!({"a": 1, "b": 1}))

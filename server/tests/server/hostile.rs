@@ -69,7 +69,7 @@ async fn frames_out_of_turn_or_shape_end_their_own_socket_only() {
         }],
         ..Offer::invited(&invite).hello()
     }));
-    // Each is fine, and together they are more than any worker holds.
+    // Each range is valid, but together they exceed what a worker may hold.
     let pile: Vec<Held> = vec![
         Held {
             range: AttemptRange {

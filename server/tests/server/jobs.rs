@@ -20,7 +20,7 @@ fn sharded(total: u64) -> Value {
     })
 }
 
-/// Works until every result that it sent was disposed of as durable and the job is over.
+/// Completes assignments until the job ends, asserts that every result becomes durable, and returns the job's status.
 async fn work_off(worker: &mut Worker, client: &Client, job: &str) -> Value {
     loop {
         let assigned = worker.assigned().await;
@@ -408,7 +408,7 @@ async fn a_job_of_very_many_shards_is_accepted_with_an_advice() {
     );
 }
 
-/// A job of `total` shards that keeps what they return.
+/// Builds a job of `total` shards with the `collect` reducer.
 fn collecting(total: u64) -> Value {
     json!({
         "code": "return 1", "args": [1], "executionModel": "sharded", "allowDowngrade": false,

@@ -8,7 +8,7 @@ use shared::time::UnixMillis;
 
 use crate::support::{Client, TestServer};
 
-/// A client with a new key.
+/// Creates a named key, and returns a client that uses it.
 pub(crate) async fn holder(server: &TestServer, name: &str, role: &str) -> Client {
     let wish = json!({"name": name, "role": role});
     let made = server.client.post("/api/keys", &wish).await;
@@ -54,7 +54,7 @@ async fn who_reads_changes_nothing_and_who_submits_changes_only_what_is_their_ow
     let refused = ben.post(&cancel, &json!({})).await.error(403);
     assert!(refused.contains("Another key"), "{refused}");
 
-    // Only their own are stopped.
+    // `stop-all` stops only the caller's own jobs.
     let stopped = ben.post("/api/jobs/stop-all", &json!({})).await.json();
     assert_eq!(stopped["stopped"], 0);
     let stopped = ada.post("/api/jobs/stop-all", &json!({})).await.json();

@@ -13,7 +13,7 @@ use crate::support::{Answer, Client, TestServer};
 
 const CHECK: &str = "/api/auth/check";
 
-/// Asks as the proxy of a client at this address.
+/// Sends a request as a proxy would for a client at `forwarded_for`.
 async fn check_from(client: &Client, forwarded_for: &str) -> Answer {
     let headers = [("x-forwarded-for", forwarded_for)];
     client.get_with(CHECK, &headers).await
@@ -148,7 +148,7 @@ async fn loopback_is_exempt_and_no_header_makes_loopback_of_a_client() {
         assert_eq!(answer.status, 200);
         assert_eq!(answer.header("ratelimit-remaining"), Some("2"));
     }
-    // The proxy appends whom it saw; everything before it is the client's invention.
+    // The proxy appends the address that it saw; the client can forge all earlier ones.
     let spoofed = |number: u8| match number % 4 {
         0 => "127.0.0.1".to_owned(),
         1 => "::1".to_owned(),

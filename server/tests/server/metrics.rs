@@ -23,7 +23,7 @@ fn sorted(mut names: Vec<&str>) -> Vec<&str> {
     names
 }
 
-/// Looks until what is seen satisfies: a look is good for a quarter of a second.
+/// Polls until `is_wanted` accepts the metrics, which the server caches for 250 ms.
 async fn seen(client: &Client, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
     loop {
         let answer = client.get(path).await;
@@ -43,7 +43,7 @@ fn sharded(units: u64) -> Value {
     })
 }
 
-/// Finishes what it is given until the job has ended.
+/// Completes assignments until the job is done.
 async fn work_off(worker: &mut Worker, client: &Client, job: &str) {
     while client.job(job).await["status"] != "done" {
         let assigned = worker.assigned().await;
@@ -375,7 +375,7 @@ async fn only_the_newest_invite_and_a_session_of_our_own_are_let_in() {
 const INSTRUMENTS: &str = "/metrics/prometheus";
 const TOKEN: &str = "a token for monitoring";
 
-/// The value of a sample; `None` where there is none of that name.
+/// Returns the value of the OpenMetrics sample `name`, if there is one.
 fn sample(text: &str, name: &str) -> Option<f64> {
     let line = text
         .lines()

@@ -37,7 +37,7 @@ fn sum() -> Value {
     sharded(&json!({"type": "sum", "fields": ["hits", "samples"]}))
 }
 
-/// What must not change of how a job stands.
+/// Extracts the fields of a job's status that a migration must preserve.
 fn essence(state: &Value) -> Value {
     json!({
         "status": state["status"], "result": state["result"], "error": state["error"],
@@ -56,7 +56,7 @@ async fn compute(worker: &mut Worker) {
     worker.all_disposed(assigned.attempts()).await;
 }
 
-/// The program of `SCHEMA_PROGRAM`, or else this one.
+/// Starts the server binary in `SCHEMA_PROGRAM`, or else the current one.
 fn start(folder: &tempfile::TempDir) -> Process {
     let program = std::env::var_os("SCHEMA_PROGRAM");
     match program {
@@ -88,7 +88,7 @@ async fn write_fixture() {
         ("/api/jobs/run-js", collect),
     ];
     for (path, body) in ended {
-        // An early program does not know every reducer.
+        // Early versions do not support every reducer.
         let answer = client.post(path, &body).await;
         if answer.status != 201 {
             continue;
@@ -123,7 +123,7 @@ async fn write_fixture() {
     std::fs::write(fixture(version, "json"), format!("{said}\n")).unwrap();
 }
 
-/// A database as SQL.
+/// Dumps a database as SQL statements.
 fn dump(database: &Connection) -> String {
     let all = |sql: &str| -> Vec<(String, String)> {
         let mut statement = database.prepare(sql).unwrap();
@@ -156,7 +156,7 @@ fn dump(database: &Connection) -> String {
     text
 }
 
-/// The version of the schema of this program.
+/// Returns the current schema version.
 fn newest() -> usize {
     let folder = tempfile::tempdir().unwrap();
     Process::start(folder.path(), &[]).kill();
@@ -200,7 +200,7 @@ async fn assert_opened(folder: &tempfile::TempDir, version: usize, said: &Map<St
             assert_eq!(now, *state, "schema {version}: {job}");
         }
     }
-    // Whose name it was, it still is.
+    // The worker id still belongs to its original secret.
     let invite = client.invite().await;
     let thief = Offer {
         secret: 2,
@@ -211,7 +211,7 @@ async fn assert_opened(folder: &tempfile::TempDir, version: usize, said: &Map<St
     assert_ne!(thief.welcome().worker.as_str(), "worker-native");
     thief.vanish().await;
 
-    // What was open goes on to its end.
+    // Unfinished jobs run to completion.
     let mut worker = Worker::join(&server.url, &invite).await;
     for (job, _) in said.iter().filter(|(_, state)| is_open(state)) {
         let _ = client

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::support::{Answer, Client, Offer, Process, TestServer, Worker, held};
 
-/// Invites that let in although a newer one was made.
+/// The setting that keeps older invites valid after a newer one is created.
 const EVERY_INVITE: (&str, &str) = ("WORKER_INVITE_REQUIRE_LATEST", "false");
 
 fn unauthorized(why: &str) -> ByeReason {
@@ -18,7 +18,7 @@ fn ended() -> ByeReason {
     unauthorized("ended_session")
 }
 
-/// A device with a name and a secret of its own.
+/// Builds the hello of a device with its own worker id and secret.
 fn device(number: u8, invite: &str) -> Offer {
     Offer {
         worker: format!("device-{number}"),
@@ -27,7 +27,7 @@ fn device(number: u8, invite: &str) -> Offer {
     }
 }
 
-/// The same device, with the token that it was given last.
+/// Builds the hello of a device that returns with the session token of `worker`.
 fn back(number: u8, worker: &Worker, resume: bool) -> Offer {
     Offer {
         credential: Credential::Session {
@@ -84,7 +84,7 @@ fn database(folder: &TempDir) -> Connection {
     Connection::open(folder.path().join("cluster.db")).unwrap()
 }
 
-/// The names of workers that are stored.
+/// Returns the stored worker ids.
 fn names(server: &TestServer) -> Vec<String> {
     let database = database(&server.folder);
     let mut statement = database
@@ -94,7 +94,7 @@ fn names(server: &TestServer) -> Vec<String> {
     names.map(Result::unwrap).collect()
 }
 
-/// Why the server closes, and that it does not ask to come back.
+/// Waits for the server's `Bye`, asserts that it suggests no reconnect, and returns its reason.
 async fn last_word(worker: &mut Worker) -> ByeReason {
     loop {
         if let ToWorker::Bye {
@@ -108,12 +108,12 @@ async fn last_word(worker: &mut Worker) -> ByeReason {
     }
 }
 
-/// How many attempts are revoked, of which assignment it may be.
+/// Counts the attempts in `ranges`.
 fn count(ranges: &[AttemptRange]) -> u32 {
     ranges.iter().map(|range| range.count).sum()
 }
 
-/// Why a device would not be let in, as its page asks.
+/// Asks `/api/worker/entry`, as the worker page does, and returns why the device would be rejected.
 async fn entry(client: &Client, number: u8, invite: &str) -> Value {
     let bearer = format!("Bearer {invite}");
     let path = format!("/api/worker/entry?worker=device-{number}");
@@ -202,7 +202,7 @@ async fn who_is_refused_takes_no_name() {
     let server = TestServer::start().await;
     let token = invite(&server.client, &json!({"maxUses": 1})).await;
     let _worker = Worker::offer(&server.url, &device(1, &token)).await;
-    // Names of their own, one that is another's, and further tabs.
+    // Two new worker ids, and then one that belongs to another secret.
     for number in [2, 3, 1, 1] {
         let offer = Offer {
             secret: number + 1,
@@ -234,7 +234,7 @@ async fn a_connected_worker_keeps_its_name_however_many_come_and_can_be_banned()
     let token = server.client.invite().await;
     drop(Worker::offer(&server.url, &device(1, &token)).await);
     let folder = server.stop().await;
-    // It has been here for days, and so many have been here since.
+    // Fill the table with workers that were all seen more recently than this one.
     let many = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
                 INSERT INTO workers (id, secret_digest, first_seen_ms, last_seen_ms) \
                 SELECT printf('other-%06d', i), randomblob(32), i, 9000000000000 FROM n";

@@ -38,7 +38,7 @@ fn stored_json(text: &[u8]) -> String {
     json!({"$file": Digest32::of(text).to_string(), "json": true}).to_string()
 }
 
-/// More rows than a page of a table has.
+/// Returns a value with more rows than one page of a table has.
 fn many_rows() -> Vec<u8> {
     let rows: Vec<Value> = (0..10_000).map(|n| json!({"n": n})).collect();
     json!({"$rows": rows}).to_string().into()
@@ -90,7 +90,7 @@ async fn a_table_has_a_line_for_each_row_also_of_a_stored_value() {
     }
 }
 
-/// Longer than a chunk of the archive, and not a multiple of 3.
+/// Returns content that is longer than a chunk of the archive, with a length that is not a multiple of 3.
 fn large() -> Vec<u8> {
     (0..1_000_000_u32).map(|n| (n % 251) as u8).collect()
 }

@@ -15,7 +15,7 @@ async fn submit(client: &Client) -> String {
     client.submit("/api/jobs", &json!({"a": 1, "b": 1})).await
 }
 
-/// Has another program bring the log into the database, which is nothing to be told of.
+/// Checkpoints the WAL from another connection, which the server must not mistake for an overwrite.
 fn empty_log(database: &Path) {
     let other = Connection::open(database).unwrap();
     let is_busy: bool = other
@@ -24,8 +24,8 @@ fn empty_log(database: &Path) {
     assert!(!is_busy);
 }
 
-/// Copies `earlier` over the database of a server, which has stored more since, and puts it back as it
-/// should be done.
+/// Copies `earlier` over a running server's newer database, and asserts that this is detected and that a proper restore
+/// recovers.
 async fn assert_is_noticed(folder: &Path, server: Process, earlier: &Path, job: &str) {
     let database = folder.join("data/cluster.db");
     std::fs::copy(earlier, &database).unwrap();

@@ -31,7 +31,7 @@ fn wheel(name: &str, version: &str) -> Vec<u8> {
     zip.finish().unwrap().into_inner()
 }
 
-/// A mirror of version 1 of each package, given with its dependencies.
+/// Starts a mirror with version 1 of each package, given with its dependencies.
 fn mirror(directory: &Path, packages: &[(&str, &[&str])]) -> PackageMirror {
     let mut entries = Map::new();
     for (name, depends) in packages {
@@ -94,7 +94,7 @@ async fn a_wheel_is_downloaded_once_and_kept() {
     let refusal = run(&server, "unused==2").await.error(400);
     assert!(refusal.contains("would get version 1"), "{refusal}");
 
-    // A server whose file store has never had them.
+    // Another server, with an empty blob store, reuses the downloaded wheels.
     let other = TempDir::new().unwrap();
     fs::rename(kept, other.path().join("packages")).unwrap();
     accepts(&server_on(other, &mirror).await, "top").await;

@@ -18,7 +18,7 @@ fn lines(bytes: &[u8]) -> Vec<String> {
         .collect()
 }
 
-/// The only line of a refusal to start.
+/// Asserts that the server failed to start, and returns its single error line.
 fn refusal(output: &Output) -> String {
     assert!(!output.status.success());
     assert!(output.stdout.is_empty());
@@ -36,7 +36,7 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join(".env");
     std::fs::write(&file, "CLIENT_APIKEY=hunter2hunter2hunter2\n").unwrap();
-    // A host without address ends it before it serves anything.
+    // A host that cannot be resolved makes the server exit before it serves anything.
     let output = run_to_end(dir.path(), &[("HOST", "no.such.name.invalid")], &[]);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(
@@ -130,7 +130,7 @@ async fn an_invite_made_on_this_computer_has_links_for_the_devices_around_beside
 
     let (invite, here) = made_at("0.0.0.0").await;
     let Some(network) = invite.get("network") else {
-        // A computer without any network has no other address to tell.
+        // A computer without a network has no other address.
         assert!(!has_network());
         return;
     };
@@ -286,7 +286,7 @@ fn systemd_is_told_when_it_is_ready_that_it_lives_and_that_it_stops() {
     assert_eq!(told, ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
     server.signal(Signal::TERM);
     let last = std::iter::repeat_with(next).find(|it| it.starts_with("STOPPING=1"));
-    // A unit allows 30 s.
+    // The unit file allows only 30 s for stopping, so the server must ask for more.
     let more = last
         .as_deref()
         .and_then(|it| it.split("EXTEND_TIMEOUT_USEC=").nth(1));

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::support::{Answer, Process};
 
-/// Asks until the answer has this status.
+/// Polls `/readyz` until it responds with `status`.
 async fn ready(server: &Process, status: u16) -> Answer {
     for _ in 0..100 {
         let answer = server.client.without_key().get("/readyz").await;
@@ -19,7 +19,8 @@ async fn ready(server: &Process, status: u16) -> Answer {
     panic!("/readyz never answered {status}");
 }
 
-/// Lives through a store that cannot be written: `fail` makes it so, `heal` ends it.
+/// Asserts that `/readyz` reports a write outage and its end. `fail` starts the outage, and returns the function that
+/// ends it.
 async fn assert_tells(folder: &Path, text: &str, fail: impl FnOnce(&Process) -> Heal) {
     let server = Process::start(folder, &[]);
     ready(&server, 200).await;

@@ -25,9 +25,9 @@ async fn invites_of_released_versions_still_work() {
     }
 }
 
-/// The time that it was when the program was killed, so that its invites still hold.
+/// Returns a clock set to the moment when the release was killed, so that its invites are still valid.
 fn clock(release: &Release) -> FakeClock {
-    // Read in a copy: whoever closes a database brings its log into it.
+    // Read a copy, because closing a database checkpoints its WAL.
     let copy = tempfile::tempdir().unwrap();
     for name in ["cluster.db", "cluster.db-wal"] {
         std::fs::copy(release.home.join("data").join(name), copy.path().join(name)).unwrap();
@@ -68,7 +68,7 @@ async fn assert_invites(client: &Client, said: &Value) {
     }
 }
 
-/// The invite that a link leads to.
+/// Returns the invite token that a short link redirects to.
 async fn token(client: &Client, link: &str) -> String {
     let answer = client.get(link).await;
     assert_eq!(answer.status, 302, "{link}: {}", answer.text);
@@ -76,7 +76,7 @@ async fn token(client: &Client, link: &str) -> String {
     place.strip_prefix("/worker?invite=").unwrap().to_owned()
 }
 
-/// Signed with the secrets of the release, and kept in a tab since.
+/// Asserts that the newest invite, signed with the release's secrets, still admits a worker.
 async fn assert_newest_lets_in(server: &Process, client: &Client, said: &Value) {
     let newest = said["invites"].as_array().unwrap().last().unwrap();
     let link = format!("/j/{}", newest["shortCode"].as_str().unwrap());

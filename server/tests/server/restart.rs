@@ -18,7 +18,7 @@ fn sharded() -> serde_json::Value {
     })
 }
 
-/// A server on the same data folder, after a kill.
+/// Kills the server, and starts another on the same data directory.
 fn again(process: Process, folder: &tempfile::TempDir, reclaim_sec: &str) -> Process {
     process.kill();
     Process::start(folder.path(), &[("RECLAIM_SEC", reclaim_sec)])
@@ -39,7 +39,7 @@ async fn results_of_before_a_kill_are_taken_by_their_tickets_and_counted_once() 
     assert_eq!(before, stored.attempts());
     let welcome = worker.vanish().await;
 
-    // The worker did not hear that its first results are durable: it brings everything again.
+    // The worker acts as if it had missed the acknowledgement of its first results, and sends them again.
     let server = again(server, &folder, "1");
     let state = server.client.job(&id).await;
     assert_eq!(state["status"], "running");

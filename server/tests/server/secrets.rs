@@ -25,7 +25,7 @@ fn sharded(code: &str) -> Value {
     })
 }
 
-/// Every file below a folder.
+/// Lists the files in a directory, recursively.
 pub(crate) fn files(folder: &Path) -> Vec<std::path::PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap();
     let paths = entries.map(|entry| entry.unwrap().path());
@@ -39,7 +39,7 @@ pub(crate) fn files(folder: &Path) -> Vec<std::path::PathBuf> {
     nested.flatten().collect()
 }
 
-/// All that a named key may look at, as the server itself lists it.
+/// Requests every GET route in the OpenAPI description, except streams. Returns each path with its response body.
 async fn answers(client: &Client, job: &str) -> Vec<(String, String)> {
     let description = client.get("/api/openapi.json").await.json();
     let paths = description["paths"].as_object().unwrap();
@@ -78,7 +78,7 @@ async fn no_file_copy_export_or_lesser_answer_holds_a_secret() {
     secrets.add("CLIENT_API_KEY", crate::support::server::KEY);
     secrets.add("WORKER_INVITE_SECRET", INVITE_SECRET);
     secrets.add("METRICS_TOKEN", METRICS_TOKEN);
-    // Where the server keeps what nobody gave it.
+    // The server saves the secrets that it generates in this file.
     let kept = folder.path().join("data/secrets.env");
     secrets.add_lines(&std::fs::read_to_string(&kept).unwrap());
 

@@ -226,7 +226,7 @@ async fn whoever_asks_for_the_time_gets_a_token_that_holds_anew() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let session = worker.session();
-    // Tokens end with a second of their own.
+    // A token's expiry has a resolution of one second, so wait for it to differ.
     tokio::time::sleep(Duration::from_millis(1_100)).await;
     let token = worker.renewed().await;
     assert_ne!(token, worker.welcome().token);

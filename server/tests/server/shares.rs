@@ -13,7 +13,7 @@ use crate::keys::holder;
 use crate::support::server::KEY;
 use crate::support::{Answer, Client, TestServer};
 
-/// Room for 16 short files, which take a block each.
+/// A quota for 16 short files, which take a block each.
 const SMALL_DISK: [(&str, &str); 1] = [("STORAGE_MAX_BYTES", "64kb")];
 
 const EVENTS: &str = "text/event-stream";
@@ -22,7 +22,7 @@ async fn open_streams(server: &TestServer, job: &str) -> Vec<TcpStream> {
     open_until_refused(server, 1025, |_| format!("/api/jobs/{job}/stream"), EVENTS).await
 }
 
-/// Asks with `CLIENT_API_KEY`, and takes no more of each answer than its status.
+/// Opens up to `most` requests with `CLIENT_API_KEY` until one is rejected, reading only the status of each.
 async fn open_until_refused(
     server: &TestServer,
     most: usize,
@@ -54,7 +54,7 @@ async fn send(client: &Client, text: &str) -> Answer {
     client.send("POST", "/api/files", &[], text.into()).await
 }
 
-/// Sends files until one is refused; how many were stored, and why not more.
+/// Uploads files until one is rejected. Returns the number stored and the error message.
 async fn fill(client: &Client, name: &str) -> (usize, String) {
     for count in 0..100 {
         let answer = send(client, &format!("{name} {count}")).await;
@@ -89,7 +89,7 @@ async fn a_key_with_all_the_jobs_that_it_gets_leaves_room_to_others_also_after_a
     const PATH: &str = "/api/jobs/run-js";
     let server = TestServer::start().await;
     let ada = holder(&server, "ada", "submit").await;
-    // Its reducer may take 256 KiB, so some 3,400 of them are seven eighths of the room.
+    // This reducer may take 256 KiB, so about 3,400 such jobs fill a key's seven eighths of the capacity.
     let wide = json!({
         "code": "return 1", "executionModel": "sharded", "allowDowngrade": false,
         "shardConfig": {"totalUnits": 2, "unitsPerShard": 1},
@@ -147,7 +147,7 @@ async fn data_sets_count_for_their_key_until_they_are_deleted() {
         let id = made.json()["dataset"].as_str().unwrap().to_owned();
         paths.push(format!("/api/datasets/{id}"));
     }
-    // The items, and where each begins.
+    // Each dataset takes two blocks: its items and their offsets.
     assert_eq!(fill(&ada, "beside both").await.0, 14 - 2 * 2);
     assert_eq!(ada.delete(&paths[0]).await.status, 204);
 

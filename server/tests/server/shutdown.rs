@@ -12,16 +12,16 @@ use crate::support::server::KEY;
 use crate::support::{Process, Worker};
 
 const BODY: &str = "{\"a\":2,\"b\":40}";
-/// Far more than anything here needs.
+/// A grace period far longer than any test here needs.
 const LONG_GRACE: [(&str, &str); 1] = [("SHUTDOWN_GRACE_SEC", "60")];
-/// Well within [`LONG_GRACE`], on a busy machine.
+/// A time well below [`LONG_GRACE`] that is enough even on a busy machine.
 const SOON: Duration = Duration::from_secs(20);
 
 fn authority(server: &Process) -> &str {
     server.url.strip_prefix("http://").unwrap()
 }
 
-/// A submission whose head and half of the body are sent, and are taken.
+/// Starts a submission, waits for `100 Continue`, and sends only part of the body.
 async fn half_submitted(server: &Process) -> TcpStream {
     let mut socket = TcpStream::connect(authority(server)).await.unwrap();
     let head = format!(
@@ -37,7 +37,7 @@ async fn half_submitted(server: &Process) -> TcpStream {
     socket
 }
 
-/// Waits until nobody new is taken.
+/// Waits until the server stops accepting connections.
 async fn closed_to_newcomers(server: &Process) {
     while TcpStream::connect(authority(server)).await.is_ok() {
         tokio::time::sleep(Duration::from_millis(10)).await;

@@ -8,7 +8,7 @@ use shared::wire::{Disposition, Stage, ToServer, ToWorker};
 use crate::support::server::KEY;
 use crate::support::{Assigned, Client, FakeClock, Offer, Process, Worker, held};
 
-/// In seconds: more than a lease, which is more than any grace.
+/// The length of the stall in seconds: longer than a lease, and so than any grace period.
 const STALL: &str = "+100";
 const SLOTS: u16 = 2;
 
@@ -30,7 +30,7 @@ fn sharded(shards: u16) -> Value {
     })
 }
 
-/// Computes what a worker was given, of which nothing may be taken from it.
+/// Computes an assignment, and asserts that all results become durable and no attempt is revoked.
 async fn bring(worker: &mut Worker, assigned: &Assigned) {
     worker.compute(assigned).await;
     let mut stored = 0;
@@ -58,7 +58,7 @@ async fn a_server_that_stood_still_takes_nothing_from_its_workers() {
     let folder = tempfile::tempdir().unwrap();
     let clock = FakeClock::new(folder.path());
     let mut values = clock.environment().to_vec();
-    // The workers of this test answer no pings while nobody reads.
+    // The scripted workers respond to pings only while the test reads their sockets.
     values.push(("WS_HEARTBEAT_INTERVAL_MS", "86400000"));
     let server = Process::start(folder.path(), &values);
     let invite = server.client.invite().await;
@@ -78,7 +78,7 @@ async fn a_server_that_stood_still_takes_nothing_from_its_workers() {
     clock.set(STALL);
     server.signal(Signal::CONT);
 
-    // A step of the scheduler, and somebody who would take what others had lost.
+    // A new job makes the scheduler run. The idle worker would also receive any shards that were taken from the others.
     let client = Client::new(&server.url, KEY);
     let sum = client.submit("/api/jobs", &json!({"a": 1, "b": 1})).await;
     let given = idle.assigned().await.leaf.jobs;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::{TestServer, returned, value};
 
-/// What the changes of a stream amount to.
+/// Merges a `change` event into a job's status.
 fn apply(state: &mut Value, changes: Value) {
     let members = state.as_object_mut().unwrap();
     members.extend(changes.as_object().unwrap().clone());

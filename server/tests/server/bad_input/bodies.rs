@@ -1,6 +1,6 @@
 //! Malformed request bodies, and a few valid ones that look malformed.
 
-/// A body and the status that answers it.
+/// A request body, and the expected response status.
 pub(super) struct Body {
     pub(super) what: &'static str,
     pub(super) bytes: Vec<u8>,
@@ -15,7 +15,7 @@ fn body(what: &'static str, bytes: impl Into<Vec<u8>>, status: u16) -> Body {
     }
 }
 
-/// What is wrong whoever reads it.
+/// Returns bodies that are invalid for every route that reads JSON.
 pub(super) fn for_everybody() -> Vec<Body> {
     let bad = |what, bytes: &[u8]| body(what, bytes, 400);
     let deep = |open: &str, close: &str| {
@@ -57,7 +57,7 @@ pub(super) fn for_everybody() -> Vec<Body> {
     ]
 }
 
-/// What is wrong for one route.
+/// Returns the bodies that are specific to one route.
 pub(super) fn of(route: &str) -> Vec<Body> {
     match route {
         "/api/jobs" => add(),

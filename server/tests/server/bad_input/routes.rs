@@ -5,7 +5,7 @@ use serde_json::json;
 use super::key_header;
 use crate::support::Process;
 
-/// What lets in.
+/// The kind of credential that a route requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Auth {
     Nobody,
@@ -17,27 +17,27 @@ pub(super) enum Auth {
 
 #[derive(Debug)]
 pub(super) struct Route {
-    /// As it stands in the server's route table.
+    /// The path pattern in the server's route table.
     pub(super) name: &'static str,
     pub(super) method: &'static str,
-    /// Other methods that it has, which are tried elsewhere.
+    /// Other methods of the same path, which other tests cover.
     pub(super) also: &'static [&'static str],
-    /// With its parameters filled in.
+    /// The path with its parameters filled in.
     pub(super) path: String,
-    /// Path and query of a good request.
+    /// The path and query of a valid request.
     pub(super) target: String,
     pub(super) auth: Auth,
-    /// The header that lets in.
+    /// The header line that authenticates a request.
     pub(super) credential: Vec<u8>,
     pub(super) good_body: &'static str,
-    /// Status of a good request.
+    /// The expected status of a valid request.
     pub(super) good: u16,
-    /// Status of one whose body counts as an empty object.
+    /// The expected status if the body counts as an empty object.
     pub(super) of_empty_body: u16,
     pub(super) reads_body: bool,
 }
 
-/// What a server knows that good requests name.
+/// Existing ids and tokens for use in valid requests.
 #[derive(Debug, Default)]
 pub(super) struct Known {
     /// A sharded job that has ended.
@@ -68,7 +68,7 @@ impl Known {
     }
 }
 
-/// Every route of a server below `base`.
+/// Returns every route of a server with the base path `base`.
 pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
     let hash = "0".repeat(64);
     let fill = |name: &str| {
@@ -196,15 +196,15 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         get("/api/content/{hash}", 401),
         order("/api/content/results/{job}", 401),
         with(&["PUT"], get("/api/content/checkpoints/{job}/{shard}", 401)),
-        // Not a handshake.
+        // The request is not a WebSocket handshake.
         route("/ws/worker", "GET", Auth::Nobody, 400),
         route("/frames", "POST", Auth::Nobody, 400),
-        // Nobody has opened it.
+        // No stream has this name.
         route("/frames/{name}", "POST", Auth::Nobody, 404),
     ]
 }
 
-/// The routes as the server's source lists them: those that nobody describes, and the others.
+/// Extracts all route patterns from the server's source, with and without an OpenAPI description.
 pub(super) fn of_the_router() -> Vec<String> {
     let source = include_str!("../../../src/api/router.rs");
     let mut names = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// By how much the clocks of a program are off, as `libfaketime` reads it from a file.
+/// An offset for a program's clocks, which `libfaketime` reads from a file.
 #[derive(Debug)]
 pub(crate) struct FakeClock {
     offset: PathBuf,
@@ -10,7 +10,7 @@ pub(crate) struct FakeClock {
 }
 
 impl FakeClock {
-    /// One that is right. Its file is in this folder.
+    /// Creates a clock with offset zero, whose file is in `directory`.
     pub(crate) fn new(folder: &Path) -> Self {
         let clock = Self {
             offset: folder.join("offset"),
@@ -20,14 +20,14 @@ impl FakeClock {
         clock
     }
 
-    /// By how much it is off from here on. Half a file is never seen.
+    /// Sets the offset. The file is replaced atomically.
     pub(crate) fn set(&self, offset: &str) {
         let draft = self.offset.with_extension("draft");
         std::fs::write(&draft, offset).unwrap();
         std::fs::rename(draft, &self.offset).unwrap();
     }
 
-    /// What a program has to find in its environment to go by it.
+    /// Returns the environment variables that make a program use this clock.
     pub(crate) fn environment(&self) -> [(&str, &str); 4] {
         [
             ("LD_PRELOAD", self.library.to_str().unwrap()),
@@ -38,7 +38,7 @@ impl FakeClock {
     }
 }
 
-/// The library that stands between a program and its clocks.
+/// Finds `libfaketime`.
 fn library() -> PathBuf {
     let places = ["/usr/lib", "/usr/local/lib"].map(Path::new);
     let below = |place: &Path| std::fs::read_dir(place).into_iter().flatten().flatten();

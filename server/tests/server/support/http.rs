@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-/// Asks one server.
+/// An HTTP client for one server.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     base: String,
@@ -13,7 +13,7 @@ pub(crate) struct Client {
     agent: ureq::Agent,
 }
 
-/// What it answered.
+/// An HTTP response with its body as text.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -21,7 +21,7 @@ pub(crate) struct Answer {
     pub(crate) text: String,
 }
 
-/// A stream of events that is open.
+/// An open stream of Server-Sent Events.
 #[derive(Debug)]
 pub(crate) struct Follower {
     pub(crate) headers: ureq::http::HeaderMap,
@@ -29,7 +29,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Name and data of the next event; `None` once the server has closed the stream.
+    /// Returns the name and data of the next event, or `None` once the server has closed the stream.
     pub(crate) async fn next(&mut self) -> Option<(String, Value)> {
         let mut name = String::new();
         let mut data = String::new();
@@ -55,7 +55,7 @@ impl Answer {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
 
-    /// The `error` text of a refusal with this status.
+    /// Asserts a problem document with this status, and returns its `error` message.
     pub(crate) fn error(&self, status: u16) -> String {
         assert_eq!(self.status, status, "{}", self.text);
         let problem = self.json();
@@ -79,7 +79,7 @@ impl Client {
         }
     }
 
-    /// With the same key at another server.
+    /// Returns a client with the same key for another server.
     pub(crate) fn at(&self, base: &str) -> Self {
         Self {
             base: base.into(),
@@ -108,7 +108,7 @@ impl Client {
             .await
     }
 
-    /// The body of a successful response that is not text.
+    /// Returns the binary body of a response that must succeed.
     pub(crate) async fn download(&self, path: &str) -> Vec<u8> {
         let request = self.agent.get(format!("{}{path}", self.base));
         let request = request.header(
@@ -156,28 +156,27 @@ impl Client {
         answer.await.unwrap()
     }
 
-    /// Submits a job that must be accepted; its id.
+    /// Submits a job that must be accepted, and returns its id.
     pub(crate) async fn submit(&self, path: &str, body: &Value) -> String {
         let answer = self.post(path, body).await;
         assert_eq!(answer.status, 201, "{}", answer.text);
         answer.json()["jobId"].as_str().expect("an id").to_owned()
     }
 
-    /// How a job stands.
+    /// Returns a job's status.
     pub(crate) async fn job(&self, id: &str) -> Value {
         let answer = self.get(&format!("/api/jobs/{id}")).await;
         assert_eq!(answer.status, 200, "{}", answer.text);
         answer.json()
     }
 
-    /// How a job stands, its result left out.
     pub(crate) async fn job_without_result(&self, id: &str) -> Value {
         let answer = self.get(&format!("/api/jobs/{id}?result=none")).await;
         assert_eq!(answer.status, 200, "{}", answer.text);
         answer.json()
     }
 
-    /// Follows a job from its snapshot on.
+    /// Opens a job's event stream, which starts with a snapshot.
     pub(crate) async fn stream(&self, id: &str) -> Follower {
         let mut request = self
             .agent
@@ -205,7 +204,7 @@ impl Client {
         }
     }
 
-    /// A fresh invite token.
+    /// Creates an invite, and returns its token.
     pub(crate) async fn invite(&self) -> String {
         let answer = self
             .post("/api/invites/worker", &serde_json::json!({}))

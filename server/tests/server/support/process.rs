@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal};
 use super::Client;
 use super::server::KEY;
 
-/// A running program; killed when dropped.
+/// A running server process, killed when dropped.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -43,13 +43,12 @@ fn command_of(program: &Path, folder: &Path, values: &[(&str, &str)]) -> Command
     command
 }
 
-/// Runs it to an end that comes by itself.
+/// Runs the server binary until it exits by itself.
 pub(crate) fn run_to_end(folder: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
     command(folder, values).args(args).output().unwrap()
 }
 
-/// Starts it on a terminal; what it shows there up to the line that says where it listens. It is
-/// killed then.
+/// Starts the server on a pseudo-terminal, returns the lines before "Listening on", and kills it.
 pub(crate) fn shown_on_terminal(folder: &Path, values: &[(&str, &str)]) -> Vec<String> {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
@@ -79,17 +78,17 @@ pub(crate) fn shown_on_terminal(folder: &Path, values: &[(&str, &str)]) -> Vec<S
 }
 
 impl Process {
-    /// Starts it in a folder and waits until it listens.
+    /// Starts the server in `directory`, and waits until it listens.
     pub(crate) fn start(folder: &Path, values: &[(&str, &str)]) -> Self {
         Self::run(command(folder, values))
     }
 
-    /// As [`Self::start`], with a program of another version.
+    /// Starts another server binary, like [`Self::start`].
     pub(crate) fn start_program(program: &Path, folder: &Path, values: &[(&str, &str)]) -> Self {
         Self::run(command_of(program, folder, values))
     }
 
-    /// As [`Self::start`]; what it logs goes to a file.
+    /// Starts the server like [`Self::start`], with its log redirected to a file.
     pub(crate) fn start_with_log(folder: &Path, values: &[(&str, &str)], log: File) -> Self {
         let mut command = command(folder, values);
         command.stderr(log);
@@ -116,24 +115,22 @@ impl Process {
         self.child.id()
     }
 
-    /// Sends a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         let pid = Pid::from_raw(i32::try_from(self.id()).unwrap()).unwrap();
         rustix::process::kill_process(pid, signal).unwrap();
     }
 
-    /// Whether it still runs.
     pub(crate) fn is_running(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()
     }
 
-    /// `kill -9`.
+    /// Sends SIGKILL, and waits for the exit.
     pub(crate) fn kill(mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
-    /// Waits until it ends by itself.
+    /// Waits until the process exits by itself.
     pub(crate) fn wait(mut self) -> std::process::ExitStatus {
         self.child.wait().unwrap()
     }

@@ -7,11 +7,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// What does not come within this time does not come.
+/// The timeout for a response.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// What every answer says (`docs/API.md`); the sandbox page, which is of an opaque origin anyway, says
-/// nothing of agent clusters.
+/// The security headers of every response (`docs/API.md`). The sandbox page has an opaque origin, and so omits
+/// `origin-agent-cluster`.
 pub(crate) const SECURITY: [(&str, &str); 10] = [
     ("x-content-type-options", "nosniff"),
     ("x-frame-options", "SAMEORIGIN"),
@@ -25,7 +25,7 @@ pub(crate) const SECURITY: [(&str, &str); 10] = [
     ("x-xss-protection", "0"),
 ];
 
-/// An answer as it came.
+/// A response parsed from raw bytes.
 #[derive(Debug)]
 pub(crate) struct RawAnswer {
     pub(crate) status: u16,
@@ -35,7 +35,7 @@ pub(crate) struct RawAnswer {
 }
 
 impl RawAnswer {
-    /// The first of possibly several answers to one connection.
+    /// Parses the first response on a connection. Any later ones become part of the body.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (head, body) = text.split_once("\r\n\r\n")?;
         let mut lines = head.split("\r\n");
@@ -56,7 +56,7 @@ impl RawAnswer {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// A header that every answer has and this one lacks, or the other way round.
+    /// Returns the name of a security header that is missing or wrong, or of a forbidden one that is present.
     pub(crate) fn unsafe_header(&self) -> Option<&'static str> {
         let policy = self.header("content-security-policy").unwrap_or_default();
         let is_opaque = policy.starts_with("sandbox ");
@@ -72,15 +72,15 @@ impl RawAnswer {
         lacking.or_else(|| never.into_iter().find(|name| self.header(name).is_some()))
     }
 
-    /// The `error` text of a refusal.
+    /// Returns the `error` field of a JSON body.
     pub(crate) fn error(&self) -> Option<String> {
         let body: Value = serde_json::from_str(&self.body).ok()?;
         Some(body["error"].as_str()?.to_owned())
     }
 }
 
-/// Sends bytes over a connection of their own; everything that comes back until its end. A server
-/// that does not take all of it may still have answered.
+/// Sends bytes on a new connection, and returns everything received until it closes. Write errors are ignored, because
+/// the server may respond before it has read everything.
 pub(crate) async fn exchange(url: &str, bytes: &[u8]) -> String {
     let authority = url.strip_prefix("http://").unwrap();
     let authority = authority.split('/').next().unwrap();
@@ -92,7 +92,7 @@ pub(crate) async fn exchange(url: &str, bytes: &[u8]) -> String {
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-/// As [`exchange`], where exactly one answer is expected.
+/// Calls [`exchange`], and parses the single response.
 pub(crate) async fn answer(url: &str, bytes: &[u8]) -> RawAnswer {
     let text = exchange(url, bytes).await;
     RawAnswer::parse(&text).unwrap_or_else(|| panic!("no answer but {text:?}"))

@@ -27,12 +27,12 @@ impl TestServer {
         Self::with(&[]).await
     }
 
-    /// With settings by name.
+    /// Starts a server with these settings.
     pub(crate) async fn with(values: &[(&str, &str)]) -> Self {
         Self::on(tempfile::tempdir().unwrap(), values).await
     }
 
-    /// On a data folder that may have been used before.
+    /// Starts a server on a data directory that may have been used before.
     pub(crate) async fn on(folder: TempDir, values: &[(&str, &str)]) -> Self {
         let mut given = Given::default();
         let own = [
@@ -63,12 +63,12 @@ impl TestServer {
         }
     }
 
-    /// A worker that joined with a fresh invite.
+    /// Joins a worker with a new invite.
     pub(crate) async fn worker(&self) -> Worker {
         Worker::join(&self.url, &self.client.invite().await).await
     }
 
-    /// Stops it as a signal would; the data folder stays.
+    /// Stops the server gracefully, and returns its data directory.
     pub(crate) async fn stop(self) -> TempDir {
         self.stop.cancel();
         self.running.await.unwrap().unwrap();

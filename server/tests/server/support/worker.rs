@@ -20,11 +20,11 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
 type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
-/// What does not come within this time does not come.
+/// The timeout for a message from the server.
 const LIMIT: Duration = Duration::from_secs(30);
 const MAX_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
-/// What a hello says.
+/// The fields of a worker's hello that tests vary.
 #[derive(Debug, Clone)]
 pub(crate) struct Offer {
     pub(crate) credential: Credential,
@@ -76,7 +76,7 @@ impl Offer {
     }
 }
 
-/// An assignment that was proved.
+/// An assignment whose signature was verified.
 #[derive(Debug, Clone)]
 pub(crate) struct Assigned {
     pub(crate) leaf: AssignLeaf,
@@ -103,16 +103,16 @@ impl Assigned {
 pub(crate) struct Worker {
     socket: Socket,
     keys: KeyRing,
-    /// Came while something else was waited for.
+    /// Messages received while waiting for another kind.
     early: VecDeque<ToWorker>,
-    /// Set once it was let in.
+    /// Set once the worker is admitted.
     pub(crate) welcome: Option<Welcome>,
-    /// The time as the server told it, and when.
+    /// The server's signed time, and the instant at which it was received.
     told: Option<(UnixMillis, Instant)>,
 }
 
 impl Worker {
-    /// Opens a socket and says nothing.
+    /// Opens a socket without sending a hello.
     pub(crate) async fn connect(url: &str) -> Self {
         let (socket, keys) = (open(url, &[]).await.unwrap(), keys(url).await);
         Self {
@@ -129,7 +129,7 @@ impl Worker {
         Self::offer(url, &Offer::invited(invite)).await
     }
 
-    /// Says this hello, and is let in.
+    /// Sends this hello, which must be accepted.
     pub(crate) async fn offer(url: &str, offer: &Offer) -> Self {
         let mut worker = Self::connect(url).await;
         worker.say(&ToServer::Hello(Box::new(offer.hello()))).await;
@@ -146,7 +146,7 @@ impl Worker {
         worker
     }
 
-    /// Says this hello; why it is not let in.
+    /// Sends this hello, which must be rejected, and returns the reason.
     pub(crate) async fn refused(url: &str, offer: &Offer) -> ByeReason {
         let mut worker = Self::connect(url).await;
         worker.say(&ToServer::Hello(Box::new(offer.hello()))).await;
@@ -157,7 +157,7 @@ impl Worker {
         self.welcome.as_ref().expect("the worker was let in")
     }
 
-    /// The server's time, as it told it when the worker was let in.
+    /// Returns the server's current time, extrapolated from the time received on joining.
     pub(crate) fn server_now(&self) -> UnixMillis {
         let (told, heard) = self.told.expect("the worker was let in");
         told.plus(u64::try_from(heard.elapsed().as_millis()).unwrap())
@@ -176,7 +176,7 @@ impl Worker {
         self.socket.send(message).await.unwrap();
     }
 
-    /// Sends the same message so many times, or until the socket does not take it any more.
+    /// Sends a message `times` times, or until the socket fails.
     pub(crate) async fn flood(&mut self, message: &Message, times: usize) {
         for _ in 0..times {
             if self.socket.feed(message.clone()).await.is_err() {
@@ -186,7 +186,6 @@ impl Worker {
         let _ = self.socket.flush().await;
     }
 
-    /// The next message.
     pub(crate) async fn next(&mut self) -> ToWorker {
         let message = timeout(LIMIT, self.try_next()).await;
         let early = || format!("{:?}", self.early.iter().rev().take(2).collect::<Vec<_>>());
@@ -208,7 +207,7 @@ impl Worker {
         }
     }
 
-    /// The next message that `pick` takes; others are kept for later.
+    /// Returns the next message that `pick` accepts, and keeps the others for later.
     async fn next_of<T>(&mut self, pick: impl Fn(&ToWorker) -> Option<T>) -> T {
         if let Some(place) = self
             .early
@@ -227,7 +226,7 @@ impl Worker {
         }
     }
 
-    /// Waits for an assignment and proves it.
+    /// Waits for an assignment and verifies its signature.
     pub(crate) async fn assigned(&mut self) -> Assigned {
         let assign = self
             .next_of(|message| match message {
@@ -252,7 +251,7 @@ impl Worker {
         }
     }
 
-    /// Asks for the time, and waits for the token that comes with it.
+    /// Requests the time, and returns the renewed session token that comes with it.
     pub(crate) async fn renewed(&mut self) -> String {
         let challenge = Nonce::from_bytes([9; 16]);
         self.say(&ToServer::Sync { challenge }).await;
@@ -269,12 +268,12 @@ impl Worker {
         .await
     }
 
-    /// Proves a leaf.
+    /// Verifies a signed leaf.
     pub(crate) fn prove(&self, signed: SignedLeaf) -> Envelope<Verified> {
         Envelope::new(signed).verify(&self.keys).unwrap()
     }
 
-    /// Waits for dispositions.
+    /// Waits for the server's next acknowledgement of results.
     pub(crate) async fn disposed(&mut self) -> Vec<Disposed> {
         self.next_of(|message| match message {
             ToWorker::Disposed(disposed) => Some(disposed.clone()),
@@ -289,7 +288,7 @@ impl Worker {
         .await
     }
 
-    /// Waits for the last message, and for the end of the socket after it.
+    /// Waits for `Bye` and for the socket to close, and returns the reason.
     pub(crate) async fn bye(&mut self) -> ByeReason {
         loop {
             if let ToWorker::Bye { reason, .. } = self.next().await {
@@ -316,14 +315,14 @@ impl Worker {
             .await;
     }
 
-    /// Sends for each attempt of an assignment of one job what its shard returns ([`value`]).
+    /// Sends [`value`] as the result of each attempt in an assignment of a single job.
     pub(crate) async fn compute(&mut self, assigned: &Assigned) {
         let shards = &assigned.leaf.jobs[0].shards;
         let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize].0.0));
         self.finish(assigned, result).await;
     }
 
-    /// The same for the first `count` attempts alone.
+    /// Sends results like [`Self::compute`], but only for the first `count` attempts.
     pub(crate) async fn compute_first(&mut self, assigned: &Assigned, count: u32) {
         let nonce = assigned.leaf.nonce;
         let shards = assigned.leaf.jobs[0].shards.iter();
@@ -336,7 +335,7 @@ impl Worker {
             .await;
     }
 
-    /// Answers everything that it is given, shards with their `value`, until its socket ends.
+    /// Completes every assignment, returning `value` for each shard, until the socket closes.
     pub(crate) async fn work(mut self, value: fn(u64) -> String) {
         loop {
             let message = match self.early.pop_front() {
@@ -363,7 +362,7 @@ impl Worker {
         }
     }
 
-    /// Waits until `count` results were disposed of, and counts what they were.
+    /// Waits until `count` results are acknowledged, and counts them by disposition.
     pub(crate) async fn all_disposed(&mut self, count: u32) -> BTreeMap<Disposition, u32> {
         let mut counts = BTreeMap::new();
         while counts.values().sum::<u32>() < count {
@@ -374,14 +373,14 @@ impl Worker {
         counts
     }
 
-    /// The socket breaks without a word.
+    /// Closes the socket without sending `Leave`.
     pub(crate) async fn vanish(mut self) -> Welcome {
         let _ = self.socket.close(None).await;
         self.welcome.expect("the worker was let in")
     }
 }
 
-/// Opens a socket with more headers.
+/// Opens a worker socket with extra headers. An empty value removes the header.
 pub(crate) async fn open(
     url: &str,
     headers: &[(&'static str, &str)],
@@ -407,7 +406,7 @@ async fn keys(url: &str) -> KeyRing {
     KeyRing::new(VerifyingKey::from_spki_b64(spki.as_str().unwrap()).unwrap())
 }
 
-/// A result that returned this JSON text.
+/// Builds a successful result from a JSON text.
 pub(crate) fn returned(value: &str) -> ShardResult {
     ShardResult {
         status: ResultStatus::Returned,
@@ -417,12 +416,12 @@ pub(crate) fn returned(value: &str) -> ShardResult {
     }
 }
 
-/// The value that a shard of the tests' jobs returns.
+/// Returns the JSON text that a shard of the tests' jobs yields.
 pub(crate) fn value(shard: u64) -> String {
     format!(r#"{{"hits":{shard},"samples":1}}"#)
 }
 
-/// That the whole assignment is held.
+/// Builds the entry by which a worker reports that it holds a whole assignment.
 pub(crate) fn held(assigned: &Assigned, stage: Stage) -> Held {
     Held {
         range: assigned.range(),
