@@ -196,7 +196,7 @@ mod tests {
     const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 
     #[test]
-    fn time_in_which_nobody_ran_counts_for_nothing_that_is_kept() {
+    fn running_clock_excludes_downtime() {
         let wall = read_wall();
         let noted = OwnTimes {
             running: UnixMillis(wall.0 - YEAR_MS),
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_signed_never_goes_back_further_than_a_clock_is_corrected() {
+    fn signing_clock_follows_only_small_backward_corrections() {
         let wall = read_wall();
         for (behind_ms, is_followed) in [(1_000, true), (60_000, false), (YEAR_MS, false)] {
             let noted = OwnTimes {
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_is_told_once_and_drift_is_none() {
+    fn clock_jump_is_reported_once_and_drift_is_ignored() {
         let at = |s: u64| UnixMillis(YEAR_MS * 50 + s * 1000);
         let mut jumps = Jumps::new(at(0), at(0));
         assert_eq!(jumps.look(at(10), at(10)), None);

@@ -19,50 +19,50 @@ macro_rules! with_contract {
         $crate::contract::$use! {
             $home;
             jobs:
-                jobs_are_read_back_as_they_were_stored,
-                deltas_add_up_and_survive,
-                a_delta_counts_once,
-                rows_are_read_in_order_of_the_shards_and_counted_once,
-                rows_are_read_in_order_of_their_arrival,
-                a_delta_without_its_predecessor_is_refused,
-                a_delta_of_no_open_job_is_refused,
-                every_outcome_is_read_back_and_ends_the_job,
+                jobs_round_trip,
+                deltas_accumulate_and_survive_reopening,
+                repeated_delta_is_applied_once,
+                result_rows_are_paged_by_shard_without_duplicates,
+                result_rows_are_paged_in_arrival_order,
+                out_of_order_delta_is_rejected,
+                delta_for_unknown_or_ended_job_is_rejected,
+                every_outcome_round_trips_and_ends_the_job,
                 ended_jobs_are_counted_and_the_newest_are_listed,
-                deltas_that_are_sent_together_are_all_stored,
+                queued_deltas_are_all_stored_in_order,
                 nothing_is_stored_after_closing;
             calls:
-                a_program_is_stored_once_and_goes_with_its_last_job,
-                acknowledged_results_go_with_their_files,
+                program_is_stored_once_and_deleted_with_its_last_job,
+                acknowledged_results_are_deleted_with_their_files,
                 a_job_outlives_its_acknowledged_results,
                 only_results_that_await_acknowledgement_expire,
                 a_deleted_job_frees_its_quota_at_once;
             workers:
                 a_worker_id_belongs_to_its_first_secret,
-                an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_once,
-                who_is_refused_leaves_no_name;
+                invite_admits_up_to_max_uses_distinct_workers,
+                rejected_admission_stores_no_worker_id;
             invites:
-                the_newest_invite_is_known,
-                links_lead_to_their_invite,
-                codes_and_phrases_belong_to_one_invite,
-                of_too_many_invites_the_expired_and_the_oldest_go,
-                invites_are_listed_with_what_became_of_them;
+                newest_invite_survives_reopening,
+                codes_and_phrases_resolve_to_their_invite,
+                invite_codes_and_phrases_are_unique,
+                invite_limit_evicts_expired_then_oldest,
+                invite_list_includes_uses_and_revocation;
             admin_actions:
-                a_revoked_invite_is_remembered_as_long_as_it_could_hold,
-                a_session_that_is_to_end_stays_so,
-                a_ban_is_for_every_worker_of_a_secret;
+                revocation_lasts_at_least_until_invite_expiry,
+                drain_does_not_override_session_end,
+                ban_covers_all_workers_with_the_same_secret;
             reputation:
-                what_is_known_of_devices_is_changed_and_forgotten_entry_by_entry,
-                who_is_let_in_again_has_no_strikes;
+                reputation_entries_are_updated_and_deleted_individually,
+                unban_clears_strikes;
             keys:
-                a_key_has_its_name_alone_until_it_is_removed,
-                an_answer_is_stored_with_what_it_tells_of;
+                key_names_are_unique_and_keys_can_be_removed,
+                idempotency_record_is_stored_atomically_with_its_job;
             long_shards:
-                the_latest_checkpoint_of_a_shard_is_kept_while_its_job_runs,
-                a_log_keeps_its_newest_lines_with_their_numbers;
+                latest_checkpoint_is_kept_while_job_runs,
+                job_log_keeps_newest_lines_with_sequence_numbers;
             blob_index:
-                what_an_unfinished_job_needs_stays_until_its_end,
-                what_nobody_needs_goes_the_longest_unused_first,
-                a_file_goes_with_the_last_of_its_owners;
+                blobs_of_unfinished_jobs_cannot_be_removed,
+                unused_blobs_are_evicted_least_recently_used_first,
+                shared_file_is_deleted_with_its_last_owner;
         }
     };
 }

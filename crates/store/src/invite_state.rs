@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_invite_lets_in_whoever_nothing_speaks_against() {
+    fn invite_validity_reports_first_rejection_reason() {
         let open = InviteValidity::default();
         let ranked = |rank| InviteValidity { rank, ..open };
         let placed = |places| InviteValidity { places, ..open };
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invite_holds_through_its_last_second() {
+    fn invite_is_valid_through_its_last_second() {
         let at = |ms| is_over(60, UnixMillis(ms));
         assert_eq!([at(59_000), at(60_999), at(61_000)], [false, false, true]);
     }

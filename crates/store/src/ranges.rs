@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_union_is_that_of_the_sets_and_encoded_as_one() {
+    fn union_of_encoded_sets_equals_set_union() {
         let sets: [RangeSetBlaze<u64>; 5] = [
             [5..=9, 20..=29].into_iter().collect(),
             [0..=0, 10..=12, 25..=40].into_iter().collect(),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn other_bytes_are_refused() {
+    fn invalid_range_encodings_are_rejected() {
         for bytes in [
             &[0x80][..],
             &[1],

@@ -312,7 +312,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_found_wherever_an_item_names_them() {
+    fn nested_file_references_are_found() {
         let [one, two, three] = [b"1", b"2", b"3"].map(|text| Digest32::of(text));
         let item = serde_json::json!({
             "name": "$file", "file": {"$file": one.to_string()},

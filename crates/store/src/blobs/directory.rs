@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_finished_or_is_not_known_goes_and_the_rest_is_counted() {
+    fn tidy_deletes_drafts_and_orphans_and_counts_the_rest() {
         let home = tempfile::tempdir().unwrap();
         let folder = BlobDir::of(&home.path().join("cluster.db"));
         folder.make().unwrap();

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_stretch_is_read_as_it_was_written() {
+    fn item_ranges_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = ItemsWriter::create(folder.path()).unwrap();
         for item in ["1", r#"{"a":"ä"}"#, "null", ""] {

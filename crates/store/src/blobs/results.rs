@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_results_of_a_key_leave_an_eighth_to_others_until_some_are_deleted() {
+    fn key_is_over_quota_above_seven_eighths_until_results_are_deleted() {
         let results = Results::default();
         let beyond = |stored, has_rivals| {
             let claim = |key: &str| Claim {
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn very_many_small_jobs_count_as_much_as_one_large() {
+    fn merging_small_jobs_preserves_total_usage() {
         let (results, key) = (Results::default(), "ada".into());
         let jobs = (0..200_000_u128).map(|it| JobId::from_random(it.to_le_bytes()));
         for job in jobs.clone() {

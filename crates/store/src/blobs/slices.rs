@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_come_in_the_order_of_the_shards() {
+    fn slice_returns_items_in_assignment_order() {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = ItemsWriter::create(folder.path()).unwrap();
         for item in 0..5 {

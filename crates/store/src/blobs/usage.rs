@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_key_has_one_file_in_the_line_of_those_that_are_read() {
+    async fn each_key_parses_one_upload_at_a_time() {
         let [ada, ben] = [(); 2].map(|()| Account {
             holding: Some(Arc::default()),
             ..Account::default()

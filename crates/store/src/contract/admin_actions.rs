@@ -4,9 +4,7 @@ use shared::time::UnixMillis;
 use super::samples::{StoreLocation, entry, invite, named};
 use crate::{Admission, Entry, Profile, SessionAction, StoreError, StoredAdminActions};
 
-pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(
-    home: &dyn StoreLocation,
-) {
+pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(home: &dyn StoreLocation) {
     const FAR_SEC: u64 = 1 << 40;
     let after = |ms: u64| UnixMillis(FAR_SEC * 1000 + ms);
     {
@@ -34,7 +32,7 @@ pub(crate) async fn a_revoked_invite_is_remembered_as_long_as_it_could_hold(
     );
 }
 
-pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn StoreLocation) {
+pub(crate) async fn drain_does_not_override_session_end(home: &dyn StoreLocation) {
     let far = UnixMillis(u64::MAX >> 1);
     let session = |number| SessionId::from_bytes([number; 16]);
     {
@@ -62,7 +60,7 @@ pub(crate) async fn a_session_that_is_to_end_stays_so(home: &dyn StoreLocation) 
     assert_eq!(admin_actions, expected);
 }
 
-pub(crate) async fn a_ban_is_for_every_worker_of_a_secret(home: &dyn StoreLocation) {
+pub(crate) async fn ban_covers_all_workers_with_the_same_secret(home: &dyn StoreLocation) {
     let (own, other) = (Digest32::of(b"own"), Digest32::of(b"other"));
     let told = |answer: Result<Option<Profile>, StoreError>| {
         let profile = answer.unwrap().unwrap();

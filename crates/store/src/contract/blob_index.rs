@@ -85,7 +85,7 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     }
 }
 
-pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn StoreLocation) {
+pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(home: &dyn StoreLocation) {
     let store = home.open();
     let model = add_file(&*store, "model", "").await;
     let picture = add_file(&*store, "picture", "").await;
@@ -121,7 +121,7 @@ pub(crate) async fn what_an_unfinished_job_needs_stays_until_its_end(home: &dyn 
     assert_eq!(store.insert_job(late).await, Err(StoreError::Refused));
 }
 
-pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn StoreLocation) {
+pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(home: &dyn StoreLocation) {
     let store = home.open();
     let pause = || tokio::time::sleep(Duration::from_millis(3));
     let first = add_file(&*store, "1", "").await;
@@ -146,7 +146,7 @@ pub(crate) async fn what_nobody_needs_goes_the_longest_unused_first(home: &dyn S
     assert_eq!(store.inventory().await, Ok(vec![]));
 }
 
-pub(crate) async fn a_file_goes_with_the_last_of_its_owners(home: &dyn StoreLocation) {
+pub(crate) async fn shared_file_is_deleted_with_its_last_owner(home: &dyn StoreLocation) {
     let store = home.open();
     let file = add_file(&*store, "1", "ann").await;
     assert_eq!(add_file(&*store, "1", "ben").await, file);

@@ -28,7 +28,7 @@ async fn stored(store: &dyn Store, number: u8) -> Vec<(u64, u64)> {
     arrivals.iter().map(|it| (it.place, it.shard.0)).collect()
 }
 
-pub(crate) async fn a_program_is_stored_once_and_goes_with_its_last_job(home: &dyn StoreLocation) {
+pub(crate) async fn program_is_stored_once_and_deleted_with_its_last_job(home: &dyn StoreLocation) {
     let store = home.open();
     let (code, empty) = ("x".repeat(500_000), usage(&*store).await);
     for number in 1..=20 {
@@ -49,7 +49,7 @@ pub(crate) async fn a_program_is_stored_once_and_goes_with_its_last_job(home: &d
     assert!(usage(&*store).await < empty + 100_000);
 }
 
-pub(crate) async fn acknowledged_results_go_with_their_files(home: &dyn StoreLocation) {
+pub(crate) async fn acknowledged_results_are_deleted_with_their_files(home: &dyn StoreLocation) {
     let store = home.open();
     let job = job_id(1);
     store.insert_job(call_job(1, "return item")).await.unwrap();

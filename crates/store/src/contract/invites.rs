@@ -8,7 +8,7 @@ fn code(text: &str) -> InviteLink {
     InviteLink::Code(text.into())
 }
 
-pub(crate) async fn the_newest_invite_is_known(home: &dyn StoreLocation) {
+pub(crate) async fn newest_invite_survives_reopening(home: &dyn StoreLocation) {
     let mut newest = invite("second", &[], &[]);
     newest.record.label = Some("class".into());
     let serial = {
@@ -26,7 +26,7 @@ pub(crate) async fn the_newest_invite_is_known(home: &dyn StoreLocation) {
     );
 }
 
-pub(crate) async fn links_lead_to_their_invite(home: &dyn StoreLocation) {
+pub(crate) async fn codes_and_phrases_resolve_to_their_invite(home: &dyn StoreLocation) {
     {
         let store = home.open();
         let both = invite("first", &["abc"], &["lamp-zoo"]);
@@ -47,7 +47,7 @@ pub(crate) async fn links_lead_to_their_invite(home: &dyn StoreLocation) {
     }
 }
 
-pub(crate) async fn codes_and_phrases_belong_to_one_invite(home: &dyn StoreLocation) {
+pub(crate) async fn invite_codes_and_phrases_are_unique(home: &dyn StoreLocation) {
     let store = home.open();
     let record = async |invite| {
         let RecordedInvite { code, phrase, .. } = store.record_invite(invite).await.unwrap();
@@ -62,7 +62,7 @@ pub(crate) async fn codes_and_phrases_belong_to_one_invite(home: &dyn StoreLocat
     assert_eq!(third, (None, text("z")));
 }
 
-pub(crate) async fn of_too_many_invites_the_expired_and_the_oldest_go(home: &dyn StoreLocation) {
+pub(crate) async fn invite_limit_evicts_expired_then_oldest(home: &dyn StoreLocation) {
     let store = home.open();
     let is_known = async |text| store.linked_invite(code(text)).await.unwrap().is_some();
     for name in ["a", "b", "c", "d"] {
@@ -96,7 +96,7 @@ pub(crate) async fn of_too_many_invites_the_expired_and_the_oldest_go(home: &dyn
     }
 }
 
-pub(crate) async fn invites_are_listed_with_what_became_of_them(home: &dyn StoreLocation) {
+pub(crate) async fn invite_list_includes_uses_and_revocation(home: &dyn StoreLocation) {
     let store = home.open();
     let mut first = invite("first", &["abc"], &["lamp-zoo"]);
     first.record.label = Some("class".into());

@@ -46,7 +46,7 @@ async fn read(store: &dyn Store, job: JobId) -> StoredJob {
     store.job(job).await.unwrap().expect("the job is stored")
 }
 
-pub(crate) async fn jobs_are_read_back_as_they_were_stored(home: &dyn StoreLocation) {
+pub(crate) async fn jobs_round_trip(home: &dyn StoreLocation) {
     let store = home.open();
     for job in [sharded_job(2), add_job(1)] {
         store.insert_job(job.clone()).await.unwrap();
@@ -67,7 +67,7 @@ pub(crate) async fn jobs_are_read_back_as_they_were_stored(home: &dyn StoreLocat
     }
 }
 
-pub(crate) async fn deltas_add_up_and_survive(home: &dyn StoreLocation) {
+pub(crate) async fn deltas_accumulate_and_survive_reopening(home: &dyn StoreLocation) {
     let job = sharded_job(1);
     let store = home.open();
     store.insert_job(job.clone()).await.unwrap();
@@ -103,7 +103,7 @@ pub(crate) async fn deltas_add_up_and_survive(home: &dyn StoreLocation) {
     );
 }
 
-pub(crate) async fn a_delta_counts_once(home: &dyn StoreLocation) {
+pub(crate) async fn repeated_delta_is_applied_once(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let once = delta(job_id(1), 1, 0..=9);
@@ -120,9 +120,7 @@ pub(crate) async fn a_delta_counts_once(home: &dyn StoreLocation) {
     assert_eq!(read(&*store, job_id(1)).await.progress.completed, 20);
 }
 
-pub(crate) async fn rows_are_read_in_order_of_the_shards_and_counted_once(
-    home: &dyn StoreLocation,
-) {
+pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(home: &dyn StoreLocation) {
     const LARGE: usize = 100_000;
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -162,7 +160,7 @@ pub(crate) async fn rows_are_read_in_order_of_the_shards_and_counted_once(
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn StoreLocation) {
+pub(crate) async fn result_rows_are_paged_in_arrival_order(home: &dyn StoreLocation) {
     let store = home.open();
     let id = job_id(1);
     let job = NewJob {
@@ -228,7 +226,7 @@ pub(crate) async fn rows_are_read_in_order_of_their_arrival(home: &dyn StoreLoca
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn a_delta_without_its_predecessor_is_refused(home: &dyn StoreLocation) {
+pub(crate) async fn out_of_order_delta_is_rejected(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0)).await.unwrap();
@@ -240,7 +238,7 @@ pub(crate) async fn a_delta_without_its_predecessor_is_refused(home: &dyn StoreL
     assert_eq!(only_unfinished(&*store).await.completed.len(), 3);
 }
 
-pub(crate) async fn a_delta_of_no_open_job_is_refused(home: &dyn StoreLocation) {
+pub(crate) async fn delta_for_unknown_or_ended_job_is_rejected(home: &dyn StoreLocation) {
     let store = home.open();
     let unknown = persist(&*store, delta(job_id(1), 1, 0..=0)).await;
     assert_eq!(unknown, Err(StoreError::JobNotOpen));
@@ -254,7 +252,7 @@ pub(crate) async fn a_delta_of_no_open_job_is_refused(home: &dyn StoreLocation) 
     assert_eq!(late, Err(StoreError::JobNotOpen));
 }
 
-pub(crate) async fn every_outcome_is_read_back_and_ends_the_job(home: &dyn StoreLocation) {
+pub(crate) async fn every_outcome_round_trips_and_ends_the_job(home: &dyn StoreLocation) {
     let store = home.open();
     let state = folded(&sharded_job(2).spec, 1);
     for (number, end, outcome) in [
@@ -327,7 +325,7 @@ pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn 
     assert_eq!(failed.ended_at, read(&*store, job_id(3)).await.updated_at);
 }
 
-pub(crate) async fn deltas_that_are_sent_together_are_all_stored(home: &dyn StoreLocation) {
+pub(crate) async fn queued_deltas_are_all_stored_in_order(home: &dyn StoreLocation) {
     const JOBS: u8 = 5;
     const DELTAS: u64 = 200;
     let store = home.open();

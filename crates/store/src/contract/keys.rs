@@ -6,7 +6,7 @@ use shared::time::UnixMillis;
 use super::samples::{StoreLocation, sharded_job};
 use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredKey, StoredResponse};
 
-pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn StoreLocation) {
+pub(crate) async fn key_names_are_unique_and_keys_can_be_removed(home: &dyn StoreLocation) {
     let store = home.open();
     let key = |name: &str, text, role| StoredKey {
         name: name.into(),
@@ -32,7 +32,7 @@ pub(crate) async fn a_key_has_its_name_alone_until_it_is_removed(home: &dyn Stor
     assert_eq!(store.keys().await, Ok(vec![b]));
 }
 
-pub(crate) async fn an_answer_is_stored_with_what_it_tells_of(home: &dyn StoreLocation) {
+pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(home: &dyn StoreLocation) {
     let store = home.open();
     let name = |owner: &str, key: &str| IdempotencyKey {
         owner: owner.into(),

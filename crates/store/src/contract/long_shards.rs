@@ -3,9 +3,7 @@ use scheduler::{Delta, JobEnd, Profile};
 use super::samples::{StoreLocation, delta, job_id, persist, sharded_job};
 use crate::{CheckpointKey, MAX_JOB_LOG_LINES, NewLines};
 
-pub(crate) async fn the_latest_checkpoint_of_a_shard_is_kept_while_its_job_runs(
-    home: &dyn StoreLocation,
-) {
+pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let job = job_id(1);
@@ -46,7 +44,7 @@ pub(crate) async fn the_latest_checkpoint_of_a_shard_is_kept_while_its_job_runs(
     assert_eq!(listed().await, [(1, 3, true)]);
 }
 
-pub(crate) async fn a_log_keeps_its_newest_lines_with_their_numbers(home: &dyn StoreLocation) {
+pub(crate) async fn job_log_keeps_newest_lines_with_sequence_numbers(home: &dyn StoreLocation) {
     let store = home.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let (job, unknown) = (job_id(1), job_id(2));

@@ -34,7 +34,7 @@ fn strikes(profile: Profile, count: u32) -> Reputation {
     }
 }
 
-pub(crate) async fn what_is_known_of_devices_is_changed_and_forgotten_entry_by_entry(
+pub(crate) async fn reputation_entries_are_updated_and_deleted_individually(
     home: &dyn StoreLocation,
 ) {
     use Language::{Javascript, Python, Wasm};
@@ -57,7 +57,7 @@ pub(crate) async fn what_is_known_of_devices_is_changed_and_forgotten_entry_by_e
     assert_eq!(home.open().reputation().await, Ok(expected));
 }
 
-pub(crate) async fn who_is_let_in_again_has_no_strikes(home: &dyn StoreLocation) {
+pub(crate) async fn unban_clears_strikes(home: &dyn StoreLocation) {
     let store = home.open();
     let secret = Digest32::of(b"own");
     let (device, _) = secret.as_bytes().split_first_chunk().unwrap();

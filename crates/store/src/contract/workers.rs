@@ -23,9 +23,7 @@ pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn StoreLoca
     }
 }
 
-pub(crate) async fn an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_once(
-    home: &dyn StoreLocation,
-) {
+pub(crate) async fn invite_admits_up_to_max_uses_distinct_workers(home: &dyn StoreLocation) {
     let limited = |number| entry(named(number), &[number], Some(("limited", true)));
     let any = |number| entry(named(number), &[number], Some(("any", false)));
     {
@@ -62,7 +60,7 @@ pub(crate) async fn an_invite_is_used_by_as_many_workers_as_it_may_and_by_each_o
     }
 }
 
-pub(crate) async fn who_is_refused_leaves_no_name(home: &dyn StoreLocation) {
+pub(crate) async fn rejected_admission_stores_no_worker_id(home: &dyn StoreLocation) {
     let store = home.open();
     let mut record = invite("limited", &[], &[]);
     record.record.max_uses = Some(1);

@@ -36,7 +36,7 @@ async fn told(store: &dyn Store) -> String {
 }
 
 #[tokio::test]
-async fn everything_moves_into_a_server_and_back_into_a_file() {
+async fn data_round_trips_from_sqlite_through_postgres() {
     let postgres = Postgres::start();
     let url = postgres.create_database().unwrap();
     let folder = tempfile::tempdir().unwrap();
@@ -110,7 +110,7 @@ async fn everything_moves_into_a_server_and_back_into_a_file() {
 }
 
 #[test]
-fn results_in_a_legacy_format_are_converted_on_the_way() {
+fn migration_converts_legacy_result_records() {
     let postgres = Postgres::start();
     let dump = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
     let url = postgres.create_database().unwrap();

@@ -390,7 +390,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_of_a_set_are_taken_whatever_its_gaps() {
+    fn first_takes_lowest_shards_across_gaps() {
         let set: RangeSetBlaze<u64> = [0..=2, 5..=5, 10..=20].into_iter().collect();
         for (most, taken) in [
             (0, vec![]),

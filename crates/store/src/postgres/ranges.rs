@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sets_are_written_as_the_database_writes_them() {
+    fn shard_sets_round_trip_through_multirange_text() {
         for (ranges, text) in [
             (vec![], "{}"),
             (vec![0..=0], "{[0,1)}"),

@@ -86,13 +86,13 @@ impl StoreLocation for Own {
 }
 
 #[tokio::test]
-async fn what_every_store_must_do() {
+async fn postgres_passes_the_store_contract() {
     let postgres = Postgres::start();
     run_contract!(Own::new(&postgres));
 }
 
 #[tokio::test]
-async fn the_bytes_of_a_data_set_that_is_refused_do_not_stay() {
+async fn chunks_of_rejected_dataset_are_deleted() {
     use crate::blob_index::{BlobChunk, BlobIndex, Stored};
     let postgres = Postgres::start();
     let store = Own::new(&postgres).try_open().unwrap();
@@ -187,7 +187,7 @@ fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> Ra
 }
 
 #[tokio::test]
-async fn servers_share_a_job_and_the_last_commit_ends_it() {
+async fn nodes_share_a_job_and_the_last_commit_ends_it() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
@@ -254,7 +254,7 @@ async fn servers_share_a_job_and_the_last_commit_ends_it() {
 }
 
 #[tokio::test]
-async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
+async fn expired_node_loses_its_shards_and_is_fenced() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (one, two) = (
@@ -297,7 +297,7 @@ async fn what_a_silent_server_had_goes_to_others_and_it_never_writes_again() {
 }
 
 #[tokio::test]
-async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
+async fn shards_of_migrated_worker_are_reserved_for_its_new_node() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
@@ -344,7 +344,7 @@ async fn shards_that_a_worker_took_elsewhere_are_kept_for_that_server() {
 }
 
 #[tokio::test]
-async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is_heard() {
+async fn node_messages_reach_each_recipient_exactly_once() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let (second, third) = (first.another(), first.another());
@@ -375,7 +375,7 @@ async fn a_letter_is_found_once_by_whom_it_is_for_whether_or_not_the_doorbell_is
 }
 
 #[tokio::test]
-async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
+async fn secret_rotation_accepts_only_adjacent_steps() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let second = first.another();
@@ -406,7 +406,7 @@ async fn a_secret_is_replaced_in_steps_that_each_fit_to_the_one_before() {
 }
 
 #[tokio::test]
-async fn changes_of_others_are_heard_of() {
+async fn change_feed_reports_other_nodes_changes() {
     let postgres = Postgres::start();
     let first = Own::new(&postgres);
     let one = first.try_open().unwrap();
@@ -434,7 +434,7 @@ async fn changes_of_others_are_heard_of() {
 }
 
 #[tokio::test]
-async fn what_was_stored_stays_when_the_database_is_killed_and_more_is_stored_once_it_is_back() {
+async fn commits_survive_postgres_kill_and_writes_resume() {
     let mut postgres = Postgres::start();
     let own = Own::new(&postgres);
     let store = own.try_open().unwrap();
@@ -462,7 +462,7 @@ const DONE: u64 = 674;
 const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
 
 #[tokio::test]
-async fn what_a_server_alone_has_written_opens_whole() {
+async fn schema_1_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
     let own = Own::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
@@ -530,7 +530,7 @@ async fn what_a_server_alone_has_written_opens_whole() {
 
 /// The server was killed with 30 of 1,000 shards completed, after a job of 20.
 #[tokio::test]
-async fn what_servers_of_the_second_version_have_written_opens_whole() {
+async fn schema_2_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
     let own = Own::with(
         &postgres,
@@ -585,7 +585,7 @@ async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
 }
 
 #[tokio::test]
-async fn tables_of_a_later_program_are_refused() {
+async fn newer_postgres_schema_is_rejected() {
     let postgres = Postgres::start();
     let own = Own::new(&postgres);
     drop(own.try_open().unwrap());

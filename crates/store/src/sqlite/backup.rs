@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_restored_is_told_of_the_file_and_not_of_the_data_folder() {
+    fn restore_errors_name_the_backup_file() {
         let folder = tempfile::tempdir().unwrap();
         let (data, backup_file) = (folder.path().join("data"), folder.path().join("b.db"));
         open_and_close(&data).unwrap();

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn ended_jobs_are_counted_without_reading_them_and_the_newest_without_sorting() {
+    fn ended_job_queries_use_their_index() {
         let plan = plan_of(ENDED_COUNTS);
         let has = |plan: &[String], part: &str| plan.iter().any(|step| step.contains(part));
         assert!(has(&plan, "COVERING INDEX ended_jobs"), "{plan:?}");
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn finished_jobs_cost_nothing_at_start() {
+    fn unfinished_jobs_query_uses_its_index() {
         let plan = plan_of(&unfinished_sql());
         let has = |part: &str| plan.iter().any(|step| step.contains(part));
         assert!(has("job_states USING INDEX unfinished_jobs"), "{plan:?}");

@@ -368,7 +368,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newer_schema_is_refused() {
+    fn newer_sqlite_schema_is_rejected() {
         let mut connection = Connection::open_in_memory().unwrap();
         migrate(&mut connection).unwrap();
         migrate(&mut connection).unwrap();
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_older_program_wrote_is_kept() {
+    fn migration_from_schema_1_keeps_invites() {
         let mut connection = Connection::open_in_memory().unwrap();
         connection.execute_batch(MIGRATIONS[0]).unwrap();
         connection
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn existing_keys_keep_what_they_own() {
+    fn migration_sets_owner_of_existing_keys_to_their_name() {
         let mut connection = Connection::open_in_memory().unwrap();
         let sql = format!(
             "{} PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = 15; \
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn the_database_of_another_program_is_refused() {
+    fn database_of_another_program_is_rejected() {
         let mut connection = Connection::open_in_memory().unwrap();
         connection.execute_batch("CREATE TABLE theirs (x)").unwrap();
         assert!(matches!(migrate(&mut connection), Err(OpenError::Foreign)));

@@ -38,7 +38,7 @@ impl StoreLocation for Folder {
 contract_tests!(Folder::new());
 
 #[test]
-fn files_are_for_their_owner_alone() {
+fn data_files_have_owner_only_permissions() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("data");
     let _store = SqliteStore::open(&folder, None, crate::nobody()).unwrap();
@@ -51,7 +51,7 @@ fn files_are_for_their_owner_alone() {
 }
 
 #[test]
-fn a_folder_in_use_is_refused() {
+fn locked_data_directory_is_rejected() {
     let folder = Folder::new();
     let _store = folder.open();
     let again = SqliteStore::open(folder.0.path(), None, crate::nobody());
@@ -62,7 +62,7 @@ fn a_folder_in_use_is_refused() {
 }
 
 #[test]
-fn a_file_that_is_no_database_is_refused_and_left_alone() {
+fn non_database_file_is_rejected_and_left_unchanged() {
     let folder = Folder::new();
     let garbage =
         b"not a database, but long enough to be taken for the header of one ...".repeat(100);
@@ -73,7 +73,7 @@ fn a_file_that_is_no_database_is_refused_and_left_alone() {
 }
 
 #[tokio::test]
-async fn a_damaged_job_is_reported_and_harms_no_other() {
+async fn damaged_job_does_not_affect_other_jobs() {
     let folder = Folder::new();
     let store = folder.open();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -108,7 +108,7 @@ async fn a_read_does_not_see_commits_between_its_statements() {
 }
 
 #[tokio::test]
-async fn a_locked_database_is_reported_and_heals() {
+async fn writes_fail_while_locked_and_then_recover() {
     let folder = Folder::new();
     let store = folder.open();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -126,7 +126,7 @@ async fn a_locked_database_is_reported_and_heals() {
 }
 
 #[tokio::test]
-async fn whether_it_can_be_written_is_known_though_nothing_is() {
+async fn check_writable_detects_lock_without_pending_writes() {
     let folder = Folder::new();
     let store = folder.open();
     let other = Connection::open(folder.database()).unwrap();
@@ -144,7 +144,7 @@ async fn whether_it_can_be_written_is_known_though_nothing_is() {
 }
 
 #[tokio::test]
-async fn what_waits_for_a_disk_that_hangs_is_bounded_and_the_rest_is_told_at_once() {
+async fn full_write_queue_fails_immediately_with_busy() {
     let folder = Folder::new();
     let store = folder.open();
     let other = Connection::open(folder.database()).unwrap();
@@ -165,12 +165,12 @@ async fn what_waits_for_a_disk_that_hangs_is_bounded_and_the_rest_is_told_at_onc
 
 /// Before SQLite 3.51.3, a commit could be lost if two connections checkpointed the WAL at once.
 #[test]
-fn the_database_is_of_a_version_that_loses_no_commit_when_its_log_begins_anew() {
+fn sqlite_version_has_the_wal_reset_fix() {
     assert!(rusqlite::version_number() >= 3_051_003);
 }
 
 #[tokio::test]
-async fn a_full_disk_is_reported_and_what_was_stored_stays() {
+async fn full_disk_is_reported_and_keeps_stored_jobs() {
     let folder = Folder::new();
     drop(SqliteStore::open(folder.0.path(), None, crate::nobody()).unwrap());
     let connection = connect(&folder.database()).unwrap();
@@ -203,7 +203,7 @@ async fn a_full_disk_is_reported_and_what_was_stored_stays() {
 }
 
 #[tokio::test]
-async fn of_too_many_orders_those_go_that_end_first_and_no_others() {
+async fn session_action_limit_evicts_earliest_expiry() {
     let folder = Folder::new();
     let store = folder.open();
     let other = connect(&folder.database()).unwrap();
@@ -226,7 +226,7 @@ async fn of_too_many_orders_those_go_that_end_first_and_no_others() {
 }
 
 #[tokio::test]
-async fn one_change_that_cannot_be_stored_does_not_take_others_with_it() {
+async fn rejected_write_does_not_fail_its_batch() {
     let folder = Folder::new();
     let store = folder.open();
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -318,7 +318,7 @@ fn shuffled(count: u64) -> Vec<u64> {
 
 /// Set `STORE_SHARDS` to measure with more shards.
 #[tokio::test]
-async fn completed_shards_take_what_their_ranges_take_whatever_their_order() {
+async fn completed_shards_take_bounded_space_in_any_order() {
     const FILES_BYTES: u64 = 6 * 1024 * 1024;
     let asked = std::env::var("STORE_SHARDS").ok();
     let count: u64 = asked.map_or(100_000, |asked| asked.parse().unwrap());
@@ -335,7 +335,7 @@ async fn completed_shards_take_what_their_ranges_take_whatever_their_order() {
 }
 
 #[tokio::test]
-async fn made_up_invites_push_out_no_revocation() {
+async fn revoking_unknown_invites_evicts_no_real_revocation() {
     let folder = Folder::new();
     let store = folder.open();
     let far = UnixMillis(1 << 50);
@@ -360,7 +360,7 @@ async fn made_up_invites_push_out_no_revocation() {
 }
 
 #[tokio::test]
-async fn a_delta_that_is_refused_takes_none_of_another_job_with_it_and_the_end_takes_its_place() {
+async fn rejected_delta_spares_other_jobs_and_allows_failing_its_own() {
     let folder = Folder::new();
     let store = folder.open();
     for job in 1..=8 {
@@ -396,7 +396,7 @@ async fn a_delta_that_is_refused_takes_none_of_another_job_with_it_and_the_end_t
 }
 
 #[tokio::test]
-async fn long_answers_that_are_kept_count_for_many() {
+async fn large_idempotency_records_count_more_towards_the_limit() {
     use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredResponse};
     let folder = Folder::new();
     let store = folder.open();

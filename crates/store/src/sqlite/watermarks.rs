@@ -110,7 +110,7 @@ mod tests {
 
     /// Regression test: this happened when thousands of workers joined while a client was listing them.
     #[test]
-    fn a_file_that_has_a_part_of_its_log_is_not_an_earlier_one() {
+    fn partial_wal_checkpoint_is_not_mistaken_for_overwrite() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("cluster.db");
         let writer = Connection::open(&path).unwrap();

@@ -31,7 +31,7 @@ fn summary(text: &str, variables: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn both_forms_of_address_are_parsed() {
+fn url_and_key_value_addresses_are_parsed() {
     for (text, expected) in [
         ("postgres://u:p%40%ff/?@h:1/d%20b", r"u:p@\xff/? h [1] d b"),
         ("postgresql://u@a,[::1]:2/d", "u: a,::1 [5432, 2] d"),
@@ -52,7 +52,7 @@ fn both_forms_of_address_are_parsed() {
 }
 
 #[test]
-fn variables_supply_what_the_address_omits() {
+fn pg_variables_fill_in_omitted_options() {
     let variables = [
         ("PGHOST", "H"),
         ("PGPORT", "9"),

@@ -77,7 +77,7 @@ impl Certificates<'_> {
 }
 
 #[test]
-fn certificates_are_verified_as_far_as_sslmode_says() {
+fn certificate_verification_follows_sslmode() {
     let mut postgres = Postgres::start();
     let dir = postgres.dir().to_owned();
     let certificates = Certificates(&dir);
@@ -175,7 +175,7 @@ async fn a_role_needs_only_to_own_the_schema() {
 }
 
 #[tokio::test]
-async fn a_node_that_hangs_in_a_transaction_is_taken_over_by_a_node_with_another_login() {
+async fn hung_node_is_taken_over_despite_different_login() {
     let postgres = Postgres::start();
     let admin = Own::new(&postgres);
     admin.run(

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_server_works_with_is_never_replaced_under_whatever_name() {
+    fn backup_never_overwrites_server_files_even_through_links() {
         let home = home();
         let at = |name: &str| home.path().join(name);
         std::fs::write(at("data/secrets.env"), "secret").unwrap();
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn nor_are_the_files_of_a_database_that_is_elsewhere() {
+    fn backup_never_overwrites_a_symlinked_database() {
         let home = home();
         let at = |name: &str| home.path().join(name);
         std::fs::create_dir(at("disk")).unwrap();
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn only_files_are_replaced() {
+    fn forced_backup_replaces_only_regular_files() {
         let home = home();
         let at = |name: &str| home.path().join(name);
         std::fs::create_dir(at("folder")).unwrap();
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_written_beside_what_would_be_taken_for_a_part_of_it() {
+    fn backup_rejects_destination_with_stray_wal() {
         let home = home();
         let wal = home.path().join("copy.db-wal");
         std::fs::write(&wal, "of another").unwrap();
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_killed_backups_left_goes_with_the_next_and_nothing_else() {
+    fn backup_removes_only_abandoned_temporary_files() {
         let home = home();
         let long_ago = SystemTime::now() - 2 * ABANDONED;
         let gone = [".cluster-backup-aB3dE6", ".cluster-backup-aB3dE6-journal"];

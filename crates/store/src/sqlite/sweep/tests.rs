@@ -86,7 +86,7 @@ fn sweep_all(connection: &mut Connection, retention: Option<Duration>) -> u32 {
 }
 
 #[tokio::test]
-async fn ended_jobs_older_than_results_are_kept_go_with_all_that_belongs_to_them() {
+async fn jobs_past_retention_are_deleted_with_all_rows() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder, None);
     for number in [1, 2] {
@@ -114,7 +114,7 @@ async fn ended_jobs_older_than_results_are_kept_go_with_all_that_belongs_to_them
 }
 
 #[tokio::test]
-async fn a_removed_job_is_unknown_from_the_first_slice_on() {
+async fn expired_job_is_unknown_before_its_rows_are_gone() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder, None);
     collected(&store, 1, JobEnd::Reduced).await;
@@ -141,7 +141,7 @@ async fn a_removed_job_is_unknown_from_the_first_slice_on() {
 }
 
 #[tokio::test]
-async fn rows_of_jobs_without_a_result_go_soon_after_the_end() {
+async fn rows_of_failed_and_cancelled_jobs_are_swept() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder, None);
     collected(&store, 1, JobEnd::Failed("why".into())).await;
@@ -160,7 +160,7 @@ async fn rows_of_jobs_without_a_result_go_soon_after_the_end() {
 }
 
 #[tokio::test]
-async fn a_writer_that_is_never_idle_sweeps_all_the_same() {
+async fn busy_writer_still_sweeps() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder, None);
     collected(&store, 1, JobEnd::Cancelled).await;
@@ -221,7 +221,7 @@ async fn the_file_shrinks_after_a_deletion() {
 }
 
 #[test]
-fn looking_for_something_to_delete_reads_nothing_else() {
+fn sweep_queries_use_their_indexes() {
     let folder = tempfile::tempdir().unwrap();
     drop(open(&folder, None));
     let connection = database(&folder);

@@ -61,7 +61,7 @@ fn newcomer(number: u64) -> Entry {
 }
 
 #[tokio::test]
-async fn of_too_many_workers_those_are_forgotten_that_stay_away_longest() {
+async fn worker_limit_evicts_least_recently_seen() {
     let full = Full::new();
     let store = full.open(crate::nobody());
     let sql = "UPDATE workers SET secret_digest = randomblob(32) WHERE id = 'worker-000001'";
@@ -79,7 +79,7 @@ async fn of_too_many_workers_those_are_forgotten_that_stay_away_longest() {
 }
 
 #[tokio::test]
-async fn who_is_here_is_never_forgotten_however_long_ago_it_came() {
+async fn connected_workers_are_never_evicted() {
     let full = Full::new();
     let here = [name(1), name(3)];
     let store = full.open(Arc::new(move |worker| here.contains(worker)));
@@ -93,7 +93,7 @@ async fn who_is_here_is_never_forgotten_however_long_ago_it_came() {
 }
 
 #[tokio::test]
-async fn where_very_many_are_here_names_are_forgotten_later() {
+async fn eviction_catches_up_after_skipping_many_connected_workers() {
     let full = Full::new();
     let here = |worker: &WorkerId| worker.as_str() <= "worker-002000";
     let store = full.open(Arc::new(here));
@@ -107,7 +107,7 @@ async fn where_very_many_are_here_names_are_forgotten_later() {
 }
 
 #[tokio::test]
-async fn who_comes_again_after_long_is_noted() {
+async fn returning_worker_updates_stale_last_seen_time() {
     let full = Full::new();
     let store = full.open(crate::nobody());
     let again = Entry {
@@ -123,7 +123,7 @@ async fn who_comes_again_after_long_is_noted() {
 }
 
 #[tokio::test]
-async fn of_the_very_many_names_of_a_banned_secret_the_last_ones_are_kept() {
+async fn ban_keeps_only_the_most_recent_worker_ids() {
     let full = Full::new();
     let store = full.open(crate::nobody());
     let profile = store.ban_worker(name(5)).await.unwrap().unwrap();

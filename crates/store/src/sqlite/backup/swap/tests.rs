@@ -98,7 +98,7 @@ fn said(database: &Path) -> String {
 }
 
 #[test]
-fn a_restoration_can_be_cut_short_after_every_step_and_done_again() {
+fn restore_can_be_repeated_after_interruption_at_any_step() {
     const STEPS: usize = 6;
     for cut in 0..=STEPS {
         let home = StoreLocation::new();
@@ -119,7 +119,7 @@ fn a_restoration_can_be_cut_short_after_every_step_and_done_again() {
 }
 
 #[test]
-fn what_is_half_restored_is_neither_opened_nor_backed_up() {
+fn interrupted_restore_blocks_open_and_backup() {
     for cut in 0..=6 {
         let home = StoreLocation::new();
         home.cut_short(cut);
@@ -143,7 +143,7 @@ fn what_is_half_restored_is_neither_opened_nor_backed_up() {
 }
 
 #[test]
-fn what_is_left_of_a_database_that_is_gone_is_kept_from_the_one_in_its_place() {
+fn restore_sets_aside_an_orphaned_wal() {
     let home = StoreLocation::new();
     std::fs::remove_file(home.database()).unwrap();
     let restored = restore(&home.data(), &home.backup).unwrap();
@@ -154,7 +154,7 @@ fn what_is_left_of_a_database_that_is_gone_is_kept_from_the_one_in_its_place() {
 }
 
 #[test]
-fn what_was_put_there_by_hand_meanwhile_is_kept_apart() {
+fn database_added_after_interrupted_restore_is_kept() {
     let home = StoreLocation::new();
     home.cut_short(5);
     std::fs::copy(&home.backup, home.database()).unwrap();
@@ -167,7 +167,7 @@ fn what_was_put_there_by_hand_meanwhile_is_kept_apart() {
 }
 
 #[test]
-fn what_is_left_of_a_restoration_is_not_restored_over_itself() {
+fn restore_rejects_its_own_temporary_file() {
     let home = StoreLocation::new();
     home.cut_short(0);
     let left = home.data().join("cluster.db.restoring");
