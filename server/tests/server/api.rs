@@ -8,7 +8,7 @@ use crate::support::server::KEY;
 use crate::support::{Client, TestServer, open};
 
 #[tokio::test]
-async fn small_answers_have_their_shape() {
+async fn health_config_and_worker_list_have_expected_fields() {
     let server = TestServer::start().await;
     let anyone = server.client.without_key();
     let health = anyone.get("/health").await.json();
@@ -35,7 +35,7 @@ async fn small_answers_have_their_shape() {
 }
 
 #[tokio::test]
-async fn a_slip_in_the_words_of_the_key_is_pointed_out() {
+async fn typo_in_key_mnemonic_gets_a_hint() {
     let server = TestServer::start().await;
     let anyone = server.client.without_key();
     let words = shared::mnemonic::to_words(KEY).unwrap();
@@ -57,7 +57,7 @@ async fn a_slip_in_the_words_of_the_key_is_pointed_out() {
 }
 
 #[tokio::test]
-async fn the_key_is_taken_in_every_form_and_nothing_else_is() {
+async fn api_key_is_accepted_in_every_encoding_and_others_get_401() {
     let server = TestServer::start().await;
     let anyone = server.client.without_key();
     let words = shared::mnemonic::to_words(KEY).unwrap().to_uppercase();
@@ -97,7 +97,7 @@ async fn the_key_is_taken_in_every_form_and_nothing_else_is() {
 }
 
 #[tokio::test]
-async fn bad_submissions_are_refused_with_the_texts_of_the_contract() {
+async fn invalid_submissions_get_400_with_documented_messages() {
     let server = TestServer::start().await;
     let operands = "Fields 'a' and 'b' must be integers in [-1000000000, 1000000000].";
     for body in [
@@ -155,7 +155,7 @@ async fn bad_submissions_are_refused_with_the_texts_of_the_contract() {
 }
 
 #[tokio::test]
-async fn bodies_are_read_by_their_type_and_capped() {
+async fn request_bodies_follow_content_type_and_size_limit() {
     let server = TestServer::start().await;
     let client = &server.client;
     let json_type = [("content-type", "application/json; charset=utf-8")];
@@ -238,7 +238,7 @@ async fn answer_to(server: &TestServer, head: &str, body: &[u8]) -> String {
 }
 
 #[tokio::test]
-async fn who_sends_too_much_can_read_that_it_was_too_much() {
+async fn oversized_body_gets_413_without_connection_reset() {
     let server = TestServer::start().await;
     let body = vec![b' '; 6 * 1024 * 1024];
     let chunked = [
@@ -260,7 +260,7 @@ async fn who_sends_too_much_can_read_that_it_was_too_much() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_told_in_json() {
+async fn unknown_paths_and_methods_get_json_errors() {
     let server = TestServer::start().await;
     let client = &server.client;
     for path in [
@@ -297,7 +297,7 @@ async fn what_is_not_there_is_told_in_json() {
 }
 
 #[tokio::test]
-async fn problem_documents_are_named_so_to_who_asks_for_them() {
+async fn errors_use_problem_json_when_the_client_accepts_it() {
     let server = TestServer::start().await;
     let accept = [("accept", "application/problem+json, application/json;q=0.5")];
     let answer = server.client.get_with("/api/jobs/x", &accept).await;
@@ -311,7 +311,7 @@ async fn problem_documents_are_named_so_to_who_asks_for_them() {
 }
 
 #[tokio::test]
-async fn invites_name_the_server_as_the_client_knows_it() {
+async fn invite_urls_use_forwarded_host_and_base_path() {
     let server = TestServer::with(&[("BASE_PATH", "/Cluster"), ("TRUST_PROXY", "1")]).await;
     let headers = [
         ("content-type", "application/json"),
@@ -352,7 +352,7 @@ fn text(object: &Value, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn codes_and_phrases_lead_to_the_worker_page_as_a_person_may_type_them() {
+async fn short_invite_links_redirect_regardless_of_case_and_separators() {
     let settings = [
         ("BASE_PATH", "/Grid"),
         ("SHORT_INVITE_CODE_LENGTH", "4"),
@@ -390,7 +390,7 @@ async fn codes_and_phrases_lead_to_the_worker_page_as_a_person_may_type_them() {
 }
 
 #[tokio::test]
-async fn a_link_to_an_invite_that_has_expired_says_so_and_so_it_does_after_a_newer_one() {
+async fn expired_invite_link_gets_410_even_after_newer_invite() {
     let server = TestServer::start().await;
     let invite = server.client.post("/api/invites/worker", &json!({})).await;
     let path = format!("/j/{}", text(&invite.json(), "shortCode"));
@@ -406,7 +406,7 @@ async fn a_link_to_an_invite_that_has_expired_says_so_and_so_it_does_after_a_new
 }
 
 #[tokio::test]
-async fn a_link_that_leads_nowhere_is_told_to_people_by_the_worker_page() {
+async fn unknown_invite_link_shows_html_error_to_browsers() {
     let folder = tempfile::tempdir().unwrap();
     let page = "<base href=\"/__BASE__/\"><body data-refusal=\"\">__ASKER__this server";
     std::fs::write(folder.path().join("worker.html"), page).unwrap();
@@ -438,7 +438,7 @@ async fn a_link_that_leads_nowhere_is_told_to_people_by_the_worker_page() {
 }
 
 #[tokio::test]
-async fn every_answer_carries_the_security_headers() {
+async fn every_response_has_security_headers() {
     let server = TestServer::start().await;
     for path in ["/health", "/api/workers", "/nothing", "/client", "/"] {
         let answer = server.client.get(path).await;
@@ -457,7 +457,7 @@ async fn every_answer_carries_the_security_headers() {
 }
 
 #[tokio::test]
-async fn pages_ask_for_isolation_only_where_browsers_give_it() {
+async fn pages_send_isolation_headers_only_in_secure_contexts() {
     let server = TestServer::with(&[("TRUST_PROXY", "1")]).await;
     let plain = [("host", "192.168.1.5:8080")];
     let proxied = [("host", "grid.example"), ("x-forwarded-proto", "https")];
@@ -481,7 +481,7 @@ async fn pages_ask_for_isolation_only_where_browsers_give_it() {
 }
 
 #[tokio::test]
-async fn paths_live_under_the_base_path_in_any_case() {
+async fn routes_are_served_under_base_path_case_insensitively() {
     let server = TestServer::with(&[("BASE_PATH", "Grid/")]).await;
     assert!(server.url.ends_with("/Grid"), "{}", server.url);
     let root = Client::new(server.url.strip_suffix("/Grid").unwrap(), KEY);
@@ -537,7 +537,7 @@ fn write_pages(folder: &std::path::Path) {
 }
 
 #[tokio::test]
-async fn pages_and_assets_come_from_a_folder_with_their_policies() {
+async fn assets_dir_is_served_with_csp_and_cache_headers() {
     let folder = tempfile::tempdir().unwrap();
     write_pages(folder.path());
     let assets = folder.path().to_str().unwrap();
@@ -631,7 +631,7 @@ async fn pages_and_assets_come_from_a_folder_with_their_policies() {
 }
 
 #[tokio::test]
-async fn pages_that_are_not_built_say_what_to_run() {
+async fn unbuilt_pages_get_503_naming_the_build_command() {
     let empty = tempfile::tempdir().unwrap();
     let server = TestServer::with(&[("ASSETS_DIR", empty.path().to_str().unwrap())]).await;
     let answer = server.client.get("/client").await;
@@ -640,7 +640,7 @@ async fn pages_that_are_not_built_say_what_to_run() {
 }
 
 #[tokio::test]
-async fn sockets_are_opened_by_our_own_pages_and_native_clients_only() {
+async fn websocket_requires_allowed_origin_and_subprotocol() {
     let server = TestServer::with(&[("ALLOWED_ORIGINS", "https://pages.example")]).await;
     let own = server.url.clone();
     for origin in ["", &own, "https://pages.example", "https://Pages.example"] {
@@ -687,7 +687,7 @@ async fn refused_status(url: &str, headers: &[(&'static str, &str)]) -> u16 {
 }
 
 #[tokio::test]
-async fn a_store_that_cannot_be_written_is_told_with_its_reason_and_heals() {
+async fn submission_gets_503_while_database_is_locked() {
     let server = TestServer::start().await;
     let database = server.folder.path().join("cluster.db");
     let other = rusqlite::Connection::open(database).unwrap();

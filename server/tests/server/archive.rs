@@ -19,7 +19,7 @@ async fn work(mut worker: Worker) {
 }
 
 #[tokio::test]
-async fn a_list_tells_how_many_workers_computed_a_job_also_after_a_restart() {
+async fn job_list_keeps_worker_count_across_restart() {
     let server = TestServer::start().await;
     let workers = [server.worker().await, server.worker().await];
     let request = json!({
@@ -56,7 +56,7 @@ async fn a_list_tells_how_many_workers_computed_a_job_also_after_a_restart() {
 }
 
 #[tokio::test]
-async fn what_was_asked_for_can_be_asked_for_again() {
+async fn stored_job_request_can_be_resubmitted() {
     let server = TestServer::start().await;
     let asked = json!({
         "code": "return 1", "args": {"n": [1, "x"]}, "units": 95, "unitsPerShard": 10, "name": "again",

@@ -88,7 +88,7 @@ fn backed_up(folder: &TempDir, name: &str) -> PathBuf {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_of_a_server_at_work_is_whole_and_its_jobs_can_be_brought_to_their_end() {
+async fn online_backup_restores_and_its_job_completes() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -144,7 +144,7 @@ async fn a_backup_of_a_server_at_work_is_whole_and_its_jobs_can_be_brought_to_th
 }
 
 #[tokio::test]
-async fn a_backup_replaces_nothing_unless_it_is_told_to() {
+async fn backup_overwrites_a_file_only_with_force() {
     let folder = tempfile::tempdir().unwrap();
     stopped(&folder).await;
     let file = folder.path().join("precious");
@@ -161,7 +161,7 @@ async fn a_backup_replaces_nothing_unless_it_is_told_to() {
 }
 
 #[test]
-fn a_backup_needs_a_database_and_makes_none() {
+fn backup_without_database_fails_and_creates_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let none = folder.path().join("none");
     let args = ["backup", "copy.db", "--data-dir", text(&none)];
@@ -171,7 +171,7 @@ fn a_backup_needs_a_database_and_makes_none() {
 }
 
 #[tokio::test]
-async fn a_damaged_database_is_not_backed_up_as_a_good_one() {
+async fn backup_of_damaged_database_fails() {
     let folder = tempfile::tempdir().unwrap();
     stopped(&folder).await;
     backed_up(&folder, "whole.db");
@@ -195,7 +195,7 @@ fn damage(database: &Path) {
 }
 
 #[tokio::test]
-async fn what_is_no_backup_is_refused_and_the_database_stays() {
+async fn restore_rejects_invalid_files_and_keeps_the_database() {
     let folder = tempfile::tempdir().unwrap();
     let job = stopped(&folder).await;
     let good = backed_up(&folder, "good.db");
@@ -249,7 +249,7 @@ async fn what_is_no_backup_is_refused_and_the_database_stays() {
 }
 
 #[tokio::test]
-async fn what_a_backup_replaces_is_kept_with_all_that_was_committed() {
+async fn restore_keeps_replaced_database_with_all_commits() {
     let folder = tempfile::tempdir().unwrap();
     let first = stopped(&folder).await;
     let good = backed_up(&folder, "good.db");
@@ -270,7 +270,7 @@ async fn what_a_backup_replaces_is_kept_with_all_that_was_committed() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_gone_is_not_taken_for_a_new_one() {
+async fn missing_or_empty_database_prevents_startup() {
     let folder = tempfile::tempdir().unwrap();
     let job = stopped(&folder).await;
     let good = backed_up(&folder, "good.db");

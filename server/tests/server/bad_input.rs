@@ -379,7 +379,7 @@ fn has_inline_code(html: &str) -> bool {
 }
 
 #[tokio::test]
-async fn no_page_but_the_sandbox_has_inline_code_or_may_be_framed() {
+async fn only_sandbox_page_has_inline_code_or_allows_framing() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let mut pages = 0;
@@ -405,7 +405,7 @@ async fn no_page_but_the_sandbox_has_inline_code_or_may_be_framed() {
 }
 
 #[tokio::test]
-async fn bad_input_to_any_route_is_refused_with_a_reason_and_leaves_nothing_behind() {
+async fn every_route_rejects_bad_input_without_leaking_memory() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[EVERY_INVITE]);
     let routes = routes::all("", &Known::of(&server).await);
@@ -420,7 +420,7 @@ async fn bad_input_to_any_route_is_refused_with_a_reason_and_leaves_nothing_behi
 }
 
 #[tokio::test]
-async fn below_a_base_path_it_is_the_same() {
+async fn every_route_rejects_bad_input_under_a_base_path() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[EVERY_INVITE, ("BASE_PATH", "/Grid")]);
     let routes = routes::all("/Grid", &Known::of(&server).await);
@@ -429,7 +429,7 @@ async fn below_a_base_path_it_is_the_same() {
 }
 
 #[test]
-fn the_table_has_every_route_of_the_server() {
+fn bad_input_table_covers_every_route() {
     let known = Known::default();
     let ours: BTreeSet<_> = routes::all("", &known).iter().map(|it| it.name).collect();
     let theirs = routes::of_the_router();
@@ -444,7 +444,7 @@ fn the_table_has_every_route_of_the_server() {
 /// Repeats the checks of Mozilla's HTTP Observatory that depend on headers and pages; passing all gives an A+.
 /// Redirecting http to https is left to the proxy.
 #[tokio::test]
-async fn pages_have_every_header_that_an_observatory_marks() {
+async fn pages_pass_mozilla_observatory_header_checks() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[("TRUST_PROXY", "1")]);
     let https = [("host", "grid.example"), ("x-forwarded-proto", "https")];

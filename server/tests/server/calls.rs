@@ -114,7 +114,7 @@ async fn invalid_calls_are_rejected_with_the_reason() {
 }
 
 #[tokio::test]
-async fn only_unchecked_jobs_of_one_session_are_signed_for_the_same_executors() {
+async fn only_unchecked_jobs_of_one_session_share_executors() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let mut digests = Vec::new();

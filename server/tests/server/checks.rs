@@ -69,7 +69,7 @@ fn stored(folder: &TempDir, sql: &str) -> Option<u64> {
 }
 
 #[tokio::test]
-async fn who_is_refuted_again_and_again_is_banned_across_restarts_until_an_operator_lifts_it() {
+async fn three_strikes_across_restarts_ban_a_device_until_unbanned() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     join_all(&server.url, &server.client).await;
@@ -113,7 +113,7 @@ async fn who_is_refuted_again_and_again_is_banned_across_restarts_until_an_opera
 }
 
 #[tokio::test]
-async fn devices_that_have_proved_themselves_are_trusted_after_a_restart() {
+async fn device_trust_survives_restart() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     join_all(&server.url, &server.client).await;
@@ -137,7 +137,7 @@ async fn devices_that_have_proved_themselves_are_trusted_after_a_restart() {
 
 /// There is one device, and a quorum needs two.
 #[tokio::test]
-async fn results_that_come_with_a_job_confirm_those_of_devices_also_after_a_restart() {
+async fn known_results_count_towards_quorum_after_restart() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let known = |shard: u64| json!({"index": shard, "value": {"samples": 1.0, "hits": shard}});
@@ -171,7 +171,7 @@ async fn results_that_come_with_a_job_confirm_those_of_devices_also_after_a_rest
 }
 
 #[tokio::test]
-async fn a_deterministic_job_can_be_asked_for_again_as_it_was() {
+async fn deterministic_job_can_be_resubmitted_with_same_seed() {
     let server = TestServer::with(&[]).await;
     let client = &server.client;
     let request = json!({"code": "return Date.now()", "units": 3, "deterministic": true});
@@ -187,7 +187,7 @@ async fn a_deterministic_job_can_be_asked_for_again_as_it_was() {
 }
 
 #[tokio::test]
-async fn a_server_that_requires_checks_refuses_no_job() {
+async fn required_redundancy_accepts_uncheckable_jobs_with_a_note() {
     let server = TestServer::with(&[("JOB_REDUNDANCY", "require")]).await;
     let client = &server.client;
     let limited = client

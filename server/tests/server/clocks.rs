@@ -200,7 +200,7 @@ async fn assert_refused(server: &Process, invite: &str) {
 }
 
 #[tokio::test]
-async fn a_clock_that_is_set_while_the_server_runs_changes_nothing_but_what_is_shown() {
+async fn clock_jump_while_running_affects_only_displayed_times() {
     const SHARDS: u64 = 200;
     let machine = Machine::new();
     let server = machine.start();
@@ -254,7 +254,7 @@ async fn a_clock_that_is_set_while_the_server_runs_changes_nothing_but_what_is_s
 }
 
 #[tokio::test]
-async fn a_clock_that_is_set_between_two_runs_changes_nothing_but_what_is_shown() {
+async fn clock_jump_between_runs_affects_only_displayed_times() {
     const SHARDS: u64 = 200;
     let machine = Machine::new();
     let mut server = machine.start();
@@ -315,7 +315,7 @@ async fn a_clock_that_is_set_between_two_runs_changes_nothing_but_what_is_shown(
 }
 
 #[tokio::test]
-async fn a_time_that_was_told_to_workers_is_never_told_again() {
+async fn signed_time_never_goes_back_across_restarts() {
     let machine = Machine::new();
     let mut told = UnixMillis(0);
     for offset in ["+0", "+1y", "+0", "-1y", "+0"] {

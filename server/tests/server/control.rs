@@ -28,7 +28,7 @@ async fn refusal(client: &Client, id: &str, what: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_paused_job_stays_paused_through_a_kill_and_finishes_once_it_is_resumed() {
+async fn paused_job_survives_kill_and_finishes_after_resume() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded(10)).await;
@@ -79,7 +79,7 @@ async fn a_paused_job_stays_paused_through_a_kill_and_finishes_once_it_is_resume
 }
 
 #[tokio::test]
-async fn orders_that_cross_are_all_answered() {
+async fn concurrent_pause_and_resume_requests_all_succeed() {
     let server = TestServer::start().await;
     let client = &server.client;
     let id = client.submit("/api/jobs/run-js", &sharded(5)).await;
@@ -97,7 +97,7 @@ async fn orders_that_cross_are_all_answered() {
 }
 
 #[tokio::test]
-async fn only_sharded_jobs_that_are_known_can_be_paused() {
+async fn pause_rejects_unsharded_and_unknown_jobs() {
     let server = TestServer::start().await;
     let client = &server.client;
     let single = client
@@ -115,7 +115,7 @@ async fn only_sharded_jobs_that_are_known_can_be_paused() {
 }
 
 #[tokio::test]
-async fn a_cancelled_job_has_failed_and_its_results_are_stale() {
+async fn cancelled_job_is_failed_and_late_results_are_stale() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let id = server
@@ -161,7 +161,7 @@ async fn begun(client: &Client, worker: &mut Worker) -> (String, u64) {
 }
 
 #[tokio::test]
-async fn what_was_added_up_before_a_job_was_cancelled_stays_readable() {
+async fn cancelled_job_keeps_its_partial_aggregate() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let (id, counted) = begun(&server.client, &mut worker).await;
@@ -186,7 +186,7 @@ async fn what_was_added_up_before_a_job_was_cancelled_stays_readable() {
 }
 
 #[tokio::test]
-async fn what_was_added_up_before_a_job_failed_stays_readable() {
+async fn failed_job_keeps_its_partial_aggregate() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let (id, counted) = begun(&server.client, &mut worker).await;
@@ -201,7 +201,7 @@ async fn what_was_added_up_before_a_job_failed_stays_readable() {
 }
 
 #[tokio::test]
-async fn stopping_everything_counts_what_had_not_ended() {
+async fn stop_all_cancels_and_counts_unfinished_jobs() {
     let server = TestServer::start().await;
     let client = &server.client;
     let nothing = client.post("/api/jobs/stop-all", &json!({})).await;
@@ -223,7 +223,7 @@ async fn stopping_everything_counts_what_had_not_ended() {
 }
 
 #[tokio::test]
-async fn an_order_that_is_not_stored_in_time_is_told_so_and_may_still_happen() {
+async fn pause_gets_503_when_its_commit_times_out() {
     let server = TestServer::start().await;
     let id = server.client.submit("/api/jobs/run-js", &sharded(10)).await;
     let database = server.folder.path().join("cluster.db");

@@ -99,7 +99,7 @@ impl Setup {
 }
 
 #[tokio::test]
-async fn a_server_that_panics_or_is_aborted_leaves_no_secret_and_no_core() {
+async fn crash_leaves_no_secret_and_no_core_dump() {
     let mut setup = Setup::new();
 
     // Zero runtime threads cause a panic after the settings have been read.
@@ -153,7 +153,7 @@ fn run_out_of_memory(server: &mut Process) {
 }
 
 #[test]
-fn a_server_that_cannot_start_says_why_without_a_secret() {
+fn startup_errors_contain_no_secrets() {
     let setup = Setup::new();
     let (private, public) = (&*setup.values[PRIVATE_KEY], &*setup.values[PUBLIC_KEY]);
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();

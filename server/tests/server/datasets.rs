@@ -16,7 +16,7 @@ fn id(answer: &Answer) -> String {
 }
 
 #[tokio::test]
-async fn a_table_is_a_list_of_items_until_it_is_deleted() {
+async fn csv_dataset_can_be_created_paged_and_deleted() {
     let server = TestServer::start().await;
     let client = &server.client;
     let made = post(
@@ -51,7 +51,7 @@ async fn a_table_is_a_list_of_items_until_it_is_deleted() {
 }
 
 #[tokio::test]
-async fn a_file_that_came_in_pieces_is_read_as_one() {
+async fn dataset_is_assembled_from_uploaded_parts() {
     let server = TestServer::start().await;
     let client = &server.client;
     let pieces: [&[u8]; 2] = [b"{\"n\": 1}\n{\"n\"", b": 2}\n"];
@@ -70,7 +70,7 @@ async fn a_file_that_came_in_pieces_is_read_as_one() {
 }
 
 #[tokio::test]
-async fn a_file_that_items_name_has_to_be_there_and_stays() {
+async fn file_referenced_by_dataset_must_exist_and_cannot_be_deleted() {
     let server = TestServer::start().await;
     let client = &server.client;
     let hash = Digest32::of(b"picture").to_string();
@@ -97,7 +97,7 @@ async fn a_file_that_items_name_has_to_be_there_and_stays() {
 
 /// Also covers the limit `DATASET_MAX_ITEM_BYTES`.
 #[tokio::test]
-async fn what_cannot_be_read_is_told_with_its_place() {
+async fn dataset_parse_errors_name_the_line() {
     let server = TestServer::with(&[("DATASET_MAX_ITEM_BYTES", "1024")]).await;
     let client = &server.client;
     let ragged = post(client, "?format=csv", b"a,b\n1,2\n1,2,3\n").await;
@@ -112,7 +112,7 @@ async fn what_cannot_be_read_is_told_with_its_place() {
 }
 
 #[tokio::test]
-async fn an_item_that_cannot_be_searched_for_files_is_named() {
+async fn unparsable_item_with_file_reference_is_reported_by_number() {
     let server = TestServer::start().await;
     let items = b"{}\n{\"$file\":\"x\",\"n\":1e999}\n";
     let refused = post(&server.client, "", items).await.error(400);
@@ -132,7 +132,7 @@ async fn table_of(items: &str, value: fn(u64) -> String) -> Answer {
 }
 
 #[tokio::test]
-async fn a_table_of_long_items_is_whole_over_many_pages() {
+async fn csv_export_of_large_items_is_complete() {
     let text = "x".repeat(500_000);
     let items: String = (0..17)
         .map(|id| format!("{{\"id\":{id},\"text\":\"{text}\"}}\n"))
@@ -146,13 +146,13 @@ async fn a_table_of_long_items_is_whole_over_many_pages() {
 }
 
 #[tokio::test]
-async fn results_with_endless_names_make_no_table() {
+async fn csv_export_rejects_overlong_column_names() {
     let refused = table_of("{}\n", |_| format!("{{\"{}\":1}}", "x".repeat(40_000))).await;
     assert!(refused.error(400).contains("column names are too long"));
 }
 
 #[tokio::test]
-async fn a_data_set_names_so_many_files_and_no_more() {
+async fn dataset_with_too_many_file_references_is_rejected() {
     let server = TestServer::start().await;
     let lines = (0..=100_000).map(|number| format!("{{\"$file\":\"{number:064x}\"}}\n"));
     let lines: String = lines.collect();
@@ -161,7 +161,7 @@ async fn a_data_set_names_so_many_files_and_no_more() {
 }
 
 #[tokio::test]
-async fn a_list_of_very_wide_data_sets_has_shorter_pages_and_leaves_none_out() {
+async fn wide_datasets_are_listed_completely_in_shorter_pages() {
     let server = TestServer::start().await;
     let names: Vec<_> = (0..3_000).map(|it| format!("c{it:099}")).collect();
     let table = format!("{}\n{}\n", names.join(","), ["1"; 3_000].join(","));

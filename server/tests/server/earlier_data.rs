@@ -55,7 +55,7 @@ impl Release {
 }
 
 #[tokio::test]
-async fn what_released_programs_stored_is_answered_by_this_one() {
+async fn released_data_directories_return_the_same_responses() {
     for release in Release::all() {
         println!("{}", release.home.display());
         let (server, client) = release.start(&[]);

@@ -28,7 +28,7 @@ fn assert_refused(what: &str, answer: &RawAnswer, status: u16) {
 }
 
 #[tokio::test]
-async fn what_is_no_request_is_told_so_as_every_other_answer_is() {
+async fn malformed_http_gets_400_with_standard_headers() {
     let server = TestServer::start().await;
     for head in [
         "nonsense\r\n\r\n",
@@ -50,7 +50,7 @@ async fn what_is_no_request_is_told_so_as_every_other_answer_is() {
 }
 
 #[tokio::test]
-async fn a_request_says_once_whom_it_is_for() {
+async fn request_needs_exactly_one_host_header() {
     let server = TestServer::start().await;
     for (hosts, status) in [
         ("host: a\r\n", 200),
@@ -70,7 +70,7 @@ async fn a_request_says_once_whom_it_is_for() {
 }
 
 #[tokio::test]
-async fn floods_of_headers_are_answered_although_they_go_on() {
+async fn oversized_request_head_gets_431_or_414() {
     let server = TestServer::start().await;
     let many: String = (0..101).map(|n| format!("x-{n}: y\r\n")).collect();
     let endless = format!("x: {}\r\n", "y".repeat(1024)).repeat(4 * 1024);
@@ -88,7 +88,7 @@ async fn floods_of_headers_are_answered_although_they_go_on() {
 }
 
 #[tokio::test]
-async fn nonsense_after_a_request_leaves_its_answer_as_it_is() {
+async fn pipelined_garbage_does_not_affect_earlier_responses() {
     let server = TestServer::start().await;
     let good = "GET /health HTTP/1.1\r\nhost: h\r\n\r\n";
     let body = "{\"a\":1,\"b\":2}";
@@ -122,7 +122,7 @@ async fn nonsense_after_a_request_leaves_its_answer_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_connection_that_asks_nothing_more_is_ended() {
+async fn idle_keep_alive_connection_is_closed() {
     let server = TestServer::start().await;
     let authority = server.url.strip_prefix("http://").unwrap();
     let mut socket = TcpStream::connect(authority).await.unwrap();

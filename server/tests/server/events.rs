@@ -58,7 +58,7 @@ fn thrown() -> ShardResult {
 }
 
 #[tokio::test]
-async fn each_shard_is_an_event_and_pages_follow_each_other() {
+async fn each_shard_emits_an_event_and_events_paginate() {
     let server = TestServer::start().await;
     let client = &server.client;
     let reducer = json!({"type": "collect"});
@@ -145,7 +145,7 @@ async fn each_shard_is_an_event_and_pages_follow_each_other() {
 }
 
 #[tokio::test]
-async fn a_collection_of_more_than_two_mib_is_left_out_of_the_last_event() {
+async fn job_done_event_omits_collection_over_two_mib() {
     let server = TestServer::start().await;
     let client = &server.client;
     let reducer = json!({"type": "collect"});
@@ -173,7 +173,7 @@ async fn a_collection_of_more_than_two_mib_is_left_out_of_the_last_event() {
 }
 
 #[tokio::test]
-async fn a_shard_that_failed_for_good_says_why() {
+async fn shard_failed_event_includes_the_error() {
     let server = TestServer::start().await;
     let client = &server.client;
     let reducer = json!({"type": "sum", "fields": ["*"]});
@@ -200,7 +200,7 @@ async fn a_shard_that_failed_for_good_says_why() {
 }
 
 #[tokio::test]
-async fn only_the_newest_are_kept_and_numbers_go_on_after_a_kill() {
+async fn event_buffer_is_bounded_and_sequence_survives_kill() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[("JOB_EVENT_BUFFER_SIZE", "100")]);
     let reducer = json!({"type": "max", "field": "shard"});

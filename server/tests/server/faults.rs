@@ -163,7 +163,7 @@ async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_another_program_holds_stops_acknowledgements_and_loses_nothing() {
+async fn locked_database_stops_acknowledgements_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let database = folder.path().join("data/cluster.db");
@@ -177,7 +177,7 @@ async fn a_database_that_another_program_holds_stops_acknowledgements_and_loses_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_disk_is_waited_for_and_nothing_is_refused() {
+async fn slow_commits_delay_submissions_without_rejecting_them() {
     const SLOW: Duration = Duration::from_millis(700);
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
@@ -206,7 +206,7 @@ async fn a_slow_disk_is_waited_for_and_nothing_is_refused() {
 }
 
 #[tokio::test]
-async fn a_damaged_database_is_refused_as_it_is_and_a_backup_takes_its_place() {
+async fn damaged_database_prevents_startup_until_restored() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -253,7 +253,7 @@ async fn unready(server: &Process) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_moved_away_stops_acknowledgements_until_it_is_back() {
+async fn moved_database_stops_acknowledgements_until_moved_back() {
     for name in ["cluster.db", "cluster.db-wal", "lock"] {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("log");
@@ -270,7 +270,7 @@ async fn a_database_that_is_moved_away_stops_acknowledgements_until_it_is_back()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_database_in_its_place_is_never_taken_for_it() {
+async fn replaced_database_file_stops_writes() {
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("copy.db");
     let server = Process::start(folder.path(), &[]);
@@ -286,7 +286,7 @@ async fn another_database_in_its_place_is_never_taken_for_it() {
 }
 
 #[tokio::test]
-async fn a_log_that_is_removed_takes_nothing_along_that_was_acknowledged() {
+async fn deleted_wal_loses_no_acknowledged_job() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let mut jobs = Vec::new();
@@ -305,7 +305,7 @@ async fn a_log_that_is_removed_takes_nothing_along_that_was_acknowledged() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_unlinked_is_missed_at_the_next_start() {
+async fn deleted_database_stops_writes_and_prevents_restart() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let server = Process::start(folder.path(), &[]);
@@ -330,7 +330,7 @@ async fn a_database_that_is_unlinked_is_missed_at_the_next_start() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_overwritten_takes_nothing_in_from_the_first_sight_of_it_on() {
+async fn database_overwritten_with_garbage_stops_writes() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let server = Process::start_with_log(folder.path(), &[], File::create(&log).unwrap());
@@ -403,7 +403,7 @@ fn has_ended(state: &Value) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_whose_results_can_never_be_stored_fails_and_the_others_go_on() {
+async fn job_with_rejected_writes_fails_while_others_continue() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -425,7 +425,7 @@ async fn a_job_whose_results_can_never_be_stored_fails_and_the_others_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_that_cannot_even_be_ended_says_so_and_ends_once_it_can_be() {
+async fn job_waits_until_its_failure_can_be_stored() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -471,7 +471,7 @@ mod root {
     /// Root may exceed disk quotas, so the server runs without that capability.
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
-    async fn a_quota_that_is_used_up_is_a_full_disk_too() {
+    async fn exhausted_disk_quota_is_reported_as_full_disk() {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("data");
         let quota = "size=64m,mode=700,usrquota,usrquota_block_hardlimit=16m";
@@ -501,7 +501,7 @@ mod root {
     }
 
     #[test]
-    fn a_folder_that_cannot_be_written_keeps_it_from_starting_with_one_line() {
+    fn read_only_data_directory_prevents_startup() {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("data");
         let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();

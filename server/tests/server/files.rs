@@ -40,7 +40,7 @@ fn files_in(folder: &Path) -> usize {
 }
 
 #[tokio::test]
-async fn a_file_is_stored_once_and_read_as_a_whole_or_in_part() {
+async fn files_are_deduplicated_and_support_range_requests() {
     let server = TestServer::start().await;
     let (client, path) = (&server.client, path_of(TEXT));
     let stored = put(client, &path, TEXT).await;
@@ -78,7 +78,7 @@ async fn a_file_is_stored_once_and_read_as_a_whole_or_in_part() {
 }
 
 #[tokio::test]
-async fn a_listing_has_pages_the_newest_first() {
+async fn file_list_is_paginated_newest_first() {
     let server = TestServer::start().await;
     let mut hashes = Vec::new();
     for text in [b"1", b"2", b"3"] {
@@ -101,7 +101,7 @@ async fn a_listing_has_pages_the_newest_first() {
 
 /// Also covers the limits `UPLOAD_MAX_BYTES` and `STORAGE_MAX_BYTES`.
 #[tokio::test]
-async fn what_is_refused_leaves_nothing_behind() {
+async fn rejected_uploads_leave_no_files() {
     let limits = [("UPLOAD_MAX_BYTES", "1000"), ("STORAGE_MAX_BYTES", "20000")];
     let server = TestServer::with(&limits).await;
     let client = &server.client;
@@ -134,7 +134,7 @@ async fn what_is_refused_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn after_a_kill_what_was_stored_is_whole_and_half_an_upload_is_gone() {
+async fn kill_keeps_stored_files_and_discards_partial_uploads() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     assert_eq!(put(&server.client, &path_of(TEXT), TEXT).await.status, 201);
@@ -161,7 +161,7 @@ async fn after_a_kill_what_was_stored_is_whole_and_half_an_upload_is_gone() {
 }
 
 #[tokio::test]
-async fn a_backup_has_the_files_beside_it_and_brings_them_back() {
+async fn backup_and_restore_include_files_and_datasets() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("copy.db");
     let file = file.to_str().unwrap();

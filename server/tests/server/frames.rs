@@ -34,7 +34,7 @@ async fn line(socket: &mut BufReader<TcpStream>, beginning: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_stream_has_one_request_at_a_time_which_ends_with_it() {
+async fn frame_stream_allows_one_upload_and_ends_it_on_close() {
     let server = TestServer::start().await;
     let mut stream = begin(&server, "/frames", 0).await;
     let path = format!("/frames/{}", line(&mut stream, "\x20\0\0\0").await);

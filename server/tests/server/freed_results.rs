@@ -95,7 +95,7 @@ async fn acknowledged_calls_may_return_more_than_the_quota() {
 }
 
 #[tokio::test]
-async fn other_calls_keep_their_results_until_the_job_is_deleted() {
+async fn unacknowledged_calls_keep_results_until_job_is_deleted() {
     let server = TestServer::with(QUOTA).await;
     let (client, mut worker) = (&server.client, server.worker().await);
     let token = worker.welcome().token.clone();

@@ -49,7 +49,7 @@ fn found(sql: &'static str) -> impl Fn(&Connection) -> bool {
 }
 
 #[tokio::test]
-async fn an_order_that_is_stored_holds_at_once_although_its_client_has_gone() {
+async fn admin_action_takes_effect_after_client_disconnects() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let device = |number: u8| Offer {

@@ -57,7 +57,7 @@ async fn assert_works(server: &TestServer, neighbour: &mut Worker) {
 
 /// Also covers the limits on the size and contents of a frame.
 #[tokio::test]
-async fn frames_out_of_turn_or_shape_end_their_own_socket_only() {
+async fn invalid_frames_close_only_their_own_socket() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let mut neighbour = Worker::join(&server.url, &invite).await;
@@ -158,7 +158,7 @@ async fn frames_out_of_turn_or_shape_end_their_own_socket_only() {
 }
 
 #[tokio::test]
-async fn another_protocol_version_is_told_so() {
+async fn unsupported_protocol_version_is_rejected() {
     let server = TestServer::start().await;
     let mut worker = Worker::connect(&server.url).await;
     let hello = Hello {
@@ -170,7 +170,7 @@ async fn another_protocol_version_is_told_so() {
 }
 
 #[tokio::test]
-async fn who_shows_more_tickets_than_it_holds_leaves_is_closed() {
+async fn worker_sending_too_many_tickets_is_disconnected() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let tickets = ToServer::Tickets(vec![nonsense_ticket(); MAX_TICKETS_PER_FRAME]);
@@ -180,7 +180,7 @@ async fn who_shows_more_tickets_than_it_holds_leaves_is_closed() {
 }
 
 #[tokio::test]
-async fn results_for_attempts_of_others_are_refused() {
+async fn results_for_another_workers_attempts_are_rejected() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -210,7 +210,7 @@ async fn results_for_attempts_of_others_are_refused() {
 }
 
 #[tokio::test]
-async fn a_result_that_is_no_json_or_too_large_becomes_an_error_of_its_job() {
+async fn invalid_or_oversized_result_becomes_a_job_error() {
     let server = TestServer::with(&[("CUSTOM_JOB_MAX_RESULT_BYTES", "4600")]).await;
     let mut worker = server.worker().await;
     let deep = "[".repeat(100_000);
@@ -239,7 +239,7 @@ async fn a_result_that_is_no_json_or_too_large_becomes_an_error_of_its_job() {
 }
 
 #[tokio::test]
-async fn a_socket_that_sends_too_many_messages_is_closed_and_may_come_back() {
+async fn socket_over_message_rate_limit_is_closed() {
     let server = TestServer::with(&[("WS_MAX_MESSAGES_PER_WINDOW", "5")]).await;
     let mut other = server.worker().await;
     let mut worker = Worker::offer(
@@ -270,7 +270,7 @@ async fn a_socket_that_sends_too_many_messages_is_closed_and_may_come_back() {
 }
 
 #[tokio::test]
-async fn an_address_has_few_sockets_that_have_not_said_hello() {
+async fn unauthenticated_sockets_are_limited_per_address() {
     let server = TestServer::with(&[("WS_MAX_CONNECTIONS_PER_IP", "2")]).await;
     let silent = [
         Worker::connect(&server.url).await,
@@ -296,7 +296,7 @@ async fn an_address_has_few_sockets_that_have_not_said_hello() {
 
 /// Sockets beyond `WS_MAX_CONNECTIONS_PER_IP` wait for their turn instead of being rejected.
 #[tokio::test]
-async fn a_class_behind_one_address_joins_at_once() {
+async fn forty_workers_join_concurrently_from_one_address() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let joining = (0..40).map(|_| Worker::join(&server.url, &invite));
@@ -307,7 +307,7 @@ async fn a_class_behind_one_address_joins_at_once() {
 }
 
 #[tokio::test]
-async fn sockets_that_have_not_said_hello_are_cut_off_before_they_make_us_keep_much() {
+async fn unauthenticated_sockets_buffering_too_much_are_closed() {
     let server = TestServer::with(&[("WS_MAX_CONNECTIONS_PER_IP", "64")]).await;
     let mut silent = open(&server.url, &[]).await.unwrap();
     let mut greedy = FuturesUnordered::new();
@@ -329,7 +329,7 @@ async fn sockets_that_have_not_said_hello_are_cut_off_before_they_make_us_keep_m
 }
 
 #[tokio::test]
-async fn an_index_that_the_leaf_does_not_have_is_refused() {
+async fn result_with_out_of_range_attempt_index_is_rejected() {
     let server = TestServer::start().await;
     server
         .client
@@ -355,7 +355,7 @@ async fn an_index_that_the_leaf_does_not_have_is_refused() {
 }
 
 #[tokio::test]
-async fn an_add_is_arithmetic_whatever_a_worker_says() {
+async fn add_job_ignores_a_wrong_worker_result() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -369,7 +369,7 @@ async fn an_add_is_arithmetic_whatever_a_worker_says() {
 }
 
 #[tokio::test]
-async fn a_flood_before_or_after_hello_ends_its_own_socket_only() {
+async fn message_flood_closes_only_its_own_socket() {
     let server = TestServer::with(&[("WS_MAX_MESSAGES_PER_WINDOW", "2000")]).await;
     let invite = server.client.invite().await;
     let mut neighbour = Worker::join(&server.url, &invite).await;

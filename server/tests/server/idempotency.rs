@@ -19,7 +19,7 @@ async fn count(client: &Client) -> usize {
 }
 
 #[tokio::test]
-async fn a_quoted_key_is_the_same_as_a_bare_one() {
+async fn quoted_idempotency_key_equals_unquoted() {
     let server = TestServer::start().await;
     let add = br#"{"a": 2, "b": 40}"#;
     let first = post(&server.client, "/api/jobs", "abc", add).await;
@@ -29,7 +29,7 @@ async fn a_quoted_key_is_the_same_as_a_bare_one() {
 }
 
 #[tokio::test]
-async fn a_submission_that_comes_again_makes_no_second_job() {
+async fn repeated_submission_creates_no_second_job() {
     let server = TestServer::start().await;
     let add = json!({"a": 2, "b": 40}).to_string();
     let script = json!({"code": "return 1"}).to_string();
@@ -78,7 +78,7 @@ async fn a_submission_that_comes_again_makes_no_second_job() {
 }
 
 #[tokio::test]
-async fn an_upload_that_comes_again_is_answered_as_the_first_time() {
+async fn repeated_upload_replays_the_first_response() {
     let server = TestServer::start().await;
     let client = &server.client;
     let table = b"a,b\n1,2\n";

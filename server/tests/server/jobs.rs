@@ -91,7 +91,7 @@ async fn a_single_job_is_queued_again_when_its_worker_leaves() {
 }
 
 #[tokio::test]
-async fn a_single_job_ends_with_its_envelope() {
+async fn single_job_result_includes_return_value_and_output() {
     let server = TestServer::start().await;
     let body = json!({"code": "return args.x", "args": {"x": 7}, "timeoutMs": 500, "seed": 9});
     let id = server.client.submit("/api/jobs/run-js", &body).await;
@@ -128,7 +128,7 @@ async fn a_single_job_ends_with_its_envelope() {
 }
 
 #[tokio::test]
-async fn a_script_that_fails_is_a_job_that_is_done() {
+async fn throwing_script_ends_as_done_with_exit_code_1() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -176,7 +176,7 @@ async fn a_sharded_job_is_the_exact_sum_of_its_shards() {
 }
 
 #[tokio::test]
-async fn each_reducer_makes_its_own_result_of_the_same_shards() {
+async fn mean_count_and_histogram_reducers_aggregate_correctly() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     for (reducer, aggregate) in [
@@ -203,7 +203,7 @@ async fn each_reducer_makes_its_own_result_of_the_same_shards() {
 }
 
 #[tokio::test]
-async fn the_number_of_shards_costs_nothing_at_submission() {
+async fn billion_shard_submission_takes_little_disk_space() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -221,7 +221,7 @@ async fn the_number_of_shards_costs_nothing_at_submission() {
 }
 
 #[tokio::test]
-async fn contents_are_sent_once_and_long_ones_are_fetched_with_the_session_token() {
+async fn short_job_content_is_sent_once_and_long_content_is_fetched() {
     let server = TestServer::start().await;
     let code = format!("return 1 // {}", "x".repeat(5000));
     let body = json!({
@@ -264,7 +264,7 @@ async fn contents_are_sent_once_and_long_ones_are_fetched_with_the_session_token
 }
 
 #[tokio::test]
-async fn what_a_worker_refuses_goes_to_another() {
+async fn job_rejected_by_one_worker_goes_to_another() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -294,7 +294,7 @@ async fn what_a_worker_refuses_goes_to_another() {
 }
 
 #[tokio::test]
-async fn results_wait_for_a_store_that_cannot_be_written_and_none_is_lost() {
+async fn results_are_committed_once_database_is_unlocked() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -341,7 +341,7 @@ async fn workers_are_listed_while_they_are_connected() {
 }
 
 #[tokio::test]
-async fn a_sharded_job_becomes_a_single_one_where_there_are_too_few_slots() {
+async fn sharded_job_is_downgraded_with_too_few_slots() {
     let server = TestServer::start().await;
     let body = |allow: Value| {
         json!({
@@ -393,7 +393,7 @@ async fn a_sharded_job_becomes_a_single_one_where_there_are_too_few_slots() {
 }
 
 #[tokio::test]
-async fn a_job_of_very_many_shards_is_accepted_with_an_advice() {
+async fn job_above_soft_shard_cap_is_accepted_with_a_note() {
     let server = TestServer::start().await;
     let answer = server
         .client
@@ -417,7 +417,7 @@ fn collecting(total: u64) -> Value {
 }
 
 #[tokio::test]
-async fn collected_envelopes_come_in_order_of_the_shards_however_large_they_are() {
+async fn large_collected_results_are_returned_in_shard_order() {
     const SHARDS: u64 = 300;
     let server = TestServer::start().await;
     let id = server
@@ -475,7 +475,7 @@ async fn collected_envelopes_come_in_order_of_the_shards_however_large_they_are(
 }
 
 #[tokio::test]
-async fn a_job_that_collects_more_than_it_may_fails_and_says_so() {
+async fn job_exceeding_collect_limit_fails_with_reason() {
     let server = TestServer::with(&[("JOB_MAX_COLLECT_BYTES", "1mb")]).await;
     let id = server
         .client

@@ -26,7 +26,7 @@ fn script() -> Value {
 }
 
 #[tokio::test]
-async fn who_reads_changes_nothing_and_who_submits_changes_only_what_is_their_own() {
+async fn read_keys_change_nothing_and_submit_keys_only_their_own_jobs() {
     let server = TestServer::start().await;
     let reader = holder(&server, "reader", "read").await;
     let [ada, ben] = ["Ada", "ben"].map(|name| holder(&server, name, "submit"));
@@ -66,7 +66,7 @@ async fn who_reads_changes_nothing_and_who_submits_changes_only_what_is_their_ow
 }
 
 #[tokio::test]
-async fn a_key_is_good_until_it_is_removed_also_after_a_restart() {
+async fn named_key_survives_restart_and_works_until_removed() {
     let server = TestServer::start().await;
     let admin = holder(&server, "Ops", "admin").await;
     let again = admin.post("/api/keys", &json!({"name": "Ops"})).await;
@@ -90,7 +90,7 @@ async fn a_key_is_good_until_it_is_removed_also_after_a_restart() {
 }
 
 #[tokio::test]
-async fn the_streams_of_a_key_end_with_it() {
+async fn removing_a_key_closes_its_streams() {
     let server = TestServer::start().await;
     let [ada, ben] = ["ada", "ben"].map(|name| holder(&server, name, "read"));
     let (ada, ben) = (ada.await, ben.await);
@@ -105,7 +105,7 @@ async fn the_streams_of_a_key_end_with_it() {
 }
 
 #[tokio::test]
-async fn the_streams_of_a_previous_key_end_with_it() {
+async fn streams_of_previous_key_close_when_it_expires() {
     const BEFORE: &str = "the-key-of-the-day-before-this-one";
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let until = IsoTime(UnixMillis(now.as_millis() as u64 + 10_000));
@@ -119,7 +119,7 @@ async fn the_streams_of_a_previous_key_end_with_it() {
 }
 
 #[tokio::test]
-async fn a_data_set_names_no_file_that_only_another_key_has() {
+async fn dataset_cannot_reference_another_keys_file() {
     let server = TestServer::start().await;
     let ada = holder(&server, "ada", "submit").await;
     let hash = ada.post("/api/files", &json!("hers")).await.json()["hash"].clone();

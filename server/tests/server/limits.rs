@@ -20,7 +20,7 @@ async fn check_from(client: &Client, forwarded_for: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn who_has_the_key_is_told_how_the_request_came_in() {
+async fn connection_route_reports_peer_and_forwarded_headers() {
     let server = TestServer::with(&[("TRUST_PROXY", "127.0.0.1"), ("BASE_PATH", "/grid")]).await;
     let path = "/api/connection";
     let refused = server.client.without_key().get(path).await;
@@ -57,7 +57,7 @@ async fn who_has_the_key_is_told_how_the_request_came_in() {
 }
 
 #[tokio::test]
-async fn a_stream_shows_whether_a_proxy_holds_events_back() {
+async fn connection_stream_sends_begin_and_end_events() {
     let server = TestServer::start().await;
     let path = "/api/connection/stream";
     let refused = server.client.without_key().get(path).await;
@@ -71,7 +71,7 @@ async fn a_stream_shows_whether_a_proxy_holds_events_back() {
 }
 
 #[tokio::test]
-async fn an_address_is_told_how_it_stands_and_stopped_when_it_is_over() {
+async fn rate_limit_sends_headers_and_429_per_address() {
     let settings = [
         ("TRUST_PROXY", "1"),
         ("API_RATE_LIMIT_MAX", "3"),
@@ -110,7 +110,7 @@ async fn an_address_is_told_how_it_stands_and_stopped_when_it_is_over() {
 }
 
 #[tokio::test]
-async fn everything_below_api_counts_and_nothing_else() {
+async fn rate_limit_counts_only_api_paths() {
     let settings = [("TRUST_PROXY", "1"), ("API_RATE_LIMIT_MAX", "4")];
     let server = TestServer::with(&settings).await;
     let from = [("x-forwarded-for", "192.0.2.1")];
@@ -140,7 +140,7 @@ async fn everything_below_api_counts_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn loopback_is_exempt_and_no_header_makes_loopback_of_a_client() {
+async fn loopback_rate_limit_exemption_cannot_be_spoofed() {
     let settings = [("TRUST_PROXY", "127.0.0.1"), ("API_RATE_LIMIT_MAX", "2")];
     let server = TestServer::with(&settings).await;
     for _ in 0..5 {
@@ -170,7 +170,7 @@ async fn loopback_is_exempt_and_no_header_makes_loopback_of_a_client() {
 }
 
 #[tokio::test]
-async fn who_is_not_trusted_is_not_believed() {
+async fn forwarded_headers_from_untrusted_peers_are_ignored() {
     let server = TestServer::with(&[("TRUST_PROXY", "10.0.0.0/8")]).await;
     let headers = [
         ("content-type", "application/json"),
@@ -188,7 +188,7 @@ async fn who_is_not_trusted_is_not_believed() {
 }
 
 #[tokio::test]
-async fn after_many_wrong_keys_even_the_right_one_is_not_looked_at() {
+async fn repeated_wrong_keys_lock_out_the_address() {
     let server = TestServer::with(&[("TRUST_PROXY", "1")]).await;
     let stranger = Client::new(&server.url, "not the key");
     for _ in 0..30 {
@@ -211,7 +211,7 @@ async fn after_many_wrong_keys_even_the_right_one_is_not_looked_at() {
 }
 
 #[tokio::test]
-async fn invite_links_cannot_be_guessed_at_leisure() {
+async fn invite_link_guesses_are_rate_limited() {
     let pages = tempfile::tempdir().unwrap();
     std::fs::write(pages.path().join("worker.html"), "data-refusal=\"\"").unwrap();
     let assets = ("ASSETS_DIR", pages.path().to_str().unwrap());
@@ -243,7 +243,7 @@ async fn invite_links_cannot_be_guessed_at_leisure() {
 }
 
 #[tokio::test]
-async fn invite_links_that_are_guessed_all_at_once_are_no_more_than_one_by_one() {
+async fn concurrent_invite_link_guesses_get_the_same_limit() {
     let server = TestServer::with(&[("TRUST_PROXY", "1")]).await;
     let headers = [("x-forwarded-for", "192.0.2.1")];
     let guess = |_| server.client.get_with("/j/0000", &headers);
@@ -254,7 +254,7 @@ async fn invite_links_that_are_guessed_all_at_once_are_no_more_than_one_by_one()
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_come_is_not_waited_for() {
+async fn stalled_request_body_gets_408() {
     let server = TestServer::start().await;
     let authority = server.url.strip_prefix("http://").unwrap();
     let mut socket = TcpStream::connect(authority).await.unwrap();
@@ -274,7 +274,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn probes_tell_whether_it_lives_and_whether_work_is_taken() {
+async fn health_probes_respond_with_and_without_base_path() {
     let server = TestServer::with(&[("BASE_PATH", "/grid")]).await;
     let root = Client::new(server.url.strip_suffix("/grid").unwrap(), KEY);
     for path in ["/healthz", "/readyz", "/grid/healthz", "/grid/readyz"] {
@@ -284,7 +284,7 @@ async fn probes_tell_whether_it_lives_and_whether_work_is_taken() {
 }
 
 #[tokio::test]
-async fn public_config_tells_the_limits_that_hold() {
+async fn public_config_reports_effective_limits() {
     let settings = [
         ("CUSTOM_JOB_MAX_RESULT_BYTES", "1024"),
         ("CUSTOM_JOB_MAX_CODE_BYTES", "2048"),

@@ -50,7 +50,7 @@ fn lines(texts: &[&str]) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_checkpoint_outlives_the_server_and_goes_with_its_shard() {
+async fn checkpoint_survives_restart_and_is_deleted_on_completion() {
     let (server, worker, id, assigned) =
         start(json!({"code": "return 1", "units": 2, "unitsPerShard": 1})).await;
     assert!(!assigned.leaf.jobs[0].task.resumes());
@@ -93,7 +93,7 @@ async fn a_checkpoint_outlives_the_server_and_goes_with_its_shard() {
 }
 
 #[tokio::test]
-async fn a_checked_job_keeps_a_checkpoint_from_other_devices() {
+async fn checked_job_hides_checkpoints_from_other_devices() {
     let (server, mut liar, id, _) =
         start(json!({"code": "return 1", "redundancy": "quorum"})).await;
     assert_eq!(checkpoint(&server, &liar, &id, b"forged").await.status, 201);
@@ -109,7 +109,7 @@ async fn a_checked_job_keeps_a_checkpoint_from_other_devices() {
 }
 
 #[tokio::test]
-async fn progress_and_output_are_shown_while_a_shard_runs_and_each_line_once() {
+async fn running_shard_reports_progress_and_logs_without_duplicates() {
     let (server, mut worker, id, assigned) = start(json!({"code": "return 1"})).await;
     let path = format!("/api/jobs/{id}/logs");
     let update = ShardUpdate {

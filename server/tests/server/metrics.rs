@@ -53,7 +53,7 @@ async fn work_off(worker: &mut Worker, client: &Client, job: &str) {
 }
 
 #[tokio::test]
-async fn a_cluster_at_rest_has_every_key_of_the_contract() {
+async fn idle_cluster_metrics_have_all_documented_fields() {
     let server = TestServer::start().await;
     let worker = server.worker().await;
     let metrics = seen(&server.client, CLUSTER, |it| {
@@ -140,7 +140,7 @@ async fn a_cluster_at_rest_has_every_key_of_the_contract() {
 }
 
 #[tokio::test]
-async fn work_is_credited_to_who_did_it_and_stays_when_the_worker_leaves() {
+async fn worker_statistics_remain_after_it_leaves() {
     let server = TestServer::start().await;
     let client = &server.client;
     let mut worker = server.worker().await;
@@ -206,7 +206,7 @@ async fn work_is_credited_to_who_did_it_and_stays_when_the_worker_leaves() {
 }
 
 #[tokio::test]
-async fn shards_that_are_with_a_worker_are_shown_with_what_their_scripts_are_told() {
+async fn metrics_list_assigned_shards_with_their_context() {
     let server = TestServer::start().await;
     let client = &server.client;
     let mut worker = server.worker().await;
@@ -248,7 +248,7 @@ async fn shards_that_are_with_a_worker_are_shown_with_what_their_scripts_are_tol
 }
 
 #[tokio::test]
-async fn jobs_of_before_a_restart_are_still_listed_and_counted() {
+async fn metrics_include_jobs_from_before_restart() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let id = server.client.submit("/api/jobs/run-js", &sharded(30)).await;
@@ -281,7 +281,7 @@ async fn jobs_of_before_a_restart_are_still_listed_and_counted() {
 }
 
 #[tokio::test]
-async fn a_guest_with_an_invite_sees_what_others_do_but_not_what_they_are() {
+async fn invite_holder_sees_worker_metrics_without_capabilities() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let device = shared::wire::DeviceFacts {
@@ -316,7 +316,7 @@ async fn a_guest_with_an_invite_sees_what_others_do_but_not_what_they_are() {
 }
 
 #[tokio::test]
-async fn only_the_newest_invite_and_a_session_of_our_own_are_let_in() {
+async fn worker_metrics_require_newest_invite_or_valid_session() {
     let server = TestServer::start().await;
     let guest = server.client.without_key();
     let refused = async |query: &str| {
@@ -384,7 +384,7 @@ fn sample(text: &str, name: &str) -> Option<f64> {
 }
 
 #[tokio::test]
-async fn instruments_follow_what_happens() {
+async fn prometheus_metrics_count_jobs_shards_and_requests() {
     let server = TestServer::start().await;
     let (client, anyone) = (&server.client, server.client.without_key());
     let mut worker = server.worker().await;
@@ -455,7 +455,7 @@ async fn instruments_follow_what_happens() {
 }
 
 #[tokio::test]
-async fn a_socket_that_is_closed_is_counted_by_the_reason() {
+async fn prometheus_counts_socket_closes_by_reason() {
     let server = TestServer::start().await;
     Worker::refused(&server.url, &Offer::invited("nonsense")).await;
     let answer = server.client.get(INSTRUMENTS).await;
@@ -464,7 +464,7 @@ async fn a_socket_that_is_closed_is_counted_by_the_reason() {
 }
 
 #[tokio::test]
-async fn instruments_are_for_this_machine_or_for_the_bearer_of_the_token() {
+async fn prometheus_metrics_require_loopback_or_token() {
     let refusal = "Unauthorized metrics token; the operator sets it as METRICS_TOKEN.";
     let server = TestServer::start().await;
     for header in ["x-forwarded-for", "forwarded", "via"] {

@@ -164,7 +164,7 @@ fn newest() -> usize {
 }
 
 #[tokio::test]
-async fn a_database_of_every_earlier_schema_is_opened_with_all_that_was_in_it() {
+async fn every_earlier_schema_migrates_without_data_loss() {
     let newest = newest();
     for version in 1..newest {
         let folder = tempfile::tempdir().unwrap();

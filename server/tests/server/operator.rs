@@ -123,7 +123,7 @@ async fn entry(client: &Client, number: u8, invite: &str) -> Value {
 }
 
 #[tokio::test]
-async fn an_invite_for_two_lets_in_two_workers_however_often_they_come() {
+async fn invite_use_limit_counts_each_worker_once() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let wish = json!({"maxUses": 2});
@@ -154,7 +154,7 @@ async fn an_invite_for_two_lets_in_two_workers_however_often_they_come() {
 }
 
 #[tokio::test]
-async fn a_second_tab_is_a_use_and_a_reloaded_page_is_none() {
+async fn second_tab_uses_the_invite_but_reload_does_not() {
     let server = TestServer::start().await;
     let token = invite(&server.client, &json!({"maxUses": 3})).await;
     let first = Worker::offer(&server.url, &device(1, &token)).await;
@@ -172,7 +172,7 @@ async fn a_second_tab_is_a_use_and_a_reloaded_page_is_none() {
 }
 
 #[tokio::test]
-async fn a_session_token_makes_no_more_of_an_invite_than_it_allows() {
+async fn session_token_cannot_bypass_invite_use_limit() {
     let server = TestServer::start().await;
     let token = invite(&server.client, &json!({"maxUses": 1})).await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -198,7 +198,7 @@ async fn a_session_token_makes_no_more_of_an_invite_than_it_allows() {
 }
 
 #[tokio::test]
-async fn who_is_refused_takes_no_name() {
+async fn rejected_hello_reserves_no_worker_id() {
     let server = TestServer::start().await;
     let token = invite(&server.client, &json!({"maxUses": 1})).await;
     let _worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -217,7 +217,7 @@ async fn who_is_refused_takes_no_name() {
 }
 
 #[tokio::test]
-async fn an_invite_for_so_many_whose_uses_are_lost_lets_nobody_in_and_says_so_before() {
+async fn limited_invite_missing_from_database_counts_as_used_up() {
     let server = TestServer::start().await;
     let token = invite(&server.client, &json!({"maxUses": 2})).await;
     assert_eq!(entry(&server.client, 1, &token).await, json!(null));
@@ -229,7 +229,7 @@ async fn an_invite_for_so_many_whose_uses_are_lost_lets_nobody_in_and_says_so_be
 }
 
 #[tokio::test]
-async fn a_connected_worker_keeps_its_name_however_many_come_and_can_be_banned() {
+async fn connected_worker_survives_id_eviction_and_can_be_banned() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     drop(Worker::offer(&server.url, &device(1, &token)).await);
@@ -288,7 +288,7 @@ async fn invites_are_listed_newest_first_and_without_their_tokens() {
 }
 
 #[tokio::test]
-async fn of_those_who_find_no_invite_one_makes_the_first() {
+async fn concurrent_only_if_none_requests_create_one_invite() {
     let server = TestServer::start().await;
     let wish = json!({"onlyIfNone": true});
     let made = || server.client.post("/api/invites/worker", &wish);
@@ -303,7 +303,7 @@ async fn of_those_who_find_no_invite_one_makes_the_first() {
 }
 
 #[tokio::test]
-async fn an_invite_is_listed_with_what_it_is_good_for() {
+async fn invite_list_shows_each_invites_state() {
     for (newest_only, of_the_older) in [("true", "replaced"), ("false", "open")] {
         let server = TestServer::with(&[("WORKER_INVITE_REQUIRE_LATEST", newest_only)]).await;
         let client = &server.client;
@@ -329,7 +329,7 @@ async fn an_invite_is_listed_with_what_it_is_good_for() {
 }
 
 #[tokio::test]
-async fn a_limit_that_is_none_is_refused() {
+async fn invalid_max_uses_gets_400() {
     let server = TestServer::start().await;
     for wrong in [json!(0), json!(10_001), json!(1.5), json!("2"), json!(true)] {
         let answer = server
@@ -342,7 +342,7 @@ async fn a_limit_that_is_none_is_refused() {
 }
 
 #[tokio::test]
-async fn a_revoked_invite_lets_nobody_in_and_its_workers_go_at_once() {
+async fn revoking_an_invite_disconnects_and_blocks_its_workers() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[EVERY_INVITE]);
     let leaked = invite(&server.client, &json!({})).await;
@@ -393,7 +393,7 @@ async fn a_revoked_invite_lets_nobody_in_and_its_workers_go_at_once() {
 }
 
 #[tokio::test]
-async fn what_is_not_known_cannot_be_told_anything() {
+async fn admin_actions_on_unknown_targets_get_404() {
     let server = TestServer::start().await;
     let answer = server.client.delete("/api/invites/5f0c").await;
     assert_eq!(answer.error(404), "Invite not found.");
@@ -409,7 +409,7 @@ async fn what_is_not_known_cannot_be_told_anything() {
 }
 
 #[tokio::test]
-async fn who_is_disconnected_gives_all_back_at_once_and_may_join_anew() {
+async fn disconnected_worker_releases_shards_and_may_rejoin() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let token = server.client.invite().await;
@@ -453,7 +453,7 @@ async fn who_is_disconnected_gives_all_back_at_once_and_may_join_anew() {
 }
 
 #[tokio::test]
-async fn who_is_away_when_disconnected_cannot_resume() {
+async fn session_ended_while_offline_cannot_resume() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -465,7 +465,7 @@ async fn who_is_away_when_disconnected_cannot_resume() {
 }
 
 #[tokio::test]
-async fn who_has_left_can_only_be_banned_and_the_answer_says_so() {
+async fn departed_worker_can_be_banned_but_not_drained() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -482,7 +482,7 @@ async fn who_has_left_can_only_be_banned_and_the_answer_says_so() {
 }
 
 #[tokio::test]
-async fn the_token_of_a_session_that_was_ended_reads_no_code() {
+async fn token_of_ended_session_gets_401() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -497,7 +497,7 @@ async fn the_token_of_a_session_that_was_ended_reads_no_code() {
 }
 
 #[tokio::test]
-async fn a_ban_is_for_the_whole_profile_and_for_good() {
+async fn ban_covers_all_tabs_and_survives_restart() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let token = server.client.invite().await;
@@ -539,7 +539,7 @@ async fn a_ban_is_for_the_whole_profile_and_for_good() {
 }
 
 #[tokio::test]
-async fn a_draining_worker_finishes_what_it_runs_and_gives_the_rest_back_at_once() {
+async fn draining_worker_finishes_running_shards_and_releases_queued_ones() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let id = server.client.submit("/api/jobs/run-js", &sharded(16)).await;
@@ -574,7 +574,7 @@ async fn a_draining_worker_finishes_what_it_runs_and_gives_the_rest_back_at_once
 }
 
 #[tokio::test]
-async fn a_worker_goes_on_draining_after_a_kill_until_it_is_done() {
+async fn worker_drain_survives_server_kill() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let token = server.client.invite().await;
@@ -607,7 +607,7 @@ async fn a_worker_goes_on_draining_after_a_kill_until_it_is_done() {
 }
 
 #[tokio::test]
-async fn a_draining_worker_that_was_away_is_still_draining_and_its_reloaded_page_is_not_let_in() {
+async fn draining_worker_may_resume_but_not_reload() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     server.client.submit("/api/jobs/run-js", &sharded(4)).await;
@@ -629,7 +629,7 @@ async fn a_draining_worker_that_was_away_is_still_draining_and_its_reloaded_page
 }
 
 #[tokio::test]
-async fn an_idle_worker_is_drained_at_once_and_no_client_waits_for_it() {
+async fn draining_an_idle_worker_disconnects_it_immediately() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -639,7 +639,7 @@ async fn an_idle_worker_is_drained_at_once_and_no_client_waits_for_it() {
 }
 
 #[tokio::test]
-async fn an_invite_that_is_no_longer_kept_can_be_revoked_and_its_workers_go() {
+async fn invite_missing_from_database_can_still_be_revoked() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let jti = newest_jti(&server.client).await;
@@ -655,7 +655,7 @@ async fn an_invite_that_is_no_longer_kept_can_be_revoked_and_its_workers_go() {
 }
 
 #[tokio::test]
-async fn a_worker_that_drains_is_listed_so() {
+async fn worker_list_flags_draining_workers() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
@@ -669,7 +669,7 @@ async fn a_worker_that_drains_is_listed_so() {
 }
 
 #[tokio::test]
-async fn names_of_workers_keep_their_letters() {
+async fn worker_ids_in_paths_are_case_sensitive() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let offer = Offer {
@@ -689,7 +689,7 @@ async fn names_of_workers_keep_their_letters() {
 }
 
 #[tokio::test]
-async fn only_clients_may_order() {
+async fn admin_actions_require_an_api_key() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let _worker = Worker::offer(&server.url, &device(1, &token)).await;

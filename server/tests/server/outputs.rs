@@ -45,7 +45,7 @@ fn many_rows() -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_table_has_a_line_for_each_row_also_of_a_stored_value() {
+async fn table_export_expands_rows_of_inline_and_stored_results() {
     let server = TestServer::start().await;
     let client = &server.client;
     let value = |index| match index {
@@ -96,7 +96,7 @@ fn large() -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn an_archive_has_every_output_under_a_safe_name_of_its_own() {
+async fn zip_export_gives_each_output_a_safe_unique_name() {
     let server = TestServer::start().await;
     let client = &server.client;
     let value = |index| {

@@ -54,7 +54,7 @@ async fn assert_is_noticed(folder: &Path, server: Process, earlier: &Path, job: 
 }
 
 #[tokio::test]
-async fn a_backup_that_is_copied_over_the_database_is_noticed_at_once() {
+async fn backup_copied_over_live_database_is_detected() {
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("copy.db");
     let server = Process::start(folder.path(), &[]);
@@ -66,7 +66,7 @@ async fn a_backup_that_is_copied_over_the_database_is_noticed_at_once() {
 }
 
 #[tokio::test]
-async fn a_database_of_an_earlier_run_that_is_copied_over_it_is_noticed_at_once() {
+async fn older_copy_written_over_live_database_is_detected() {
     let folder = tempfile::tempdir().unwrap();
     let database = folder.path().join("data/cluster.db");
     let copy = folder.path().join("copy.db");

@@ -129,7 +129,7 @@ async fn a_failed_download_is_explained_and_not_kept() {
 }
 
 #[tokio::test]
-async fn the_operators_highest_version_takes_precedence() {
+async fn operators_newest_wheel_overrides_the_mirror() {
     let files = TempDir::new().unwrap();
     let mirror = mirror(files.path(), &[("a", &[])]);
     let data = TempDir::new().unwrap();
@@ -150,7 +150,7 @@ async fn the_operators_highest_version_takes_precedence() {
 }
 
 #[test]
-fn a_missing_lock_file_stops_the_start() {
+fn missing_package_lock_file_prevents_startup() {
     let folder = TempDir::new().unwrap();
     let mirror = PackageMirror::of(folder.path()).unwrap();
     let url = mirror.url();

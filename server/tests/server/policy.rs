@@ -35,7 +35,7 @@ async fn run(worker: &mut Worker, client: &Client, id: &str) -> Value {
 }
 
 #[tokio::test]
-async fn shards_that_fail_are_left_out_and_listed() {
+async fn skip_policy_omits_and_lists_failed_shards() {
     let server = TestServer::start().await;
     let reducer = json!({"type": "sum", "fields": ["n"]});
     let body = job(&reducer, "skip");
@@ -56,7 +56,7 @@ async fn shards_that_fail_are_left_out_and_listed() {
 }
 
 #[tokio::test]
-async fn what_was_left_out_is_not_collected() {
+async fn collect_reducer_omits_skipped_shards() {
     let server = TestServer::start().await;
     let body = job(&json!({"type": "collect"}), "skip");
     let id = server.client.submit("/api/jobs/run-js", &body).await;
@@ -69,7 +69,7 @@ async fn what_was_left_out_is_not_collected() {
 }
 
 #[tokio::test]
-async fn a_shard_that_fails_can_end_the_job() {
+async fn fail_policy_fails_the_job_on_shard_error() {
     let server = TestServer::start().await;
     let reducer = json!({"type": "sum", "fields": ["n"]});
     let body = job(&reducer, "fail");

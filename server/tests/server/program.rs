@@ -49,7 +49,7 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
 }
 
 #[test]
-fn gen_secrets_prints_five_lines_that_a_server_starts_with_in_production() {
+fn gen_secrets_output_starts_a_production_server() {
     let folder = tempfile::tempdir().unwrap();
     let output = run_to_end(folder.path(), &[], &["gen-secrets"]);
     assert!(output.status.success());
@@ -81,7 +81,7 @@ fn gen_secrets_prints_five_lines_that_a_server_starts_with_in_production() {
 }
 
 #[tokio::test]
-async fn on_a_terminal_it_shows_where_to_go_with_which_key_and_at_first_an_invite() {
+async fn terminal_banner_shows_dashboard_key_and_first_invite() {
     let folder = tempfile::tempdir().unwrap();
     let everywhere = [("HOST", "0.0.0.0"), ("LOG_LEVEL", "warn")];
     let mut shown = shown_on_terminal(folder.path(), &everywhere);
@@ -114,7 +114,7 @@ async fn on_a_terminal_it_shows_where_to_go_with_which_key_and_at_first_an_invit
 }
 
 #[tokio::test]
-async fn an_invite_made_on_this_computer_has_links_for_the_devices_around_beside_its_own() {
+async fn invite_created_on_loopback_includes_lan_links() {
     let made_at = async |host: &str| {
         let folder = tempfile::tempdir().unwrap();
         let server = Process::start(folder.path(), &[("HOST", host)]);
@@ -169,7 +169,7 @@ fn production_without_secrets_does_not_start() {
 
 /// Also proves that two servers cannot share a data directory.
 #[test]
-fn what_keeps_it_from_starting_is_one_line_that_says_what_to_do() {
+fn startup_failures_print_one_actionable_line() {
     let folder = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
@@ -205,7 +205,7 @@ fn what_keeps_it_from_starting_is_one_line_that_says_what_to_do() {
 }
 
 #[test]
-fn an_argument_that_is_not_known_is_refused() {
+fn unknown_argument_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let output = run_to_end(folder.path(), &[], &["--prot", "8080"]);
     assert!(!output.status.success());
@@ -214,7 +214,7 @@ fn an_argument_that_is_not_known_is_refused() {
 }
 
 #[test]
-fn its_health_is_told_by_the_exit_code() {
+fn health_command_reports_through_its_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let port = server.url.rsplit(':').next().unwrap().to_owned();
@@ -228,7 +228,7 @@ fn its_health_is_told_by_the_exit_code() {
 }
 
 #[tokio::test]
-async fn a_signal_ends_it_in_order_and_it_goes_on_where_it_was() {
+async fn sigterm_and_sigint_exit_cleanly_and_keep_jobs() {
     let folder = tempfile::tempdir().unwrap();
     for signal in ["TERM", "INT"] {
         let server = Process::start(folder.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
@@ -252,7 +252,7 @@ async fn a_signal_ends_it_in_order_and_it_goes_on_where_it_was() {
 }
 
 #[test]
-fn one_line_on_stdout_and_no_secret_anywhere() {
+fn invalid_setting_output_contains_no_secret() {
     let folder = tempfile::tempdir().unwrap();
     let secret = "hunter2hunter2hunter2";
     let values = [
@@ -266,7 +266,7 @@ fn one_line_on_stdout_and_no_secret_anywhere() {
 }
 
 #[test]
-fn systemd_is_told_when_it_is_ready_that_it_lives_and_that_it_stops() {
+fn systemd_receives_ready_watchdog_and_stopping_notifications() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();

@@ -43,7 +43,7 @@ type Heal = Box<dyn FnOnce()>;
 
 /// The server reports a database that cannot grow (`RLIMIT_FSIZE`), and recovers by itself.
 #[tokio::test]
-async fn a_disk_that_takes_nothing_is_told_until_it_takes_something() {
+async fn readyz_fails_while_disk_is_unwritable() {
     let folder = tempfile::tempdir().unwrap();
     assert_tells(folder.path(), "the disk cannot be used", |server| {
         let pid = Pid::from_raw(i32::try_from(server.id()).unwrap());
@@ -60,7 +60,7 @@ async fn a_disk_that_takes_nothing_is_told_until_it_takes_something() {
 }
 
 #[tokio::test]
-async fn a_database_that_somebody_else_holds_is_told_until_it_is_free() {
+async fn readyz_fails_while_database_is_locked() {
     let folder = tempfile::tempdir().unwrap();
     assert_tells(folder.path(), "the database is locked", |_| {
         let path = folder.path().join("data/cluster.db");

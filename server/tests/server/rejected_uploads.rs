@@ -33,7 +33,7 @@ fn assert_final(head: &str, status: u16) {
 }
 
 #[tokio::test]
-async fn expect_gets_the_rejection_before_the_body() {
+async fn expect_100_continue_gets_rejection_before_the_body() {
     let server = TestServer::with(LIMITS).await;
     for encoding in ["identity", "gzip"] {
         let headers = format!("expect: 100-continue\r\ncontent-encoding: {encoding}\r\n");

@@ -26,7 +26,7 @@ fn again(process: Process, folder: &tempfile::TempDir, reclaim_sec: &str) -> Pro
 
 /// An accepted job and its acknowledged results survive `kill -9`.
 #[tokio::test]
-async fn results_of_before_a_kill_are_taken_by_their_tickets_and_counted_once() {
+async fn results_with_tickets_count_once_after_kill() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -94,7 +94,7 @@ async fn results_of_before_a_kill_are_taken_by_their_tickets_and_counted_once() 
 }
 
 #[tokio::test]
-async fn a_job_says_that_it_waits_for_what_devices_may_bring_back() {
+async fn job_reports_waiting_for_reclaim_after_restart() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded()).await;
@@ -132,7 +132,7 @@ async fn a_job_says_that_it_waits_for_what_devices_may_bring_back() {
 }
 
 #[tokio::test]
-async fn results_of_before_a_kill_without_a_ticket_are_refused() {
+async fn results_without_tickets_are_rejected_after_kill() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     server
@@ -153,7 +153,7 @@ async fn results_of_before_a_kill_without_a_ticket_are_refused() {
 }
 
 #[tokio::test]
-async fn done_jobs_invites_and_names_survive_a_kill() {
+async fn finished_jobs_invites_and_worker_ids_survive_kill() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let id = server

@@ -8,7 +8,7 @@ use crate::support::{Process, Worker, returned};
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 #[tokio::test]
-async fn a_job_that_ended_too_long_ago_is_as_unknown_as_one_that_never_was() {
+async fn job_past_retention_gets_404_like_an_unknown_job() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[]);
     let mut worker = Worker::join(&server.url, &server.client.invite().await).await;

@@ -63,7 +63,7 @@ async fn answers(client: &Client, job: &str) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn no_file_copy_export_or_lesser_answer_holds_a_secret() {
+async fn files_backups_and_unprivileged_responses_contain_no_secrets() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let values = [
@@ -125,7 +125,7 @@ async fn no_file_copy_export_or_lesser_answer_holds_a_secret() {
 }
 
 #[test]
-fn a_database_that_is_away_is_told_without_its_password() {
+fn database_connection_errors_omit_the_password() {
     let folder = tempfile::tempdir().unwrap();
     let port = TcpListener::bind("127.0.0.1:0")
         .unwrap()
@@ -154,7 +154,7 @@ fn a_database_that_is_away_is_told_without_its_password() {
 }
 
 #[tokio::test]
-async fn the_secret_of_invites_is_replaced_while_devices_work() {
+async fn invite_secret_rotates_without_losing_sessions() {
     let folder = tempfile::tempdir().unwrap();
     let other = "another secret, which nobody has seen";
     let server = Process::start(folder.path(), &[("WORKER_INVITE_SECRET", INVITE_SECRET)]);

@@ -9,7 +9,7 @@ use shared::wire::{ByeReason, Credential, Disposition, Stage, ToServer, ToWorker
 use crate::support::{Offer, TestServer, Worker, held, returned};
 
 #[tokio::test]
-async fn an_invite_lets_in_and_anything_else_is_told_why_not() {
+async fn invalid_or_stale_invite_is_rejected_with_a_reason() {
     let server = TestServer::start().await;
     let no_invite = Worker::refused(&server.url, &Offer::invited("v1.x.y")).await;
     assert_eq!(
@@ -27,7 +27,7 @@ async fn an_invite_lets_in_and_anything_else_is_told_why_not() {
 }
 
 #[tokio::test]
-async fn a_worker_that_is_connected_stays_when_a_newer_invite_is_made() {
+async fn new_invite_does_not_disconnect_workers() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     server.client.invite().await;
@@ -41,7 +41,7 @@ async fn a_worker_that_is_connected_stays_when_a_newer_invite_is_made() {
 }
 
 #[tokio::test]
-async fn a_name_belongs_to_the_secret_that_first_used_it() {
+async fn hello_with_another_secrets_worker_id_gets_a_new_id() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let own = Worker::join(&server.url, &invite).await;
@@ -68,7 +68,7 @@ async fn two_tabs_of_one_browser_are_two_workers() {
 }
 
 #[tokio::test]
-async fn a_session_token_outlives_the_invite_and_speaks_for_its_worker_only() {
+async fn session_token_outlives_invite_and_is_bound_to_its_worker() {
     let server = TestServer::start().await;
     let welcome = server.worker().await.vanish().await;
     server.client.invite().await;
@@ -105,7 +105,7 @@ async fn a_session_token_outlives_the_invite_and_speaks_for_its_worker_only() {
 }
 
 #[tokio::test]
-async fn a_session_goes_on_with_its_attempts_over_another_socket() {
+async fn resumed_session_keeps_its_attempts() {
     let server = TestServer::start().await;
     let id = server
         .client
@@ -132,7 +132,7 @@ async fn a_session_goes_on_with_its_attempts_over_another_socket() {
 }
 
 #[tokio::test]
-async fn who_returns_to_a_name_that_is_taken_meanwhile_gets_another_and_a_session_of_its_own() {
+async fn returning_worker_gets_new_id_if_its_own_is_taken() {
     let server = TestServer::start().await;
     let invite = server.client.invite().await;
     let away = Worker::join(&server.url, &invite).await.vanish().await;
@@ -144,7 +144,7 @@ async fn who_returns_to_a_name_that_is_taken_meanwhile_gets_another_and_a_sessio
 }
 
 #[tokio::test]
-async fn a_socket_is_told_when_its_session_connects_again() {
+async fn resuming_a_session_closes_its_old_socket() {
     let server = TestServer::start().await;
     let mut old = server.worker().await;
     let resumed = Offer::with_token(old.welcome(), true);
@@ -158,7 +158,7 @@ async fn a_socket_is_told_when_its_session_connects_again() {
 }
 
 #[tokio::test]
-async fn what_a_reloaded_page_held_is_assigned_again_at_once() {
+async fn shards_of_reloaded_page_are_reassigned_immediately() {
     let server = TestServer::start().await;
     server
         .client
@@ -174,7 +174,7 @@ async fn what_a_reloaded_page_held_is_assigned_again_at_once() {
 }
 
 #[tokio::test]
-async fn who_leaves_gives_everything_back() {
+async fn leaving_worker_releases_its_shards() {
     let server = TestServer::start().await;
     server
         .client
@@ -189,7 +189,7 @@ async fn who_leaves_gives_everything_back() {
 }
 
 #[tokio::test]
-async fn the_time_is_signed_for_each_challenge() {
+async fn signed_time_echoes_the_challenge() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let challenge = Nonce::from_bytes([9; 16]);
@@ -204,7 +204,7 @@ async fn the_time_is_signed_for_each_challenge() {
 }
 
 #[tokio::test]
-async fn a_stopping_server_says_bye_and_asks_to_come_back() {
+async fn shutdown_sends_bye_with_retry_delay() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let stopped = tokio::spawn(server.stop());
@@ -222,7 +222,7 @@ async fn a_stopping_server_says_bye_and_asks_to_come_back() {
 }
 
 #[tokio::test]
-async fn whoever_asks_for_the_time_gets_a_token_that_holds_anew() {
+async fn time_sync_renews_the_session_token() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let session = worker.session();

@@ -66,7 +66,7 @@ async fn fill(client: &Client, name: &str) -> (usize, String) {
 }
 
 #[tokio::test]
-async fn a_key_with_all_the_streams_that_it_gets_leaves_some_to_others() {
+async fn one_key_cannot_take_all_streams() {
     server::raise_file_limit();
     let server = TestServer::start().await;
     let reader = holder(&server, "reader", "read").await;
@@ -85,7 +85,7 @@ async fn a_key_with_all_the_streams_that_it_gets_leaves_some_to_others() {
 }
 
 #[tokio::test]
-async fn a_key_with_all_the_jobs_that_it_gets_leaves_room_to_others_also_after_a_restart() {
+async fn one_key_cannot_take_all_job_capacity_across_restarts() {
     const PATH: &str = "/api/jobs/run-js";
     let server = TestServer::start().await;
     let ada = holder(&server, "ada", "submit").await;
@@ -118,7 +118,7 @@ async fn a_key_with_all_the_jobs_that_it_gets_leaves_room_to_others_also_after_a
 }
 
 #[tokio::test]
-async fn a_key_with_all_the_files_that_it_gets_leaves_room_to_others_also_after_a_restart() {
+async fn one_key_cannot_take_all_file_quota_across_restarts() {
     let server = TestServer::with(&SMALL_DISK).await;
     let ada = holder(&server, "ada", "submit").await;
     let (count, refusal) = fill(&ada, "ada").await;
@@ -135,7 +135,7 @@ async fn a_key_with_all_the_files_that_it_gets_leaves_room_to_others_also_after_
 }
 
 #[tokio::test]
-async fn data_sets_count_for_their_key_until_they_are_deleted() {
+async fn datasets_count_towards_key_quota_until_deleted() {
     let server = TestServer::with(&SMALL_DISK).await;
     let ada = holder(&server, "ada", "submit").await;
     let mut paths = Vec::new();
@@ -159,7 +159,7 @@ async fn data_sets_count_for_their_key_until_they_are_deleted() {
 }
 
 #[tokio::test]
-async fn nothing_of_the_disk_is_left_to_keys_that_only_read() {
+async fn read_only_keys_reserve_no_storage_quota() {
     let server = TestServer::with(&SMALL_DISK).await;
     holder(&server, "reader", "read").await;
     let (count, refusal) = fill(&server.client, "first").await;
@@ -168,7 +168,7 @@ async fn nothing_of_the_disk_is_left_to_keys_that_only_read() {
 }
 
 #[tokio::test]
-async fn a_key_whose_jobs_take_its_share_of_the_disk_submits_no_more_until_it_deletes_some() {
+async fn key_over_storage_quota_cannot_submit_until_it_deletes_jobs() {
     const PATH: &str = "/api/jobs/run-js";
     let server = TestServer::with(&[("STORAGE_MAX_BYTES", "1mb")]).await;
     let ada = holder(&server, "ada", "submit").await;
@@ -200,7 +200,7 @@ async fn a_key_whose_jobs_take_its_share_of_the_disk_submits_no_more_until_it_de
 }
 
 #[tokio::test]
-async fn a_key_that_takes_its_large_answers_slowly_leaves_room_for_those_of_others() {
+async fn slow_reader_cannot_take_all_response_memory() {
     let server = TestServer::start().await;
     let ada = holder(&server, "ada", "submit").await;
     let lines = format!("{}\n", "x".repeat(1_000_000)).repeat(4);
@@ -219,7 +219,7 @@ async fn a_key_that_takes_its_large_answers_slowly_leaves_room_for_those_of_othe
 }
 
 #[tokio::test]
-async fn the_cluster_is_followed_with_few_different_limits() {
+async fn metrics_streams_allow_at_most_32_distinct_limits() {
     let server = TestServer::start().await;
     let path = |limit| format!("/api/metrics/cluster?limit={limit}");
     let different = open_until_refused(&server, 40, path, EVENTS).await;

@@ -49,7 +49,7 @@ async fn ended(server: Process) -> std::process::ExitStatus {
 }
 
 #[tokio::test]
-async fn requests_under_way_are_answered_and_whoever_waits_is_told() {
+async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &LONG_GRACE);
     let client = &server.client;
@@ -86,7 +86,7 @@ async fn requests_under_way_are_answered_and_whoever_waits_is_told() {
 }
 
 #[tokio::test]
-async fn a_request_that_does_not_end_is_cut_when_the_grace_is_over() {
+async fn shutdown_aborts_requests_after_the_grace_period() {
     let folder = tempfile::tempdir().unwrap();
     let server = Process::start(folder.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
     let mut request = half_submitted(&server).await;
@@ -101,7 +101,7 @@ async fn a_request_that_does_not_end_is_cut_when_the_grace_is_over() {
 }
 
 #[tokio::test]
-async fn a_second_signal_ends_it_at_once() {
+async fn second_signal_skips_the_grace_period() {
     let folder = tempfile::tempdir().unwrap();
     for [first, second] in [[Signal::TERM, Signal::TERM], [Signal::INT, Signal::TERM]] {
         let mut server = Process::start(folder.path(), &LONG_GRACE);

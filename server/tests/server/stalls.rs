@@ -54,7 +54,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
 }
 
 #[tokio::test]
-async fn a_server_that_stood_still_takes_nothing_from_its_workers() {
+async fn suspended_server_does_not_expire_worker_leases() {
     let folder = tempfile::tempdir().unwrap();
     let clock = FakeClock::new(folder.path());
     let mut values = clock.environment().to_vec();

@@ -20,7 +20,7 @@ fn sharded(total: u64, reducer: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_stream_tells_a_snapshot_then_changes_and_ends_with_the_job() {
+async fn job_stream_sends_snapshot_then_changes_until_job_ends() {
     let server = TestServer::start().await;
     let body = sharded(40, &json!({"type": "sum", "fields": ["hits", "samples"]}));
     let id = server.client.submit("/api/jobs/run-js", &body).await;
@@ -99,7 +99,7 @@ async fn a_stream_tells_a_snapshot_then_changes_and_ends_with_the_job() {
 }
 
 #[tokio::test]
-async fn a_stream_needs_a_key_and_a_job() {
+async fn job_stream_rejects_missing_key_and_unknown_job() {
     let server = TestServer::start().await;
     let id = server
         .client

@@ -32,7 +32,7 @@ fn stored(directory: &Path, name: &str) -> PathBuf {
 }
 
 #[test]
-fn a_certificate_is_issued_stored_privately_and_reused_without_the_ca() {
+fn acme_certificate_is_stored_privately_and_reused_offline() {
     let (mut pebble, data) = (
         Pebble::start(LIFETIME).unwrap(),
         tempfile::tempdir().unwrap(),

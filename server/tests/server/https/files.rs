@@ -7,7 +7,7 @@ use rcgen::KeyPair;
 use super::{DOMAIN, ask, logged, tls, with_files, write_certificate};
 
 #[test]
-fn changed_files_are_loaded_and_broken_ones_are_not() {
+fn changed_certificate_files_are_reloaded_unless_invalid() {
     let data = tempfile::tempdir().unwrap();
     let old = write_certificate(data.path());
     let server = with_files(data.path()).start().unwrap();
@@ -26,7 +26,7 @@ fn changed_files_are_loaded_and_broken_ones_are_not() {
 }
 
 #[test]
-fn files_written_on_windows_work() {
+fn certificate_files_with_bom_crlf_or_utf16_load() {
     let data = tempfile::tempdir().unwrap();
     let root = write_certificate(data.path());
     let (cert, key) = (data.path().join("cert.pem"), data.path().join("key.pem"));
@@ -42,7 +42,7 @@ fn files_written_on_windows_work() {
 }
 
 #[test]
-fn unusable_files_stop_the_start_with_advice() {
+fn invalid_certificate_files_prevent_startup_with_advice() {
     let data = tempfile::tempdir().unwrap();
     let cert = write_certificate(data.path());
     let other = rcgen::generate_simple_self_signed([DOMAIN.into()]).unwrap();
