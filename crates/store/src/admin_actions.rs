@@ -25,7 +25,7 @@ pub trait AdminActionStore {
     fn set_session_action(
         &self,
         session: SessionId,
-        order: SessionAction,
+        action: SessionAction,
         until: UnixMillis,
     ) -> StoreFuture<()>;
 

@@ -70,10 +70,10 @@ pub trait BlobIndex {
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>>;
 
     /// Stores a chunk of a blob for other nodes to copy. Does nothing in SQLite.
-    fn put_chunk(&self, place: BlobChunk, bytes: Vec<u8>) -> StoreFuture<()>;
+    fn put_chunk(&self, chunk: BlobChunk, bytes: Vec<u8>) -> StoreFuture<()>;
 
     /// Returns a chunk stored by [`Self::put_chunk`], if it exists.
-    fn piece(&self, place: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
+    fn get_chunk(&self, chunk: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
 }
 
 /// Bytes that jobs and their results take.
@@ -129,7 +129,7 @@ pub struct StoredFile {
     pub bytes: u64,
     /// The time of the owner's first upload.
     pub created_at: UnixMillis,
-    pub standing: Removability,
+    pub removability: Removability,
 }
 
 /// A parsed dataset to record.
@@ -152,7 +152,7 @@ pub struct StoredDataset {
     pub dataset: DatasetId,
     pub created_at: UnixMillis,
     pub understood: Understood,
-    pub standing: Removability,
+    pub removability: Removability,
 }
 
 /// The facts that decide whether a blob may be deleted.
@@ -189,13 +189,13 @@ impl Page {
     pub fn cut<T>(
         self,
         rows: &mut Vec<T>,
-        standing: impl Fn(&T) -> Removability,
+        removability: impl Fn(&T) -> Removability,
     ) -> Option<String> {
         let limit = usize::try_from(self.limit).unwrap_or(usize::MAX);
         let is_last = rows.len() <= limit;
         rows.truncate(limit);
         let last = rows.last().filter(|_| !is_last)?;
-        Some(standing(last).serial.to_string())
+        Some(removability(last).serial.to_string())
     }
 }
 

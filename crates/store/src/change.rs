@@ -14,10 +14,10 @@ pub(super) trait Backend: Send + 'static {
 /// A queued write.
 pub(super) trait Change<M: Backend>: Send {
     /// Applies the change. If another change makes the transaction fail, this is called again in the next one.
-    fn make(&mut self, writing: &mut M::WriteContext<'_>) -> Result<(), M::Error>;
+    fn make(&mut self, context: &mut M::WriteContext<'_>) -> Result<(), M::Error>;
 
     /// Sends the outcome to the caller.
-    fn answer(self: Box<Self>, stored: Result<(), StoreError>);
+    fn respond(self: Box<Self>, stored: Result<(), StoreError>);
 }
 
 /// The channel on which a caller waits for the outcome of a write.
@@ -25,17 +25,17 @@ pub(super) trait Change<M: Backend>: Send {
 pub(super) struct Reply<T> {
     sender: oneshot::Sender<Result<T, StoreError>>,
     /// The queue permit, held until the reply is sent even if the caller has given up.
-    _place: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<T> Reply<T> {
     pub(super) const fn new(
         sender: oneshot::Sender<Result<T, StoreError>>,
-        place: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> Self {
         Self {
             sender,
-            _place: place,
+            _permit: permit,
         }
     }
 
@@ -68,12 +68,12 @@ where
     T: Send,
     F: Fn(&mut M::WriteContext<'_>) -> Result<T, M::Error> + Send,
 {
-    fn make(&mut self, writing: &mut M::WriteContext<'_>) -> Result<(), M::Error> {
-        self.made = Some((self.function)(writing)?);
+    fn make(&mut self, context: &mut M::WriteContext<'_>) -> Result<(), M::Error> {
+        self.made = Some((self.function)(context)?);
         Ok(())
     }
 
-    fn answer(self: Box<Self>, stored: Result<(), StoreError>) {
+    fn respond(self: Box<Self>, stored: Result<(), StoreError>) {
         let Self { made, reply, .. } = *self;
         reply.send(stored.and_then(|()| made.ok_or(StoreError::Failed)));
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use shared::time::{Millis, UnixMillis};
 
 /// The most that the signing clock can have advanced since it was saved. The store saves it more often than this.
-const MAX_UNNOTED_MS: u64 = 3600 * 1000;
+const MAX_UNSAVED_MS: u64 = 3600 * 1000;
 /// A wall clock that is behind by at most this much counts as corrected, not set back. Every assignment is valid for
 /// longer.
 const CORRECTION_MS: u64 = 5_000;
@@ -49,9 +49,9 @@ impl Clock {
 
     /// Resumes the clocks from their saved readings. Downtime does not count as running time. The signing clock starts
     /// from wall time, unless that is behind its saved reading.
-    pub fn resume(noted: OwnTimes) -> Self {
+    pub fn resume(saved: OwnTimes) -> Self {
         let wall = read_wall();
-        let behind_ms = noted.signing.since(wall);
+        let behind_ms = saved.signing.since(wall);
         let signing = if behind_ms <= CORRECTION_MS {
             wall
         } else {
@@ -59,10 +59,10 @@ impl Clock {
                 seconds = behind_ms / 1000,
                 "the system clock was set back since the server last ran; timestamps signed for workers continue from the later time"
             );
-            noted.signing.plus(MAX_UNNOTED_MS)
+            saved.signing.plus(MAX_UNSAVED_MS)
         };
         Self::at(OwnTimes {
-            running: noted.running,
+            running: saved.running,
             signing,
         })
     }
@@ -115,7 +115,7 @@ impl Clock {
         let mut jumps = Jumps::new(self.wall(), self.running());
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            if let Some(Jump { seconds }) = jumps.look(self.wall(), self.running()) {
+            if let Some(Jump { seconds }) = jumps.check(self.wall(), self.running()) {
                 tracing::warn!(
                     seconds,
                     "the system clock has jumped; this affects invite expiry and displayed times, but not timeouts, leases or retention"
@@ -148,7 +148,7 @@ impl Jumps {
     }
 
     /// Returns a jump if the wall clock has deviated by more than `JUMP_MS` since the previous one.
-    fn look(&mut self, wall: UnixMillis, steady: UnixMillis) -> Option<Jump> {
+    fn check(&mut self, wall: UnixMillis, steady: UnixMillis) -> Option<Jump> {
         let expected = self.wall.plus(steady.since(self.steady));
         if wall.since(expected).max(expected.since(wall)) <= JUMP_MS {
             return None;
@@ -198,12 +198,12 @@ mod tests {
     #[test]
     fn running_clock_excludes_downtime() {
         let wall = read_wall();
-        let noted = OwnTimes {
+        let saved = OwnTimes {
             running: UnixMillis(wall.0 - YEAR_MS),
             signing: UnixMillis(wall.0 - YEAR_MS),
         };
-        let clock = Clock::resume(noted);
-        assert!(clock.running().since(noted.running) < 60_000);
+        let clock = Clock::resume(saved);
+        assert!(clock.running().since(saved.running) < 60_000);
         assert!(
             clock.signing() >= wall,
             "what is signed follows the wall clock"
@@ -214,14 +214,14 @@ mod tests {
     fn signing_clock_follows_only_small_backward_corrections() {
         let wall = read_wall();
         for (behind_ms, is_followed) in [(1_000, true), (60_000, false), (YEAR_MS, false)] {
-            let noted = OwnTimes {
+            let saved = OwnTimes {
                 running: wall,
                 signing: wall.plus(behind_ms),
             };
-            let signing = Clock::resume(noted).signing();
-            assert_eq!(signing < noted.signing, is_followed, "{behind_ms}");
-            let ahead_ms = signing.since(noted.signing);
-            assert!(is_followed || ahead_ms >= MAX_UNNOTED_MS, "{ahead_ms}");
+            let signing = Clock::resume(saved).signing();
+            assert_eq!(signing < saved.signing, is_followed, "{behind_ms}");
+            let ahead_ms = signing.since(saved.signing);
+            assert!(is_followed || ahead_ms >= MAX_UNSAVED_MS, "{ahead_ms}");
         }
     }
 
@@ -229,11 +229,14 @@ mod tests {
     fn clock_jump_is_reported_once_and_drift_is_ignored() {
         let at = |s: u64| UnixMillis(YEAR_MS * 50 + s * 1000);
         let mut jumps = Jumps::new(at(0), at(0));
-        assert_eq!(jumps.look(at(10), at(10)), None);
-        assert_eq!(jumps.look(at(70), at(11)), None, "it was corrected");
-        assert_eq!(jumps.look(at(1_012), at(12)), Some(Jump { seconds: 1_000 }));
-        assert_eq!(jumps.look(at(1_013), at(13)), None);
-        assert_eq!(jumps.look(at(14), at(14)), Some(Jump { seconds: -1_000 }));
-        assert_eq!(jumps.look(at(15), at(15)), None);
+        assert_eq!(jumps.check(at(10), at(10)), None);
+        assert_eq!(jumps.check(at(70), at(11)), None, "it was corrected");
+        assert_eq!(
+            jumps.check(at(1_012), at(12)),
+            Some(Jump { seconds: 1_000 })
+        );
+        assert_eq!(jumps.check(at(1_013), at(13)), None);
+        assert_eq!(jumps.check(at(14), at(14)), Some(Jump { seconds: -1_000 }));
+        assert_eq!(jumps.check(at(15), at(15)), None);
     }
 }

@@ -21,27 +21,27 @@ pub(super) enum SaveInterval {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ClockSaver {
     pub(super) clock: Clock,
-    noted: Option<Millis>,
+    saved: Option<Millis>,
 }
 
 impl ClockSaver {
     pub(super) const fn new(clock: Clock) -> Self {
-        Self { clock, noted: None }
+        Self { clock, saved: None }
     }
 
     /// Saves the clocks through `write` if `interval` has passed since the last save.
-    pub(super) fn note<E>(
+    pub(super) fn save<E>(
         &mut self,
         interval: SaveInterval,
         write: impl FnOnce(OwnTimes) -> Result<(), E>,
     ) -> Result<(), E> {
         let now = self.clock.mono();
-        let is_new = |noted| now.since(noted) < interval as u64;
-        if self.noted.is_some_and(is_new) {
+        let is_new = |saved| now.since(saved) < interval as u64;
+        if self.saved.is_some_and(is_new) {
             return Ok(());
         }
         write(self.clock.own_times())?;
-        self.noted = Some(now);
+        self.saved = Some(now);
         Ok(())
     }
 }
@@ -49,11 +49,11 @@ impl ClockSaver {
 /// Resumes the clocks from their saved readings. Without any, they start from wall time, except that running time
 /// starts no later than `last_end`, the end of the latest job: the last moment known to have passed.
 pub(super) fn resume<E>(
-    noted: Option<OwnTimes>,
+    saved: Option<OwnTimes>,
     last_end: impl FnOnce() -> Result<Option<UnixMillis>, E>,
 ) -> Result<Clock, E> {
-    if let Some(noted) = noted {
-        return Ok(Clock::resume(noted));
+    if let Some(saved) = saved {
+        return Ok(Clock::resume(saved));
     }
     let wall = Clock::start().wall();
     Ok(Clock::resume(OwnTimes {

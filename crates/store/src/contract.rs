@@ -15,9 +15,9 @@ pub(super) use samples::StoreLocation;
 
 /// Passes the list of all contract tests to the macro `$use`.
 macro_rules! with_contract {
-    ($use:ident, $home:expr) => {
+    ($use:ident, $location:expr) => {
         $crate::contract::$use! {
-            $home;
+            $location;
             jobs:
                 jobs_round_trip,
                 deltas_accumulate_and_survive_reopening,
@@ -70,13 +70,13 @@ pub(super) use with_contract;
 
 /// Defines one `#[test]` function for each contract test.
 macro_rules! contract_tests {
-    ($home:expr) => {
-        $crate::contract::with_contract!(contract_tests, $home);
+    ($location:expr) => {
+        $crate::contract::with_contract!(contract_tests, $location);
     };
-    ($home:expr; $($subject:ident: $($claim:ident),+;)+) => {
+    ($location:expr; $($subject:ident: $($claim:ident),+;)+) => {
         $($(#[tokio::test]
         async fn $claim() {
-            $crate::contract::$subject::$claim(&$home).await;
+            $crate::contract::$subject::$claim(&$location).await;
         })+)+
     };
 }
@@ -84,13 +84,13 @@ pub(super) use contract_tests;
 
 /// Runs all contract tests in sequence, each on a fresh store.
 macro_rules! run_contract {
-    ($home:expr) => {
-        $crate::contract::with_contract!(run_contract, $home);
+    ($location:expr) => {
+        $crate::contract::with_contract!(run_contract, $location);
     };
-    ($home:expr; $($subject:ident: $($claim:ident),+;)+) => {
+    ($location:expr; $($subject:ident: $($claim:ident),+;)+) => {
         $($(
             println!(stringify!($claim));
-            $crate::contract::$subject::$claim(&$home).await;
+            $crate::contract::$subject::$claim(&$location).await;
         )+)+
     };
 }

@@ -229,10 +229,10 @@ impl DataDir<'_> {
 
     /// Returns whether `path` is inside the data directory, or is one of the server's files under another name. `path`
     /// and its parent `directory` must be canonical.
-    pub fn works_with(self, folder: &Path, path: &Path) -> io::Result<bool> {
+    pub fn works_with(self, directory: &Path, path: &Path) -> io::Result<bool> {
         let database = self.database().canonicalize()?;
         let beside = [wal(&database), wal_index(&database)];
-        if folder.starts_with(self.0.canonicalize()?) || beside.iter().any(|it| it == path) {
+        if directory.starts_with(self.0.canonicalize()?) || beside.iter().any(|it| it == path) {
             return Ok(true);
         }
         let Ok(found) = Identity::of(path) else {
@@ -260,13 +260,13 @@ impl DataDir<'_> {
 }
 
 /// The free space that any database write needs, including occasional growth of the WAL index.
-const LEAST_ROOM: usize = 64 * 1024;
+const MIN_FREE_BYTES: usize = 64 * 1024;
 
 /// Returns whether a test write beside `path` fails because the disk or the user's quota is full.
 pub fn is_full(path: &Path) -> bool {
     let write = || {
         let mut probe = tempfile::tempfile_in(dir_of(path))?;
-        probe.write_all(&[0; LEAST_ROOM])?;
+        probe.write_all(&[0; MIN_FREE_BYTES])?;
         probe.sync_data()
     };
     write().is_err_and(|error: io::Error| has_no_room(&error))
@@ -348,7 +348,7 @@ fn beside(database: &Path, suffix: &str) -> PathBuf {
 /// Returns the parent directory of `path`, or `.` if it names none.
 pub fn dir_of(path: &Path) -> &Path {
     path.parent()
-        .filter(|folder| !folder.as_os_str().is_empty())
+        .filter(|directory| !directory.as_os_str().is_empty())
         .unwrap_or(Path::new("."))
 }
 

@@ -98,7 +98,7 @@ mod tests {
         let ranked = |rank| InviteValidity { rank, ..open };
         let placed = |places| InviteValidity { places, ..open };
         let limited = |taken, most| placed(InviteUses::Limited { taken, most });
-        for (standing, objection) in [
+        for (validity, objection) in [
             (open, None),
             (limited(1, 2), None),
             (limited(2, 2), Some(Closed::UsedUp)),
@@ -121,7 +121,7 @@ mod tests {
                 Some(Closed::Expired),
             ),
         ] {
-            assert_eq!(standing.objection(), objection, "{standing:?}");
+            assert_eq!(validity.objection(), objection, "{validity:?}");
         }
     }
 

@@ -21,7 +21,7 @@ use jobs::Sums;
 pub enum MoveError {
     /// The data directory is in use or unusable.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
     #[error(
         "there is no database in the data directory {0}; set DATA_DIR (--data-dir) to that of the server"
     )]
@@ -97,13 +97,13 @@ impl fmt::Display for Moved {
 /// Copies the SQLite database of a data directory, which no server may be using, into an empty PostgreSQL database at
 /// `url`. An error changes nothing.
 pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
-    let folder = DataDir(data_dir);
-    if !folder.database().exists() {
+    let directory = DataDir(data_dir);
+    if !directory.database().exists() {
         return Err(MoveError::Nothing(data_dir.into()));
     }
-    let _held = folder.hold()?;
-    folder.check_whole()?;
-    let mut file = Connection::open(folder.database())?;
+    let _held = directory.hold()?;
+    directory.check_whole()?;
+    let mut file = Connection::open(directory.database())?;
     sqlite::migrate(&mut file)?;
     let mut session = postgres::connect(url)?;
     for table in ["jobs", "workers", "invites"] {
@@ -132,9 +132,9 @@ pub fn into_file(url: &str, path: &Path) -> Result<Moved, MoveError> {
     }
     let mut session = postgres::connect(url)?;
     session.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
-    let folder = crate::data_dir::dir_of(path);
+    let directory = crate::data_dir::dir_of(path);
     let failed = |error: std::io::Error| MoveError::Failed(error.to_string());
-    let draft = tempfile::NamedTempFile::new_in(folder).map_err(failed)?;
+    let draft = tempfile::NamedTempFile::new_in(directory).map_err(failed)?;
     let mut file = Connection::open_with_flags(draft.path(), OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     sqlite::migrate(&mut file)?;
     let transaction = file.transaction()?;

@@ -64,9 +64,11 @@ impl PostgresStore {
         retention: Option<Duration>,
         is_here: IsHere,
     ) -> Result<Self, OpenError> {
-        let folder = DataDir(data_dir);
-        folder.make().map_err(|cause| folder.unusable(cause))?;
-        let held = folder.hold()?;
+        let directory = DataDir(data_dir);
+        directory
+            .make()
+            .map_err(|cause| directory.unusable(cause))?;
+        let held = directory.hold()?;
         let node = NodeId(random::bytes());
         let of_dir = node::of_dir(data_dir)?;
         let database = Database::new(url, &node::application_name(node))?;
@@ -94,7 +96,7 @@ impl PostgresStore {
             lost,
             doorbell,
             reducers: Default::default(),
-            _folder: held,
+            _lock: held,
         })
     }
 }

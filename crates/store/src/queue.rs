@@ -39,10 +39,10 @@ pub(super) enum Write<M: Backend> {
 
 impl<M: Backend> Write<M> {
     /// Sends the outcome to the caller.
-    pub(super) fn answer(self, stored: Result<Sharing, StoreError>) {
+    pub(super) fn respond(self, stored: Result<Sharing, StoreError>) {
         match self {
             Self::Delta { done, .. } => done(stored),
-            Self::Change(change) => change.answer(stored.map(|_| ())),
+            Self::Change(change) => change.respond(stored.map(|_| ())),
         }
     }
 }
@@ -60,9 +60,9 @@ impl<M: Backend> Message<M> {
     }
 
     /// Fails the message with [`StoreError::Closed`].
-    pub(super) fn refuse(self) {
+    pub(super) fn reject(self) {
         match self {
-            Self::Write(write) => write.answer(Err(StoreError::Closed)),
+            Self::Write(write) => write.respond(Err(StoreError::Closed)),
             Self::Probe(reply) | Self::Close(reply) => reply.send(Err(StoreError::Closed)),
         }
     }
@@ -72,14 +72,14 @@ impl<M: Backend> Message<M> {
 #[derive(Debug)]
 pub(super) struct Queue<M: Backend> {
     sender: mpsc::Sender<Message<M>>,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl<M: Backend> Clone for Queue<M> {
     fn clone(&self) -> Self {
         Self {
             sender: self.sender.clone(),
-            room: Arc::clone(&self.room),
+            permits: Arc::clone(&self.permits),
         }
     }
 }
@@ -87,8 +87,8 @@ impl<M: Backend> Clone for Queue<M> {
 impl<M: Backend> Queue<M> {
     pub(super) fn new() -> (Self, mpsc::Receiver<Message<M>>) {
         let (sender, messages) = mpsc::channel();
-        let room = Arc::new(Semaphore::new(MAX_WAITING));
-        (Self { sender, room }, messages)
+        let permits = Arc::new(Semaphore::new(MAX_WAITING));
+        (Self { sender, permits }, messages)
     }
 
     /// Queues a change, or fails with [`StoreError::Busy`] if [`MAX_WAITING`] are queued. The function may be called
@@ -114,7 +114,7 @@ impl<M: Backend> Queue<M> {
     pub(super) fn persist(&self, delta: Box<Delta>, done: Done) {
         let delta = Message::Write(Write::Delta { delta, done });
         if let Err(mpsc::SendError(message)) = self.sender.send(delta) {
-            message.refuse();
+            message.reject();
         }
     }
 
@@ -122,8 +122,8 @@ impl<M: Backend> Queue<M> {
         &self,
         message: impl FnOnce(Reply<T>) -> Message<M>,
     ) -> StoreFuture<T> {
-        match Arc::clone(&self.room).try_acquire_owned() {
-            Ok(place) => self.send(message, Some(place)),
+        match Arc::clone(&self.permits).try_acquire_owned() {
+            Ok(permit) => self.send(message, Some(permit)),
             Err(_) => Box::pin(ready(Err(StoreError::Busy))),
         }
     }
@@ -132,14 +132,14 @@ impl<M: Backend> Queue<M> {
     fn send<T: Send + 'static>(
         &self,
         message: impl FnOnce(Reply<T>) -> Message<M>,
-        place: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> StoreFuture<T> {
-        let (sender, answer) = oneshot::channel();
-        let sent = self.sender.send(message(Reply::new(sender, place)));
+        let (sender, receiver) = oneshot::channel();
+        let sent = self.sender.send(message(Reply::new(sender, permit)));
         let sent = sent.map_err(|_| StoreError::Closed);
         Box::pin(async move {
             sent?;
-            answer.await.unwrap_or(Err(StoreError::Closed))
+            receiver.await.unwrap_or(Err(StoreError::Closed))
         })
     }
 }

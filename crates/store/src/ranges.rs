@@ -53,7 +53,7 @@ impl Union {
     }
 
     /// Passes the ranges to `emit` in order, after merging those that overlap or touch.
-    fn into_ranges(mut self, mut give: impl FnMut(RangeInclusive<u64>)) {
+    fn into_ranges(mut self, mut emit: impl FnMut(RangeInclusive<u64>)) {
         self.0.sort();
         let mut ranges = self.0.into_iter();
         let Some((mut start, mut end)) = ranges.next() else {
@@ -63,11 +63,11 @@ impl Union {
             if next_start <= end.saturating_add(1) {
                 end = end.max(next_end);
             } else {
-                give(start..=end);
+                emit(start..=end);
                 (start, end) = (next_start, next_end);
             }
         }
-        give(start..=end);
+        emit(start..=end);
     }
 }
 

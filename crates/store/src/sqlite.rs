@@ -58,16 +58,18 @@ impl SqliteStore {
         retention: Option<Duration>,
         is_here: IsHere,
     ) -> Result<Self, OpenError> {
-        let folder = DataDir(data_dir);
-        folder.make().map_err(|cause| folder.unusable(cause))?;
-        let held = folder.hold()?;
-        let path = folder.find_or_make(&held, |draft| {
+        let directory = DataDir(data_dir);
+        directory
+            .make()
+            .map_err(|cause| directory.unusable(cause))?;
+        let held = directory.hold()?;
+        let path = directory.find_or_make(&held, |draft| {
             schema::migrate(&mut Connection::open(draft)?)
         })?;
         let mut connection = connect(&path)?;
         schema::migrate(&mut connection)?;
         let clock = clock_state::resume(&connection)?;
-        let guard = FileGuard::of(folder).map_err(|cause| folder.unusable(cause))?;
+        let guard = FileGuard::of(directory).map_err(|cause| directory.unusable(cause))?;
         let readers = Pool::new(Readers {
             path,
             guard: guard.clone(),
@@ -77,7 +79,7 @@ impl SqliteStore {
             writes: writer::start(connection, guard, writer_state, Sweeper::new(retention)),
             readers,
             clock,
-            _folder: held,
+            _lock: held,
         })
     }
 }

@@ -91,19 +91,19 @@ pub(super) struct AdmissionCheck {
 
 impl AdmissionCheck {
     /// Decides on an entry. `uses` is `None` if admitting the worker would not count as a use of an invite.
-    pub(super) fn new(known: Option<KnownWorker>, places: Option<InviteUses>) -> Self {
+    pub(super) fn new(known: Option<KnownWorker>, uses: Option<InviteUses>) -> Self {
         // Expiry, revocation and rank are checked with the invite's token.
-        let standing = InviteValidity {
-            places: places.unwrap_or_default(),
+        let validity = InviteValidity {
+            places: uses.unwrap_or_default(),
             ..InviteValidity::default()
         };
         let admission = if known.is_some_and(|known| !known.is_own) {
             Admission::Foreign
-        } else if places == Some(InviteUses::Lost) && standing.objection().is_some() {
+        } else if uses == Some(InviteUses::Lost) && validity.objection().is_some() {
             Admission::Unknown
-        } else if standing.objection().is_some() {
+        } else if validity.objection().is_some() {
             Admission::UsedUp
-        } else if places.is_none() && known.is_some() {
+        } else if uses.is_none() && known.is_some() {
             Admission::Noted
         } else {
             Admission::Open
@@ -111,7 +111,7 @@ impl AdmissionCheck {
         Self {
             admission,
             known,
-            is_use: places.is_some(),
+            is_use: uses.is_some(),
         }
     }
 

@@ -123,17 +123,17 @@ pub(super) trait Transactor<M: Backend> {
         for probe in probes {
             probe.send(self.probe());
         }
-        messages.for_each(Message::refuse);
+        messages.for_each(Message::reject);
         close
     }
 
     /// Commits all writes that the database accepts, and sends each caller its outcome.
     fn commit(&mut self, mut writes: Vec<Write<M>>) {
         match self.try_commit(&mut writes) {
-            Ok(verdicts) => writes
+            Ok(outcomes) => writes
                 .into_iter()
-                .zip(verdicts)
-                .for_each(|(write, verdict)| write.answer(verdict)),
+                .zip(outcomes)
+                .for_each(|(write, outcome)| write.respond(outcome)),
             Err(StoreError::Refused) if writes.len() > 1 => {
                 let mut first = writes;
                 let second = first.split_off(first.len() / 2);
@@ -143,12 +143,12 @@ pub(super) trait Transactor<M: Backend> {
             Err(StoreError::Refused) => {
                 writes
                     .into_iter()
-                    .for_each(|write| write.answer(Err(StoreError::Refused)));
+                    .for_each(|write| write.respond(Err(StoreError::Refused)));
             }
             Err(error) => {
                 writes
                     .into_iter()
-                    .for_each(|write| write.answer(Err(error.clone())));
+                    .for_each(|write| write.respond(Err(error.clone())));
                 std::thread::sleep(PAUSE_AFTER_FAILURE);
             }
         }

@@ -12,21 +12,21 @@ impl BlobStore {
         if !claim.has_rivals {
             return Ok(Account::default());
         }
-        let holding = self.usage.of(&claim.key);
+        let key_usage = self.usage.of(&claim.key);
         let list = async || {
             // The lock prevents a deletion between listing the blobs and recording their sizes.
-            let _stays = self.changes.read().await;
+            let _no_deletions = self.changes.read().await;
             let inventory = self.store.inventory().await?;
-            let mut held = holding.held();
+            let mut held = key_usage.held();
             for (stored, bytes) in owned(&inventory, &claim.key) {
                 held.add(stored, bytes);
             }
             Ok::<_, BlobError>(())
         };
-        holding.listed.get_or_try_init(list).await?;
+        key_usage.listed.get_or_try_init(list).await?;
         Ok(Account {
             claim,
-            holding: Some(holding),
+            key_usage: Some(key_usage),
             is_for_copy: false,
         })
     }

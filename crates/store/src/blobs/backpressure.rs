@@ -32,7 +32,7 @@ impl BlobStore {
     ) -> Result<Option<FileDraft>, BlobError> {
         let could_fit = self
             .budget
-            .could_take(in_blocks(bytes), &draft.draft.room.account);
+            .could_take(in_blocks(bytes), &draft.draft.reservation.account);
         let began = Instant::now();
         let mut idle_polls = 0;
         loop {

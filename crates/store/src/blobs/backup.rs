@@ -15,8 +15,8 @@ impl BlobDir {
         if !other.path().exists() {
             return Ok(());
         }
-        for (stored, from) in other.places()? {
-            if !self.place_of(stored).exists() {
+        for (stored, from) in other.list()? {
+            if !self.path_of(stored).exists() {
                 self.make()?;
                 match self.add(stored, &from) {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -30,10 +30,10 @@ impl BlobDir {
     fn add(&self, stored: Stored, from: &Path) -> io::Result<()> {
         match stored {
             Stored::File(hash) => {
-                if fs::hard_link(from, self.place_of(stored)).is_err() {
+                if fs::hard_link(from, self.path_of(stored)).is_err() {
                     let mut draft = self.draft()?;
                     io::copy(&mut fs::File::open(from)?, draft.as_file_mut())?;
-                    self.place_file(draft, hash)?;
+                    self.publish_file(draft, hash)?;
                 }
                 Ok(())
             }
@@ -48,7 +48,7 @@ impl BlobDir {
                         copy.sync_all()?;
                     }
                 }
-                self.place_dataset(draft, dataset)
+                self.publish_dataset(draft, dataset)
             }
         }
     }

@@ -50,8 +50,8 @@ pub enum Exhausted {
 
 impl Budget {
     /// Creates a quota of `max` bytes, of which `taken` are in use. A `max` of 0 derives it from the free disk space.
-    pub(super) fn new(max: u64, taken: u64, folder: &Path) -> Self {
-        let automatic = || (free_bytes(folder).saturating_add(taken) / 2).min(MAX_BYTES);
+    pub(super) fn new(max: u64, taken: u64, directory: &Path) -> Self {
+        let automatic = || (free_bytes(directory).saturating_add(taken) / 2).min(MAX_BYTES);
         Self {
             max: if max == 0 { automatic() } else { max },
             taken: Mutex::new(taken),
@@ -65,9 +65,9 @@ impl Budget {
         &self,
         bytes: u64,
         account: &Account,
-        folder: &Path,
+        directory: &Path,
     ) -> Result<(), Exhausted> {
-        check_disk(bytes, folder)?;
+        check_disk(bytes, directory)?;
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let sum = taken.saturating_add(bytes);
         if account.is_for_copy {
@@ -78,8 +78,8 @@ impl Budget {
         let Some(free) = self.max.checked_sub(sum.saturating_add(others)) else {
             return Err(self.exhausted());
         };
-        if let Some(holding) = &account.holding {
-            let mut held = holding.held();
+        if let Some(key_usage) = &account.key_usage {
+            let mut held = key_usage.held();
             let own = held.bytes + bytes;
             let max = account.claim.most_of(own + free);
             if own > max {
@@ -93,11 +93,15 @@ impl Budget {
 
     /// Records the database's usage. Returns the bytes that results take, and the space left for more, which is `None`
     /// if the quota or the disk is exhausted.
-    pub(super) fn space_for_results(&self, usage: &JobUsage, folder: &Path) -> (u64, Option<u64>) {
+    pub(super) fn space_for_results(
+        &self,
+        usage: &JobUsage,
+        directory: &Path,
+    ) -> (u64, Option<u64>) {
         let (results, of_disk) = match usage {
             JobUsage::File(bytes) => (
                 bytes.saturating_sub(BARE_DATABASE_BYTES),
-                free_bytes(folder).checked_sub(RESERVE_BYTES),
+                free_bytes(directory).checked_sub(RESERVE_BYTES),
             ),
             JobUsage::ByKey(keys) => (keys.values().sum(), Some(u64::MAX)),
         };
@@ -140,14 +144,14 @@ impl Budget {
 }
 
 /// Checks that writing `bytes` to `directory` leaves `RESERVE_BYTES` free.
-pub(super) fn check_disk(bytes: u64, folder: &Path) -> Result<(), Exhausted> {
-    match free_bytes(folder) < bytes.saturating_add(RESERVE_BYTES) {
+pub(super) fn check_disk(bytes: u64, directory: &Path) -> Result<(), Exhausted> {
+    match free_bytes(directory) < bytes.saturating_add(RESERVE_BYTES) {
         true => Err(Exhausted::Disk),
         false => Ok(()),
     }
 }
 
 /// Returns the disk space available to unprivileged users, or `u64::MAX` if that is unknown.
-fn free_bytes(folder: &Path) -> u64 {
-    fs4::available_space(folder).unwrap_or(u64::MAX)
+fn free_bytes(directory: &Path) -> u64 {
+    fs4::available_space(directory).unwrap_or(u64::MAX)
 }

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// The JSON field by which an item refers to a file.
-const FILE_MEMBER: &str = "$file";
+const FILE_FIELD: &str = "$file";
 /// The limit on files that one dataset refers to, because each is a row in a single transaction.
 const MAX_FILES: usize = 100_000;
 /// Datasets loaded per query while listing. Kept small because each row includes its sample.
@@ -36,22 +36,22 @@ impl BlobStore {
     /// Concatenates stored files, in the given order, into a draft.
     pub async fn join_files(
         self: &Arc<Self>,
-        pieces: Vec<Digest32>,
+        parts: Vec<Digest32>,
         account: Account,
     ) -> Result<Draft, BlobError> {
-        for piece in &pieces {
-            self.bring(Stored::File(*piece)).await?;
+        for part in &parts {
+            self.bring(Stored::File(*part)).await?;
         }
         let storage = Arc::clone(self);
         blocking(move || {
-            let is_missing = |piece: &Digest32| !storage.file_path(*piece).exists();
-            let missing: Vec<_> = pieces.iter().copied().filter(is_missing).collect();
+            let is_missing = |part: &Digest32| !storage.file_path(*part).exists();
+            let missing: Vec<_> = parts.iter().copied().filter(is_missing).collect();
             if !missing.is_empty() {
                 return Err(BlobError::Missing(missing));
             }
             let mut draft = Draft::new(&storage, account)?;
-            for piece in pieces {
-                draft.append(&mut storage.open_file(piece)?)?;
+            for part in parts {
+                draft.append(&mut storage.open_file(part)?)?;
             }
             Ok(draft)
         })
@@ -64,9 +64,10 @@ impl BlobStore {
         text: Draft,
         options: Options,
     ) -> Result<ReadDataset, BlobError> {
-        let account = text.room.account.clone();
+        let account = text.reservation.account.clone();
         let storage = Arc::clone(self);
-        let read = move || Reading::new(&storage, text.room.account.clone())?.read(&text, &options);
+        let read =
+            move || Reading::new(&storage, text.reservation.account.clone())?.read(&text, &options);
         self.in_turn(&account, read).await
     }
 
@@ -83,7 +84,7 @@ impl BlobStore {
             dataset,
             created_at,
             understood: read.understood.clone(),
-            standing: Removability {
+            removability: Removability {
                 serial: 0,
                 used_at: self.clock.running(),
                 jobs: 0,
@@ -103,18 +104,18 @@ impl BlobStore {
             answer: answer(&view),
         };
         // The lock prevents deletions while the dataset is on disk but has no row yet.
-        let stays = self.changes.read().await;
-        let folder = self.folder.clone();
+        let no_deletions = self.changes.read().await;
+        let directory = self.directory.clone();
         blocking(move || {
-            folder.place_dataset(read.folder, dataset)?;
-            read.room.keep(read.disk_bytes);
+            directory.publish_dataset(read.directory, dataset)?;
+            read.reservation.keep(read.disk_bytes);
             Ok(())
         })
         .await?;
         self.share(Stored::Dataset(dataset)).await?;
         self.usage.add(&owner, Stored::Dataset(dataset), new.bytes);
         let missing = self.store.add_dataset(new).await;
-        drop(stays);
+        drop(no_deletions);
         self.changed.notify_one();
         if !matches!(&missing, Ok(missing) if missing.is_empty()) {
             self.remove_bytes(vec![Stored::Dataset(dataset)]).await;
@@ -147,10 +148,10 @@ impl BlobStore {
                 ..page
             };
             let mut stored = self.store.datasets(owner.clone(), few.and_one()).await?;
-            let next = few.cut(&mut stored, |dataset| dataset.standing);
+            let next = few.cut(&mut stored, |dataset| dataset.removability);
             page.limit -= few.limit;
             for stored in stored {
-                page.before = stored.standing.serial;
+                page.before = stored.removability.serial;
                 let view = DatasetView {
                     sample: Vec::new(),
                     ..self.view(stored)
@@ -199,7 +200,7 @@ impl BlobStore {
         dataset: DatasetId,
         owner: String,
     ) -> Result<Removal, StoreError> {
-        let _alone = self.changes.write().await;
+        let _exclusive = self.changes.write().await;
         let removal = self.store.remove_dataset(dataset, owner).await?;
         if removal == Removal::Last {
             self.remove_bytes(vec![Stored::Dataset(dataset)]).await;
@@ -210,9 +211,9 @@ impl BlobStore {
 
 /// A sink that writes parsed items to a draft directory and reserves quota for them.
 struct Reading {
-    folder: TempDir,
+    directory: TempDir,
     items: ItemsWriter,
-    room: Reservation,
+    reservation: Reservation,
     bytes: u64,
     count: u64,
     finder: Finder<'static>,
@@ -222,8 +223,8 @@ struct Reading {
 /// A parsed dataset that is not stored yet.
 #[derive(Debug)]
 pub struct ReadDataset {
-    folder: TempDir,
-    room: Reservation,
+    directory: TempDir,
+    reservation: Reservation,
     disk_bytes: u64,
     understood: Understood,
     files: BTreeSet<Digest32>,
@@ -231,14 +232,14 @@ pub struct ReadDataset {
 
 impl Reading {
     fn new(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
-        let folder = storage.folder.draft_dir()?;
+        let directory = storage.directory.draft_dir()?;
         Ok(Self {
-            items: ItemsWriter::create(folder.path())?,
-            folder,
-            room: Reservation::new(Arc::clone(storage), account),
+            items: ItemsWriter::create(directory.path())?,
+            directory,
+            reservation: Reservation::new(Arc::clone(storage), account),
             bytes: 0,
             count: 0,
-            finder: Finder::new(FILE_MEMBER),
+            finder: Finder::new(FILE_FIELD),
             files: BTreeSet::new(),
         })
     }
@@ -246,11 +247,11 @@ impl Reading {
     fn read(mut self, text: &Draft, options: &Options) -> Result<ReadDataset, BlobError> {
         let understood = datasets::read(text.file.as_file(), options, &mut self)?;
         self.items.finish()?;
-        let disk_bytes = disk_bytes(self.folder.path())?;
-        self.room.reach(disk_bytes)?;
+        let disk_bytes = disk_bytes(self.directory.path())?;
+        self.reservation.reach(disk_bytes)?;
         Ok(ReadDataset {
-            folder: self.folder,
-            room: self.room,
+            directory: self.directory,
+            reservation: self.reservation,
             disk_bytes,
             understood,
             files: self.files,
@@ -263,14 +264,14 @@ impl Reading {
                 number: self.count + 1,
                 cause,
             })?;
-            note_files(&item, &mut self.files);
+            collect_files(&item, &mut self.files);
             if self.files.len() > MAX_FILES {
                 return Err(BlobError::TooManyFiles { max: MAX_FILES });
             }
         }
         self.count += 1;
         self.bytes += ItemsWriter::bytes_of(json);
-        self.room.reach(self.bytes)?;
+        self.reservation.reach(self.bytes)?;
         Ok(self.items.push(json)?)
     }
 }
@@ -281,27 +282,29 @@ impl Sink for Reading {
     }
 
     fn temp_file(&mut self) -> io::Result<std::fs::File> {
-        tempfile::tempfile_in(self.folder.path())
+        tempfile::tempfile_in(self.directory.path())
     }
 
     fn reserve(&mut self, bytes: u64) -> io::Result<()> {
         self.bytes += bytes;
-        Ok(self.room.reach(self.bytes)?)
+        Ok(self.reservation.reach(self.bytes)?)
     }
 }
 
 /// Collects the hashes of all `{"$file": "<hash>"}` in an item.
-fn note_files(value: &Value, files: &mut BTreeSet<Digest32>) {
+fn collect_files(value: &Value, files: &mut BTreeSet<Digest32>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        Value::Array(values) => values.iter().for_each(|value| note_files(value, files)),
-        Value::Object(members) => {
-            let hash = members.get(FILE_MEMBER).and_then(Value::as_str);
+        Value::Array(values) => values.iter().for_each(|value| collect_files(value, files)),
+        Value::Object(fields) => {
+            let hash = fields.get(FILE_FIELD).and_then(Value::as_str);
             match hash.and_then(|hash| hash.parse().ok()) {
-                Some(hash) if members.len() == 1 => {
+                Some(hash) if fields.len() == 1 => {
                     files.insert(hash);
                 }
-                Some(_) | None => members.values().for_each(|value| note_files(value, files)),
+                Some(_) | None => fields
+                    .values()
+                    .for_each(|value| collect_files(value, files)),
             }
         }
     }
@@ -320,7 +323,7 @@ mod tests {
             "other": {"$file": three.to_string(), "$file2": 1},
         });
         let mut files = BTreeSet::new();
-        note_files(&item, &mut files);
+        collect_files(&item, &mut files);
         assert_eq!(files, BTreeSet::from([one, two]));
     }
 }

@@ -42,7 +42,7 @@ impl BlobDir {
         Ok(())
     }
 
-    pub fn place_of(&self, stored: Stored) -> PathBuf {
+    pub fn path_of(&self, stored: Stored) -> PathBuf {
         match stored {
             Stored::File(hash) => self.0.join(FILES).join(hash.to_string()),
             Stored::Dataset(dataset) => self.0.join(DATASETS).join(dataset.to_string()),
@@ -60,37 +60,37 @@ impl BlobDir {
     }
 
     /// Publishes a draft durably under its hash. Returns false if that file already exists.
-    pub fn place_file(&self, draft: NamedTempFile, hash: Digest32) -> io::Result<bool> {
-        let place = self.place_of(Stored::File(hash));
+    pub fn publish_file(&self, draft: NamedTempFile, hash: Digest32) -> io::Result<bool> {
+        let path = self.path_of(Stored::File(hash));
         draft.as_file().sync_all()?;
-        match draft.persist_noclobber(&place) {
+        match draft.persist_noclobber(&path) {
             Err(taken) if taken.error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),
             placed => placed?,
         };
-        sync_dir(&place)?;
+        sync_dir(&path)?;
         Ok(true)
     }
 
     /// Publishes a dataset's directory durably. Its files must already be synced.
-    pub fn place_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
-        let place = self.place_of(Stored::Dataset(dataset));
+    pub fn publish_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
+        let path = self.path_of(Stored::Dataset(dataset));
         platform::sync_entries(draft.path())?;
-        fs::rename(draft.path(), &place)?;
+        fs::rename(draft.path(), &path)?;
         // The directory was renamed, so there is nothing to delete on drop.
         let _ = draft.keep();
-        sync_dir(&place)
+        sync_dir(&path)
     }
 
     /// Deletes a blob if it exists, and returns the bytes freed.
     pub fn remove(&self, stored: Stored) -> io::Result<u64> {
-        let place = self.place_of(stored);
-        let bytes = match disk_bytes(&place) {
+        let path = self.path_of(stored);
+        let bytes = match disk_bytes(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
             found => found?,
         };
         match stored {
-            Stored::File(_) => fs::remove_file(place)?,
-            Stored::Dataset(_) => fs::remove_dir_all(place)?,
+            Stored::File(_) => fs::remove_file(path)?,
+            Stored::Dataset(_) => fs::remove_dir_all(path)?,
         }
         Ok(bytes)
     }
@@ -101,12 +101,12 @@ impl BlobDir {
             remove(&draft?.path())?;
         }
         let (mut count, mut bytes) = (0, 0);
-        for (stored, place) in self.places()? {
+        for (stored, path) in self.list()? {
             if known.contains(&stored) {
                 count += 1;
-                bytes += disk_bytes(&place)?;
+                bytes += disk_bytes(&path)?;
             } else {
-                remove(&place)?;
+                remove(&path)?;
             }
         }
         Ok((count, bytes))
@@ -121,23 +121,23 @@ impl BlobDir {
     }
 
     /// Lists all blobs with their paths. Drafts and unrelated files are ignored.
-    pub(super) fn places(&self) -> io::Result<Vec<(Stored, PathBuf)>> {
+    pub(super) fn list(&self) -> io::Result<Vec<(Stored, PathBuf)>> {
         type Named = fn(&str) -> Option<Stored>;
         let file: Named = |name| name.parse().ok().map(Stored::File);
         let dataset: Named = |name| name.parse().ok().map(Stored::Dataset);
-        let mut places = Vec::new();
-        for (folder, stored) in [(FILES, file), (DATASETS, dataset)] {
-            let path = self.0.join(folder);
+        let mut blobs = Vec::new();
+        for (directory, stored) in [(FILES, file), (DATASETS, dataset)] {
+            let path = self.0.join(directory);
             if !path.exists() {
                 continue;
             }
             for entry in fs::read_dir(path)? {
                 let entry = entry?;
                 let stored = entry.file_name().to_str().and_then(stored);
-                places.extend(stored.map(|stored| (stored, entry.path())));
+                blobs.extend(stored.map(|stored| (stored, entry.path())));
             }
         }
-        Ok(places)
+        Ok(blobs)
     }
 }
 
@@ -170,29 +170,29 @@ mod tests {
     #[test]
     fn tidy_deletes_drafts_and_orphans_and_counts_the_rest() {
         let home = tempfile::tempdir().unwrap();
-        let folder = BlobDir::of(&home.path().join("cluster.db"));
-        folder.make().unwrap();
-        let place = |text: &[u8]| {
-            let draft = folder.draft().unwrap();
+        let directory = BlobDir::of(&home.path().join("cluster.db"));
+        directory.make().unwrap();
+        let publish = |text: &[u8]| {
+            let draft = directory.draft().unwrap();
             fs::write(draft.path(), text).unwrap();
-            assert!(folder.place_file(draft, Digest32::of(text)).unwrap());
+            assert!(directory.publish_file(draft, Digest32::of(text)).unwrap());
             Stored::File(Digest32::of(text))
         };
-        let (known, _orphan) = (place(b"known"), place(b"orphan"));
+        let (known, _orphan) = (publish(b"known"), publish(b"orphan"));
         let dataset = DatasetId::from_bytes([7; 16]);
-        let draft = folder.draft_dir().unwrap();
+        let draft = directory.draft_dir().unwrap();
         fs::write(draft.path().join("items"), [0; 5000]).unwrap();
-        folder.place_dataset(draft, dataset).unwrap();
-        let cut_short = (folder.draft().unwrap(), folder.draft_dir().unwrap());
+        directory.publish_dataset(draft, dataset).unwrap();
+        let cut_short = (directory.draft().unwrap(), directory.draft_dir().unwrap());
 
         let all = BTreeSet::from([known, Stored::Dataset(dataset)]);
-        assert_eq!(folder.tidy(&all).unwrap(), (2, 3 * BLOCK_BYTES));
-        assert_eq!(folder.places().unwrap().len(), 2);
+        assert_eq!(directory.tidy(&all).unwrap(), (2, 3 * BLOCK_BYTES));
+        assert_eq!(directory.list().unwrap().len(), 2);
         assert!(!cut_short.0.path().exists() && !cut_short.1.path().exists());
         assert_eq!(
-            folder.remove(Stored::Dataset(dataset)).unwrap(),
+            directory.remove(Stored::Dataset(dataset)).unwrap(),
             2 * BLOCK_BYTES
         );
-        assert_eq!(folder.remove(Stored::Dataset(dataset)).unwrap(), 0);
+        assert_eq!(directory.remove(Stored::Dataset(dataset)).unwrap(), 0);
     }
 }

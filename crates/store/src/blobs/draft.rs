@@ -25,7 +25,7 @@ pub trait Receive: Write + Send + 'static {
 #[expect(missing_debug_implementations, reason = "the hash context has none")]
 pub struct Draft {
     pub(super) file: NamedTempFile,
-    pub(super) room: Reservation,
+    pub(super) reservation: Reservation,
     pub(super) bytes: u64,
     /// A running hash, kept only if the request may be repeated.
     hash: Option<Context>,
@@ -34,8 +34,8 @@ pub struct Draft {
 impl Draft {
     pub fn new(storage: &Arc<BlobStore>, account: Account) -> Result<Self, BlobError> {
         Ok(Self {
-            file: storage.folder.draft()?,
-            room: Reservation::new(Arc::clone(storage), account),
+            file: storage.directory.draft()?,
+            reservation: Reservation::new(Arc::clone(storage), account),
             bytes: 0,
             hash: None,
         })
@@ -63,7 +63,7 @@ impl Draft {
 
 impl Receive for Draft {
     fn expect(&mut self, bytes: u64) -> Result<(), BlobError> {
-        self.room.reach(in_blocks(bytes))
+        self.reservation.reach(in_blocks(bytes))
     }
 }
 

@@ -24,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 impl BlobStore {
     /// Reserves `bytes` of the quota without evicting anything.
     pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
-        self.budget.take(bytes, account, self.folder.path())
+        self.budget.take(bytes, account, self.directory.path())
     }
 
     /// Reserves `bytes` of the quota, evicting unreferenced blobs if necessary, least recently used first.
@@ -51,7 +51,7 @@ impl BlobStore {
     /// Updates the budget from the database. Returns its usage, the bytes of all results, and the free quota if any.
     pub(super) async fn measure_results(&self) -> Result<(JobUsage, u64, Option<u64>), StoreError> {
         let usage = self.store.job_usage().await?;
-        let (stored, free) = self.budget.space_for_results(&usage, self.folder.path());
+        let (stored, free) = self.budget.space_for_results(&usage, self.directory.path());
         Ok((usage, stored, free))
     }
 
@@ -108,7 +108,7 @@ impl BlobStore {
             self.measure_results().await?;
             return Ok(expired);
         }
-        let _alone = self.changes.write().await;
+        let _exclusive = self.changes.write().await;
         let removed = self.store.remove_unused(before, bytes).await?;
         let count = removed.len();
         self.remove_bytes(removed).await;
@@ -128,10 +128,10 @@ impl BlobStore {
                 self.close(*dataset);
             }
         }
-        let folder = self.folder.clone();
+        let directory = self.directory.clone();
         let freed = blocking(move || {
             let remove = |stored| {
-                folder.remove(stored).unwrap_or_else(|error| {
+                directory.remove(stored).unwrap_or_else(|error| {
                     tracing::warn!(%error, "cannot delete an unused file or dataset; it will be deleted at the next start");
                     0
                 })

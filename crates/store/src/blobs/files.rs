@@ -21,8 +21,8 @@ impl BlobStore {
     ) -> Result<(FileStored, bool), BlobError> {
         let FileStored { hash, bytes } = file.stored();
         // The lock prevents deletions while the file is on disk but has no row yet.
-        let _stays = self.changes.read().await;
-        self.place_file(file).await?;
+        let _no_deletions = self.changes.read().await;
+        self.publish_file(file).await?;
         let new = NewFile {
             hash,
             bytes,
@@ -42,20 +42,20 @@ impl BlobStore {
         owner: String,
     ) -> Result<FileStored, BlobError> {
         let FileStored { hash, bytes } = file.stored();
-        let _stays = self.changes.read().await;
-        self.place_file(file).await?;
+        let _no_deletions = self.changes.read().await;
+        self.publish_file(file).await?;
         self.store.add_result_file(result, hash, bytes).await?;
         self.count_file(&owner, hash, bytes);
         Ok(FileStored { hash, bytes })
     }
 
-    async fn place_file(self: &Arc<Self>, file: FileDraft) -> Result<(), BlobError> {
+    async fn publish_file(self: &Arc<Self>, file: FileDraft) -> Result<(), BlobError> {
         let FileStored { hash, bytes } = file.stored();
-        let folder = self.folder.clone();
+        let directory = self.directory.clone();
         blocking(move || {
             let draft = file.draft;
-            if folder.place_file(draft.file, hash)? {
-                draft.room.keep(in_blocks(bytes));
+            if directory.publish_file(draft.file, hash)? {
+                draft.reservation.keep(in_blocks(bytes));
             }
             Ok(())
         })
@@ -95,13 +95,13 @@ impl BlobStore {
 
     pub async fn files(&self, owner: String, page: Page) -> Result<FileList, StoreError> {
         let mut stored = self.store.files(owner, page.and_one()).await?;
-        let next = page.cut(&mut stored, |file| file.standing);
+        let next = page.cut(&mut stored, |file| file.removability);
         let rows = stored.into_iter().map(|file| FileRow {
             hash: file.hash,
             bytes: file.bytes,
             created_at: IsoTime(file.created_at),
-            expires_at: self.expiry(file.standing),
-            jobs: file.standing.jobs,
+            expires_at: self.expiry(file.removability),
+            jobs: file.removability.jobs,
         });
         Ok(FileList {
             files: rows.collect(),
@@ -110,7 +110,7 @@ impl BlobStore {
     }
 
     pub async fn remove_file(&self, hash: Digest32, owner: String) -> Result<Removal, StoreError> {
-        let _alone = self.changes.write().await;
+        let _exclusive = self.changes.write().await;
         let removal = self.store.remove_file(hash, owner.clone()).await?;
         if removal == Removal::Shared {
             self.usage.remove(&owner, Stored::File(hash));

@@ -37,7 +37,7 @@ const MAX_WORKBOOKS: usize = 2;
 #[derive(Debug)]
 pub struct BlobStore {
     pub(super) store: Arc<dyn Store>,
-    pub(super) folder: BlobDir,
+    pub(super) directory: BlobDir,
     pub(super) settings: BlobLimits,
     pub(super) clock: Clock,
     pub(super) budget: Budget,
@@ -48,7 +48,7 @@ pub struct BlobStore {
     /// Notified when this node adds or removes a blob.
     pub(super) changed: Notify,
     /// Permits for parsing uploads, each of which takes a whole CPU core.
-    turns: Arc<Semaphore>,
+    parse_permits: Arc<Semaphore>,
     pub(super) waiting_for_space: Semaphore,
     /// The number of uploads in progress that have reserved quota.
     pub(super) receiving: AtomicUsize,
@@ -70,28 +70,28 @@ impl BlobStore {
         known: Vec<OwnedBlob>,
     ) -> Result<Self, DataDirError> {
         let data = DataDir(data_dir);
-        let folder = BlobDir::of(&data.database());
+        let directory = BlobDir::of(&data.database());
         let known = known.iter().map(|it| it.stored).collect();
-        let tidied = folder.make().and_then(|()| folder.tidy(&known));
+        let tidied = directory.make().and_then(|()| directory.tidy(&known));
         let (count, bytes) = tidied.map_err(|cause| data.unusable(cause))?;
         if count < known.len() && !store.may_be_shared() {
             tracing::warn!(
                 missing = known.len() - count,
                 "files or datasets are missing in {}; upload them again if they are needed",
-                folder.path().display()
+                directory.path().display()
             );
         }
         Ok(Self {
-            budget: Budget::new(settings.max_bytes, bytes, folder.path()),
+            budget: Budget::new(settings.max_bytes, bytes, directory.path()),
             usage: UsageByKey::default(),
             results: Results::default(),
             store,
-            folder,
+            directory,
             settings,
             clock,
             changes: RwLock::default(),
             changed: Notify::new(),
-            turns: Arc::new(Semaphore::new(MAX_READING)),
+            parse_permits: Arc::new(Semaphore::new(MAX_READING)),
             waiting_for_space: Semaphore::new(MAX_WAITING_FOR_SPACE),
             receiving: AtomicUsize::new(0),
             copying: KeyedSemaphore::default(),
@@ -106,8 +106,8 @@ impl BlobStore {
         if let Some(items) = open.get(&dataset) {
             return Ok(Arc::clone(items));
         }
-        let place = self.folder.place_of(Stored::Dataset(dataset));
-        let items = Arc::new(Items::open(dataset, &place)?);
+        let path = self.directory.path_of(Stored::Dataset(dataset));
+        let items = Arc::new(Items::open(dataset, &path)?);
         if open.len() >= MAX_IDLE {
             open.retain(|_, items| Arc::strong_count(items) > 1);
         }
@@ -122,17 +122,17 @@ impl BlobStore {
 
     /// Returns the path of a file, whether or not it exists.
     pub fn file_path(&self, hash: Digest32) -> PathBuf {
-        self.folder.place_of(Stored::File(hash))
+        self.directory.path_of(Stored::File(hash))
     }
 
     /// Creates a temporary directory, such as for an export. It does not count against the quota.
     pub fn scratch_dir(&self) -> Result<TempDir, BlobError> {
-        Ok(self.folder.draft_dir()?)
+        Ok(self.directory.draft_dir()?)
     }
 
     /// Checks that writing `bytes` more to a [`Self::scratch_dir`] leaves the disk's reserve free.
     pub fn check_disk(&self, bytes: u64) -> Result<(), BlobError> {
-        Ok(budget::check_disk(bytes, self.folder.path())?)
+        Ok(budget::check_disk(bytes, self.directory.path())?)
     }
 
     /// Runs `read`, which parses an upload, on a blocking thread. Waits while `MAX_READING` others are running.
@@ -141,11 +141,11 @@ impl BlobStore {
         account: &Account,
         read: impl FnOnce() -> Result<T, BlobError> + Send + 'static,
     ) -> Result<T, BlobError> {
-        let own_turn = account.turn().await;
-        let turn = Arc::clone(&self.turns).acquire_owned().await;
+        let key_permit = account.lock_parsing().await;
+        let permit = Arc::clone(&self.parse_permits).acquire_owned().await;
         blocking(move || {
             // The task holds the permits, because it keeps running if the client disconnects.
-            let _turns = (own_turn, turn);
+            let _permits = (key_permit, permit);
             read()
         })
         .await
@@ -176,18 +176,18 @@ impl BlobStore {
             sample: understood.sample,
             notes: understood.notes,
             created_at: IsoTime(stored.created_at),
-            expires_at: self.expiry(stored.standing),
-            jobs: stored.standing.jobs,
+            expires_at: self.expiry(stored.removability),
+            jobs: stored.removability.jobs,
         }
     }
 
     /// Returns the wall time at which a blob expires unless it is used, or `None` if it is referenced or never expires.
-    pub(super) fn expiry(&self, standing: Removability) -> Option<IsoTime> {
-        if standing.jobs + standing.datasets > 0 {
+    pub(super) fn expiry(&self, removability: Removability) -> Option<IsoTime> {
+        if removability.jobs + removability.datasets > 0 {
             return None;
         }
         let kept_ms = u64::try_from(self.settings.retention?.as_millis()).unwrap_or(u64::MAX);
-        let unused_ms = self.clock.running().since(standing.used_at);
+        let unused_ms = self.clock.running().since(removability.used_at);
         let left_ms = kept_ms.saturating_sub(unused_ms);
         Some(IsoTime(self.clock.wall().plus(left_ms)))
     }

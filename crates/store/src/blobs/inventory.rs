@@ -20,9 +20,9 @@ impl BlobStore {
         if !self.store.may_be_shared() {
             return Ok(());
         }
-        let folder = self.folder.clone();
-        let places = blocking(move || Ok(folder.places()?)).await?;
-        let here: BTreeSet<Stored> = places.into_iter().map(|(stored, _)| stored).collect();
+        let directory = self.directory.clone();
+        let listed = blocking(move || Ok(directory.list()?)).await?;
+        let here: BTreeSet<Stored> = listed.into_iter().map(|(stored, _)| stored).collect();
         let inventory = self.store.inventory().await?;
         self.usage.replace(&inventory);
         let elsewhere = inventory.iter().filter(|it| !here.contains(&it.stored));
@@ -33,7 +33,7 @@ impl BlobStore {
         }
         // A blob's row may not be committed yet, so check again under the lock. If an upload holds the lock, the next
         // call, which that upload triggers, does the cleanup.
-        if let Ok(_alone) = self.changes.try_write() {
+        if let Ok(_exclusive) = self.changes.try_write() {
             let gone = without(gone, &self.store.inventory().await?);
             self.remove_bytes(gone.into_iter().collect()).await;
         }
@@ -42,8 +42,8 @@ impl BlobStore {
 }
 
 fn without(mut all: BTreeSet<Stored>, inventory: &[OwnedBlob]) -> BTreeSet<Stored> {
-    for possession in inventory {
-        all.remove(&possession.stored);
+    for blob in inventory {
+        all.remove(&blob.stored);
     }
     all
 }

@@ -33,9 +33,9 @@ pub struct ItemsWriter {
 
 impl ItemsWriter {
     /// Creates the dataset's files in an empty directory.
-    pub fn create(folder: &Path) -> io::Result<Self> {
+    pub fn create(directory: &Path) -> io::Result<Self> {
         let file = |name| {
-            let file = File::create_new(folder.join(name))?;
+            let file = File::create_new(directory.join(name))?;
             io::Result::Ok(BufWriter::with_capacity(BUFFER_BYTES, file))
         };
         Ok(Self {
@@ -90,10 +90,10 @@ enum Source {
 }
 
 impl Items {
-    pub fn open(id: DatasetId, folder: &Path) -> io::Result<Self> {
+    pub fn open(id: DatasetId, directory: &Path) -> io::Result<Self> {
         let (items, ends) = (
-            File::open(folder.join(ITEMS))?,
-            File::open(folder.join(ENDS))?,
+            File::open(directory.join(ITEMS))?,
+            File::open(directory.join(ENDS))?,
         );
         Ok(Self {
             count: ends.metadata()?.len() / END_BYTES,
@@ -163,17 +163,17 @@ impl Items {
 
     /// Returns the byte offset at which the first `count` items end.
     fn end_of(&self, count: u64) -> io::Result<u64> {
-        let Some(place) = count.checked_sub(1) else {
+        let Some(index) = count.checked_sub(1) else {
             return Ok(0);
         };
         match &self.source {
             Source::Dataset { ends, .. } => {
                 let mut end = [0; END_BYTES as usize];
-                read_exact_at(ends, &mut end, place * END_BYTES)?;
+                read_exact_at(ends, &mut end, index * END_BYTES)?;
                 Ok(u64::from_le_bytes(end))
             }
             Source::Inline { ends, .. } => {
-                let end = ends.get(place as usize).copied();
+                let end = ends.get(index as usize).copied();
                 end.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
             }
         }
@@ -186,13 +186,13 @@ mod tests {
 
     #[test]
     fn item_ranges_round_trip() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut writer = ItemsWriter::create(folder.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = ItemsWriter::create(directory.path()).unwrap();
         for item in ["1", r#"{"a":"ä"}"#, "null", ""] {
             writer.push(item.as_bytes()).unwrap();
         }
         assert_eq!(writer.finish().unwrap(), (4, 19 + 4 * 8));
-        let items = Items::open(DatasetId::from_bytes([1; 16]), folder.path()).unwrap();
+        let items = Items::open(DatasetId::from_bytes([1; 16]), directory.path()).unwrap();
         let read = |range| {
             let mut text = b">".to_vec();
             items.read_into(range, &mut text).unwrap();

@@ -30,12 +30,12 @@ impl BlobStore {
                 let path = path.clone();
                 let bytes = blocking(move || read_chunk(&path, piece)).await?;
                 let is_last = (bytes.len() as u64) < CHUNK_BYTES;
-                let place = BlobChunk {
+                let chunk = BlobChunk {
                     stored,
                     part,
                     piece,
                 };
-                self.store.put_chunk(place, bytes).await?;
+                self.store.put_chunk(chunk, bytes).await?;
                 if is_last {
                     break;
                 }
@@ -46,12 +46,12 @@ impl BlobStore {
 
     /// Copies a blob from the database to the local disk, unless it is there already. An unknown blob is no error.
     pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), BlobError> {
-        let is_here = || self.folder.place_of(stored).exists();
+        let is_here = || self.directory.path_of(stored).exists();
         if !self.store.may_be_shared() || is_here() {
             return Ok(());
         }
         // All workers of a job request the blob at the same moment; only one request copies it.
-        let _alone = self.copying.acquire(stored).await;
+        let _exclusive = self.copying.acquire(stored).await;
         if is_here() {
             return Ok(());
         }
@@ -60,12 +60,12 @@ impl BlobStore {
             let storage = Arc::clone(self);
             let mut draft = blocking(move || Draft::new(&storage, Account::for_copy())).await?;
             for piece in 0.. {
-                let place = BlobChunk {
+                let chunk = BlobChunk {
                     stored,
                     part,
                     piece,
                 };
-                let Some(bytes) = self.store.piece(place).await? else {
+                let Some(bytes) = self.store.get_chunk(chunk).await? else {
                     return Ok(());
                 };
                 let is_last = (bytes.len() as u64) < CHUNK_BYTES;
@@ -80,34 +80,34 @@ impl BlobStore {
             }
             drafts.push((draft, path));
         }
-        let _stays = self.changes.read().await;
+        let _no_deletions = self.changes.read().await;
         self.budget.remove_remote(&[stored]);
-        let folder = self.folder.clone();
+        let directory = self.directory.clone();
         blocking(move || match stored {
             Stored::File(hash) => {
                 for (draft, _) in drafts {
                     let bytes = in_blocks(draft.bytes);
-                    if folder.place_file(draft.file, hash)? {
-                        draft.room.keep(bytes);
+                    if directory.publish_file(draft.file, hash)? {
+                        draft.reservation.keep(bytes);
                     }
                 }
                 Ok(())
             }
             Stored::Dataset(dataset) => {
-                let whole = folder.draft_dir()?;
-                let mut rooms = Vec::new();
+                let whole = directory.draft_dir()?;
+                let mut reservations = Vec::new();
                 for (draft, path) in drafts {
                     let name = path.file_name().unwrap_or_default();
                     draft.file.as_file().sync_all()?;
                     let file = draft.file.persist(whole.path().join(name));
                     file.map_err(|error| error.error)?;
-                    rooms.push(draft.room);
+                    reservations.push(draft.reservation);
                 }
                 // The blocking task of a cancelled request may have published the dataset first.
-                if folder.place_dataset(whole, dataset).is_ok() {
-                    let mut left = disk_bytes(&folder.place_of(stored))?;
-                    for room in rooms {
-                        left = room.keep_of(left);
+                if directory.publish_dataset(whole, dataset).is_ok() {
+                    let mut left = disk_bytes(&directory.path_of(stored))?;
+                    for reservation in reservations {
+                        left = reservation.keep_of(left);
                     }
                 }
                 Ok(())
@@ -132,11 +132,11 @@ impl BlobStore {
 
     /// Returns a blob's files with their part numbers. The numbers are stored, so the order must never change.
     fn parts(&self, stored: Stored) -> Vec<(i16, PathBuf)> {
-        let place = self.folder.place_of(stored);
+        let root = self.directory.path_of(stored);
         match stored {
-            Stored::File(_) => vec![(0, place)],
+            Stored::File(_) => vec![(0, root)],
             Stored::Dataset(_) => (0..)
-                .zip(items::FILES.map(|name| place.join(name)))
+                .zip(items::FILES.map(|name| root.join(name)))
                 .collect(),
         }
     }

@@ -92,8 +92,8 @@ impl Drop for Reservation {
         if self.counted > 0 {
             self.storage.receiving.fetch_sub(1, Ordering::Relaxed);
         }
-        if let Some(holding) = &self.account.holding {
-            holding.held().bytes -= self.counted;
+        if let Some(key_usage) = &self.account.key_usage {
+            key_usage.held().bytes -= self.counted;
         }
     }
 }

@@ -79,14 +79,18 @@ mod tests {
 
     #[test]
     fn slice_returns_items_in_assignment_order() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut writer = ItemsWriter::create(folder.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = ItemsWriter::create(directory.path()).unwrap();
         for item in 0..5 {
             writer.push(item.to_string().as_bytes()).unwrap();
         }
         writer.finish().unwrap();
         let items = Arc::new(
-            Items::open(shared::ids::DatasetId::from_bytes([1; 16]), folder.path()).unwrap(),
+            Items::open(
+                shared::ids::DatasetId::from_bytes([1; 16]),
+                directory.path(),
+            )
+            .unwrap(),
         );
         let shards = [3, 0, 1, 2, 4].map(ShardIndex).to_vec();
         let slice = Slice::new(items, shards);

@@ -21,7 +21,7 @@ pub(super) struct KeyUsage {
     held: Mutex<Held>,
     pub(super) listed: OnceCell<()>,
     /// A lock held while one of the key's uploads is parsed, or queued for parsing.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    parse_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ pub(super) struct Held {
 #[derive(Debug, Clone, Default)]
 pub struct Account {
     pub(super) claim: Claim,
-    pub(super) holding: Option<Arc<KeyUsage>>,
+    pub(super) key_usage: Option<Arc<KeyUsage>>,
     /// The blob is a copy from another node, which has already checked it against the quota.
     pub(super) is_for_copy: bool,
 }
@@ -47,30 +47,30 @@ impl UsageByKey {
 
     /// Charges a blob of `bytes` to `owner`.
     pub(super) fn add(&self, owner: &str, stored: Stored, bytes: u64) {
-        if let Some(holding) = lock(&self.0).get(owner) {
-            holding.held().add(stored, bytes);
+        if let Some(key_usage) = lock(&self.0).get(owner) {
+            key_usage.held().add(stored, bytes);
         }
     }
 
     /// Stops charging a blob to `owner`.
     pub(super) fn remove(&self, owner: &str, stored: Stored) {
-        if let Some(holding) = lock(&self.0).get(owner) {
-            holding.held().remove(&[stored]);
+        if let Some(key_usage) = lock(&self.0).get(owner) {
+            key_usage.held().remove(&[stored]);
         }
     }
 
     /// Resets each key's usage to that in `inventory`.
     pub(super) fn replace(&self, inventory: &[OwnedBlob]) {
-        for (key, holding) in lock(&self.0).iter() {
-            holding.held().replace(owned(inventory, key));
+        for (key, key_usage) in lock(&self.0).iter() {
+            key_usage.held().replace(owned(inventory, key));
         }
     }
 
     /// Stops charging deleted blobs to any key.
     pub(super) fn remove_all(&self, removed: &[Stored]) {
-        lock(&self.0).retain(|_, holding| {
-            let is_used = Arc::strong_count(holding) > 1;
-            let mut held = holding.held();
+        lock(&self.0).retain(|_, key_usage| {
+            let is_used = Arc::strong_count(key_usage) > 1;
+            let mut held = key_usage.held();
             held.remove(removed);
             is_used || held.bytes > 0
         });
@@ -113,8 +113,12 @@ impl Account {
     }
 
     /// Waits until no other upload of this key is being parsed, so that each key has at most one in the shared queue.
-    pub(super) async fn turn(&self) -> Option<OwnedMutexGuard<()>> {
-        Some(Arc::clone(&self.holding.as_ref()?.turn).lock_owned().await)
+    pub(super) async fn lock_parsing(&self) -> Option<OwnedMutexGuard<()>> {
+        Some(
+            Arc::clone(&self.key_usage.as_ref()?.parse_lock)
+                .lock_owned()
+                .await,
+        )
     }
 }
 
@@ -126,12 +130,12 @@ pub(super) fn owned(inventory: &[OwnedBlob], key: &str) -> impl Iterator<Item = 
 }
 
 /// Returns a blob with its disk usage in bytes.
-pub(super) const fn on_disk(possession: &OwnedBlob) -> (Stored, u64) {
-    let bytes = match possession.stored {
-        Stored::File(_) => in_blocks(possession.bytes),
-        Stored::Dataset(_) => possession.bytes,
+pub(super) const fn on_disk(blob: &OwnedBlob) -> (Stored, u64) {
+    let bytes = match blob.stored {
+        Stored::File(_) => in_blocks(blob.bytes),
+        Stored::Dataset(_) => blob.bytes,
     };
-    (possession.stored, bytes)
+    (blob.stored, bytes)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -147,13 +151,13 @@ mod tests {
     #[tokio::test]
     async fn each_key_parses_one_upload_at_a_time() {
         let [ada, ben] = [(); 2].map(|()| Account {
-            holding: Some(Arc::default()),
+            key_usage: Some(Arc::default()),
             ..Account::default()
         });
-        let first = ada.turn().await;
-        assert!(ada.turn().now_or_never().is_none());
-        assert!(ben.turn().now_or_never().is_some());
+        let first = ada.lock_parsing().await;
+        assert!(ada.lock_parsing().now_or_never().is_none());
+        assert!(ben.lock_parsing().now_or_never().is_some());
         drop(first);
-        assert!(ada.turn().now_or_never().is_some());
+        assert!(ada.lock_parsing().now_or_never().is_some());
     }
 }

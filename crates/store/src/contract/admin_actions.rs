@@ -4,11 +4,11 @@ use shared::time::UnixMillis;
 use super::samples::{StoreLocation, entry, invite, named};
 use crate::{Admission, Entry, Profile, SessionAction, StoreError, StoredAdminActions};
 
-pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(home: &dyn StoreLocation) {
+pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(location: &dyn StoreLocation) {
     const FAR_SEC: u64 = 1 << 40;
     let after = |ms: u64| UnixMillis(FAR_SEC * 1000 + ms);
     {
-        let store = home.open();
+        let store = location.open();
         let revoke = async |jti: &str, until| store.revoke_invite(jti.into(), until).await;
         assert_eq!(revoke("third", after(9)).await, Ok(true), "not kept");
         let mut second = invite("second", &[], &[]);
@@ -22,7 +22,7 @@ pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(home: &dyn Sto
         assert_eq!(revoke("second", UnixMillis(1)).await, Ok(true));
         store.close().await.unwrap();
     }
-    let store = home.open();
+    let store = location.open();
     let first = ("first".to_owned(), after(7));
     let second = ("second".to_owned(), after(1000));
     let third = ("third".to_owned(), after(9));
@@ -32,26 +32,26 @@ pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(home: &dyn Sto
     );
 }
 
-pub(crate) async fn drain_does_not_override_session_end(home: &dyn StoreLocation) {
+pub(crate) async fn drain_does_not_override_session_end(location: &dyn StoreLocation) {
     let far = UnixMillis(u64::MAX >> 1);
     let session = |number| SessionId::from_bytes([number; 16]);
     {
-        let store = home.open();
-        for (number, order, until) in [
+        let store = location.open();
+        for (number, action, until) in [
             (1, SessionAction::Drain, far),
             (2, SessionAction::Drain, far),
             (3, SessionAction::End, UnixMillis(5)),
             (1, SessionAction::End, far),
             (1, SessionAction::Drain, far),
         ] {
-            let ordered = store
-                .set_session_action(session(number), order, until)
+            let stored = store
+                .set_session_action(session(number), action, until)
                 .await;
-            assert_eq!(ordered, Ok(()));
+            assert_eq!(stored, Ok(()));
         }
         store.close().await.unwrap();
     }
-    let admin_actions = home.open().admin_actions().await.unwrap().sessions;
+    let admin_actions = location.open().admin_actions().await.unwrap().sessions;
     let expected = [
         (session(1), SessionAction::End, far),
         (session(2), SessionAction::Drain, far),
@@ -60,16 +60,16 @@ pub(crate) async fn drain_does_not_override_session_end(home: &dyn StoreLocation
     assert_eq!(admin_actions, expected);
 }
 
-pub(crate) async fn ban_covers_all_workers_with_the_same_secret(home: &dyn StoreLocation) {
+pub(crate) async fn ban_covers_all_workers_with_the_same_secret(location: &dyn StoreLocation) {
     let (own, other) = (Digest32::of(b"own"), Digest32::of(b"other"));
-    let told = |answer: Result<Option<Profile>, StoreError>| {
-        let profile = answer.unwrap().unwrap();
+    let serial_of = |result: Result<Option<Profile>, StoreError>| {
+        let profile = result.unwrap().unwrap();
         assert_eq!(profile.secret, own);
         assert_eq!(profile.workers, [named(1), named(2)]);
         profile.serial
     };
     {
-        let store = home.open();
+        let store = location.open();
         for (number, secret) in [(1, own), (2, own), (3, other)] {
             let entry = Entry {
                 secret,
@@ -82,18 +82,18 @@ pub(crate) async fn ban_covers_all_workers_with_the_same_secret(home: &dyn Store
         assert_eq!(store.ban_worker(named(9)).await, Ok(None));
         assert_eq!(store.unban_worker(named(9)).await, Ok(None));
         let serials = [
-            told(store.ban_worker(named(2)).await),
-            told(store.unban_worker(named(1)).await),
-            told(store.ban_worker(named(2)).await),
+            serial_of(store.ban_worker(named(2)).await),
+            serial_of(store.unban_worker(named(1)).await),
+            serial_of(store.ban_worker(named(2)).await),
         ];
         assert!(serials.is_sorted_by(|a, b| a < b), "{serials:?}");
         store.close().await.unwrap();
     }
-    let store = home.open();
+    let store = location.open();
     let banned = [1, 2].map(|number| (named(number), own)).to_vec();
     let admin_actions = store.admin_actions().await.unwrap();
     assert_eq!(admin_actions.banned, banned);
-    told(store.unban_worker(named(1)).await);
+    serial_of(store.unban_worker(named(1)).await);
     let admin_actions = store.admin_actions().await.unwrap();
     assert_eq!(admin_actions, StoredAdminActions::default());
 }

@@ -85,8 +85,8 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     }
 }
 
-pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(location: &dyn StoreLocation) {
+    let store = location.open();
     let model = add_file(&*store, "model", "").await;
     let picture = add_file(&*store, "picture", "").await;
     let pictures = dataset(1, vec![picture]);
@@ -96,7 +96,7 @@ pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(home: &dyn StoreL
     store.insert_job(job.clone()).await.unwrap();
     drop(store);
 
-    let store = home.open();
+    let store = location.open();
     let needed = |jobs, datasets| Ok(Removal::Needed { jobs, datasets });
     let remove = |file| store.remove_file(file, String::new());
     assert_eq!(remove(model).await, needed(1, 0));
@@ -121,8 +121,10 @@ pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(home: &dyn StoreL
     assert_eq!(store.insert_job(late).await, Err(StoreError::Refused));
 }
 
-pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
     let pause = || tokio::time::sleep(Duration::from_millis(3));
     let first = add_file(&*store, "1", "").await;
     pause().await;
@@ -146,8 +148,8 @@ pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(home: &dy
     assert_eq!(store.inventory().await, Ok(vec![]));
 }
 
-pub(crate) async fn shared_file_is_deleted_with_its_last_owner(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn shared_file_is_deleted_with_its_last_owner(location: &dyn StoreLocation) {
+    let store = location.open();
     let file = add_file(&*store, "1", "ann").await;
     assert_eq!(add_file(&*store, "1", "ben").await, file);
     assert_eq!(store.use_file(file, "eve".into()).await, Ok(None));

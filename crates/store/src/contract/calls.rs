@@ -28,8 +28,10 @@ async fn stored(store: &dyn Store, number: u8) -> Vec<(u64, u64)> {
     arrivals.iter().map(|it| (it.place, it.shard.0)).collect()
 }
 
-pub(crate) async fn program_is_stored_once_and_deleted_with_its_last_job(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn program_is_stored_once_and_deleted_with_its_last_job(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
     let (code, empty) = ("x".repeat(500_000), usage(&*store).await);
     for number in 1..=20 {
         store.insert_job(call_job(number, &code)).await.unwrap();
@@ -42,15 +44,17 @@ pub(crate) async fn program_is_stored_once_and_deleted_with_its_last_job(home: &
     }
     drop(store);
 
-    let store = home.open();
+    let store = location.open();
     let last = store.job(job_id(20)).await.unwrap().unwrap();
     assert_eq!(last.spec, call_job(20, &code).spec);
     store.remove_job(job_id(20)).await.unwrap();
     assert!(usage(&*store).await < empty + 100_000);
 }
 
-pub(crate) async fn acknowledged_results_are_deleted_with_their_files(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn acknowledged_results_are_deleted_with_their_files(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
     let job = job_id(1);
     store.insert_job(call_job(1, "return item")).await.unwrap();
     let [own, shared, unplaced] = [&b"a"[..], b"b", b"c"].map(Digest32::of);
@@ -80,7 +84,7 @@ pub(crate) async fn acknowledged_results_are_deleted_with_their_files(home: &dyn
     assert_eq!(acknowledge(&*store, "", 2).await, [Stored::File(own)]);
     assert_eq!(acknowledge(&*store, "", 1).await, []);
     drop(store);
-    let store = home.open();
+    let store = location.open();
     assert_eq!(store.receipt(job).await, Ok(Some(Receipt::Through(2))));
     assert_eq!(stored(&*store, 1).await, [(3, 2)]);
     let by_shard = store.rows(job, ShardIndex(0)).await;
@@ -98,8 +102,8 @@ pub(crate) async fn acknowledged_results_are_deleted_with_their_files(home: &dyn
     assert_eq!(store.receipt(job).await, Ok(Some(Receipt::Through(3))));
 }
 
-pub(crate) async fn a_job_outlives_its_acknowledged_results(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn a_job_outlives_its_acknowledged_results(location: &dyn StoreLocation) {
+    let store = location.open();
     let (job, file, empty) = (job_id(1), Digest32::of(b"a"), usage(&*store).await);
     store.insert_job(call_job(1, "return item")).await.unwrap();
     store.add_result_file((job, None), file, 1).await.unwrap();
@@ -119,8 +123,8 @@ pub(crate) async fn a_job_outlives_its_acknowledged_results(home: &dyn StoreLoca
     assert_eq!(store.awaits_receipt(job).await, Ok(false));
 }
 
-pub(crate) async fn only_results_that_await_acknowledgement_expire(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn only_results_that_await_acknowledgement_expire(location: &dyn StoreLocation) {
+    let store = location.open();
     for number in 1..=3 {
         let job = NewJob {
             is_acknowledged: number != 2,
@@ -148,8 +152,8 @@ pub(crate) async fn only_results_that_await_acknowledgement_expire(home: &dyn St
     assert_eq!(abandoned(u64::MAX).await, Ok(Vec::new()));
 }
 
-pub(crate) async fn a_deleted_job_frees_its_quota_at_once(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn a_deleted_job_frees_its_quota_at_once(location: &dyn StoreLocation) {
+    let store = location.open();
     let file = Digest32::of(b"a");
     store.insert_job(call_job(1, "return 1")).await.unwrap();
     let before = usage(&*store).await;

@@ -8,11 +8,11 @@ fn code(text: &str) -> InviteLink {
     InviteLink::Code(text.into())
 }
 
-pub(crate) async fn newest_invite_survives_reopening(home: &dyn StoreLocation) {
+pub(crate) async fn newest_invite_survives_reopening(location: &dyn StoreLocation) {
     let mut newest = invite("second", &[], &[]);
     newest.record.label = Some("class".into());
     let serial = {
-        let store = home.open();
+        let store = location.open();
         assert_eq!(store.newest_invite().await, Ok(None));
         let first = store.record_invite(invite("first", &[], &[])).await;
         let second = store.record_invite(newest.clone()).await.unwrap().serial;
@@ -21,19 +21,19 @@ pub(crate) async fn newest_invite_survives_reopening(home: &dyn StoreLocation) {
         second
     };
     assert_eq!(
-        home.open().newest_invite().await,
+        location.open().newest_invite().await,
         Ok(Some((serial, newest.record)))
     );
 }
 
-pub(crate) async fn codes_and_phrases_resolve_to_their_invite(home: &dyn StoreLocation) {
+pub(crate) async fn codes_and_phrases_resolve_to_their_invite(location: &dyn StoreLocation) {
     {
-        let store = home.open();
+        let store = location.open();
         let both = invite("first", &["abc"], &["lamp-zoo"]);
         store.record_invite(both).await.unwrap();
         store.close().await.unwrap();
     }
-    let store = home.open();
+    let store = location.open();
     let first = LinkedInvite {
         token: InviteToken("token of first".into()),
         expires_at_sec: 2000,
@@ -47,8 +47,8 @@ pub(crate) async fn codes_and_phrases_resolve_to_their_invite(home: &dyn StoreLo
     }
 }
 
-pub(crate) async fn invite_codes_and_phrases_are_unique(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn invite_codes_and_phrases_are_unique(location: &dyn StoreLocation) {
+    let store = location.open();
     let record = async |invite| {
         let RecordedInvite { code, phrase, .. } = store.record_invite(invite).await.unwrap();
         (code, phrase)
@@ -62,8 +62,8 @@ pub(crate) async fn invite_codes_and_phrases_are_unique(home: &dyn StoreLocation
     assert_eq!(third, (None, text("z")));
 }
 
-pub(crate) async fn invite_limit_evicts_expired_then_oldest(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn invite_limit_evicts_expired_then_oldest(location: &dyn StoreLocation) {
+    let store = location.open();
     let is_known = async |text| store.linked_invite(code(text)).await.unwrap().is_some();
     for name in ["a", "b", "c", "d"] {
         let recorded = store.record_invite(invite(name, &[name], &[])).await;
@@ -96,8 +96,8 @@ pub(crate) async fn invite_limit_evicts_expired_then_oldest(home: &dyn StoreLoca
     }
 }
 
-pub(crate) async fn invite_list_includes_uses_and_revocation(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn invite_list_includes_uses_and_revocation(location: &dyn StoreLocation) {
+    let store = location.open();
     let mut first = invite("first", &["abc"], &["lamp-zoo"]);
     first.record.label = Some("class".into());
     first.record.max_uses = Some(5);

@@ -46,8 +46,8 @@ async fn read(store: &dyn Store, job: JobId) -> StoredJob {
     store.job(job).await.unwrap().expect("the job is stored")
 }
 
-pub(crate) async fn jobs_round_trip(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn jobs_round_trip(location: &dyn StoreLocation) {
+    let store = location.open();
     for job in [sharded_job(2), add_job(1)] {
         store.insert_job(job.clone()).await.unwrap();
         let stored = read(&*store, job.job).await;
@@ -67,9 +67,9 @@ pub(crate) async fn jobs_round_trip(home: &dyn StoreLocation) {
     }
 }
 
-pub(crate) async fn deltas_accumulate_and_survive_reopening(home: &dyn StoreLocation) {
+pub(crate) async fn deltas_accumulate_and_survive_reopening(location: &dyn StoreLocation) {
     let job = sharded_job(1);
-    let store = home.open();
+    let store = location.open();
     store.insert_job(job.clone()).await.unwrap();
     let state = folded(&job.spec, 10);
     let first = Delta {
@@ -87,7 +87,7 @@ pub(crate) async fn deltas_accumulate_and_survive_reopening(home: &dyn StoreLoca
     store.close().await.unwrap();
     drop(store);
 
-    let unfinished = only_unfinished(&*home.open()).await;
+    let unfinished = only_unfinished(&*location.open()).await;
     let expected: RangeSetBlaze<u64> = [0..=9, 20..=29].into_iter().collect();
     assert_eq!(unfinished.completed, expected);
     let progress = unfinished.stored.progress;
@@ -103,8 +103,8 @@ pub(crate) async fn deltas_accumulate_and_survive_reopening(home: &dyn StoreLoca
     );
 }
 
-pub(crate) async fn repeated_delta_is_applied_once(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn repeated_delta_is_applied_once(location: &dyn StoreLocation) {
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let once = delta(job_id(1), 1, 0..=9);
     for _ in 0..3 {
@@ -120,9 +120,11 @@ pub(crate) async fn repeated_delta_is_applied_once(home: &dyn StoreLocation) {
     assert_eq!(read(&*store, job_id(1)).await.progress.completed, 20);
 }
 
-pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(home: &dyn StoreLocation) {
+pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(
+    location: &dyn StoreLocation,
+) {
     const LARGE: usize = 100_000;
-    let store = home.open();
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     store.insert_job(sharded_job(2)).await.unwrap();
     let row = |shard: u64| {
@@ -160,8 +162,8 @@ pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(home: &dyn
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn result_rows_are_paged_in_arrival_order(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn result_rows_are_paged_in_arrival_order(location: &dyn StoreLocation) {
+    let store = location.open();
     let id = job_id(1);
     let job = NewJob {
         high_water: 10,
@@ -226,20 +228,20 @@ pub(crate) async fn result_rows_are_paged_in_arrival_order(home: &dyn StoreLocat
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
-pub(crate) async fn out_of_order_delta_is_rejected(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn out_of_order_delta_is_rejected(location: &dyn StoreLocation) {
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0)).await.unwrap();
     let early = delta(job_id(1), 3, 2..=2);
-    let refused = persist(&*store, early.clone()).await;
-    assert_eq!(refused, Err(StoreError::Gap { stored: 1, seq: 3 }));
+    let rejected = persist(&*store, early.clone()).await;
+    assert_eq!(rejected, Err(StoreError::Gap { stored: 1, seq: 3 }));
     persist(&*store, delta(job_id(1), 2, 1..=1)).await.unwrap();
     persist(&*store, early).await.unwrap();
     assert_eq!(only_unfinished(&*store).await.completed.len(), 3);
 }
 
-pub(crate) async fn delta_for_unknown_or_ended_job_is_rejected(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn delta_for_unknown_or_ended_job_is_rejected(location: &dyn StoreLocation) {
+    let store = location.open();
     let unknown = persist(&*store, delta(job_id(1), 1, 0..=0)).await;
     assert_eq!(unknown, Err(StoreError::JobNotOpen));
     store.insert_job(sharded_job(1)).await.unwrap();
@@ -252,8 +254,8 @@ pub(crate) async fn delta_for_unknown_or_ended_job_is_rejected(home: &dyn StoreL
     assert_eq!(late, Err(StoreError::JobNotOpen));
 }
 
-pub(crate) async fn every_outcome_round_trips_and_ends_the_job(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn every_outcome_round_trips_and_ends_the_job(location: &dyn StoreLocation) {
+    let store = location.open();
     let state = folded(&sharded_job(2).spec, 1);
     for (number, end, outcome) in [
         (
@@ -284,8 +286,8 @@ pub(crate) async fn every_outcome_round_trips_and_ends_the_job(home: &dyn StoreL
     assert_eq!(store.unfinished_jobs().await, Ok(Vec::new()));
 }
 
-pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(location: &dyn StoreLocation) {
+    let store = location.open();
     assert_eq!(store.ended_jobs(2).await, Ok(EndedJobs::default()));
     let add = NewJob {
         spec: parse_add(&serde_json::json!({"a": 2, "b": 40})).unwrap(),
@@ -325,14 +327,14 @@ pub(crate) async fn ended_jobs_are_counted_and_the_newest_are_listed(home: &dyn 
     assert_eq!(failed.ended_at, read(&*store, job_id(3)).await.updated_at);
 }
 
-pub(crate) async fn queued_deltas_are_all_stored_in_order(home: &dyn StoreLocation) {
+pub(crate) async fn queued_deltas_are_all_stored_in_order(location: &dyn StoreLocation) {
     const JOBS: u8 = 5;
     const DELTAS: u64 = 200;
-    let store = home.open();
+    let store = location.open();
     for number in 0..JOBS {
         store.insert_job(sharded_job(number)).await.unwrap();
     }
-    let (sender, mut answers) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut outcomes) = tokio::sync::mpsc::unbounded_channel();
     for seq in 1..=DELTAS {
         for number in 0..JOBS {
             let sender = sender.clone();
@@ -347,7 +349,7 @@ pub(crate) async fn queued_deltas_are_all_stored_in_order(home: &dyn StoreLocati
     }
     let mut last_seq = [0; JOBS as usize];
     for _ in 0..DELTAS * u64::from(JOBS) {
-        let (number, seq, stored) = answers.recv().await.unwrap();
+        let (number, seq, stored) = outcomes.recv().await.unwrap();
         assert_eq!(stored, Ok(Sharing::default()));
         assert_eq!(
             seq,
@@ -362,14 +364,14 @@ pub(crate) async fn queued_deltas_are_all_stored_in_order(home: &dyn StoreLocati
     }
 }
 
-pub(crate) async fn nothing_is_stored_after_closing(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn nothing_is_stored_after_closing(location: &dyn StoreLocation) {
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let before = {
-        let (reply, answer) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         let done = Box::new(move |stored| drop(reply.send(stored)));
         store.persist(Box::new(delta(job_id(1), 1, 0..=0)), done);
-        answer
+        receiver
     };
     store.close().await.unwrap();
     let before = before.await.unwrap();

@@ -6,8 +6,8 @@ use shared::time::UnixMillis;
 use super::samples::{StoreLocation, sharded_job};
 use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredKey, StoredResponse};
 
-pub(crate) async fn key_names_are_unique_and_keys_can_be_removed(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn key_names_are_unique_and_keys_can_be_removed(location: &dyn StoreLocation) {
+    let store = location.open();
     let key = |name: &str, text, role| StoredKey {
         name: name.into(),
         owner: crate::new_owner(name),
@@ -24,7 +24,7 @@ pub(crate) async fn key_names_are_unique_and_keys_can_be_removed(home: &dyn Stor
     let second = key("ada", "three", KeyRole::Admin);
     assert_eq!(store.add_key(second).await, Ok(false));
     drop(store);
-    let store = home.open();
+    let store = location.open();
     assert_eq!(store.keys().await, Ok(vec![b.clone(), a]));
     assert_eq!(store.remove_key("ada".into()).await, Ok(true));
     assert_eq!(store.remove_key("ada".into()).await, Ok(false));
@@ -32,8 +32,10 @@ pub(crate) async fn key_names_are_unique_and_keys_can_be_removed(home: &dyn Stor
     assert_eq!(store.keys().await, Ok(vec![b]));
 }
 
-pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
     let name = |owner: &str, key: &str| IdempotencyKey {
         owner: owner.into(),
         route: "POST /api/jobs".into(),
@@ -57,7 +59,7 @@ pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(home: &
     // The job id is taken, so the record must not be stored either.
     assert!(store.insert_job(job(2, "ada", "three")).await.is_err());
     drop(store);
-    let store = home.open();
+    let store = location.open();
     assert_eq!(store.answer(name("", "one")).await, Ok(Some(answer("one"))));
     assert_eq!(
         store.answer(name("ada", "two")).await,

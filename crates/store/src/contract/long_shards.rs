@@ -3,8 +3,8 @@ use scheduler::{Delta, JobEnd, Profile};
 use super::samples::{StoreLocation, delta, job_id, persist, sharded_job};
 use crate::{CheckpointKey, MAX_JOB_LOG_LINES, NewLines};
 
-pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(location: &dyn StoreLocation) {
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let job = job_id(1);
     let key = |shard, device| CheckpointKey { job, shard, device };
@@ -24,7 +24,7 @@ pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(home: &dyn StoreLoc
     }
     drop(store);
 
-    let store = home.open();
+    let store = location.open();
     assert_eq!(store.checkpoint(shared).await, Ok(Some("bb".into())));
     assert_eq!(store.checkpoint(own).await, Ok(Some("c".into())));
     store.remove_checkpoints(vec![(job, 0)]).await.unwrap();
@@ -44,8 +44,8 @@ pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(home: &dyn StoreLoc
     assert_eq!(listed().await, [(1, 3, true)]);
 }
 
-pub(crate) async fn job_log_keeps_newest_lines_with_sequence_numbers(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn job_log_keeps_newest_lines_with_sequence_numbers(location: &dyn StoreLocation) {
+    let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let (job, unknown) = (job_id(1), job_id(2));
     let append = async |dropped, lines: &[&str]| {

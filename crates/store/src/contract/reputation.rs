@@ -35,13 +35,13 @@ fn strikes(profile: Profile, count: u32) -> Reputation {
 }
 
 pub(crate) async fn reputation_entries_are_updated_and_deleted_individually(
-    home: &dyn StoreLocation,
+    location: &dyn StoreLocation,
 ) {
     use Language::{Javascript, Python, Wasm};
     let mut expected = proofs([(1, Javascript, 5), (u64::MAX, Python, 6), (1, Wasm, 7)]);
     expected.update(strikes(Profile(1), 2));
     {
-        let store = home.open();
+        let store = location.open();
         assert!(store.reputation().await.unwrap().is_empty());
         store.note_reputation(expected.clone()).await.unwrap();
         let later = proofs([(1, Javascript, 8), (u64::MAX, Python, 0), (2, Wasm, 9)]);
@@ -54,11 +54,11 @@ pub(crate) async fn reputation_entries_are_updated_and_deleted_individually(
         expected.proofs.retain(|_, proof| proof.answers > 0);
         store.close().await.unwrap();
     }
-    assert_eq!(home.open().reputation().await, Ok(expected));
+    assert_eq!(location.open().reputation().await, Ok(expected));
 }
 
-pub(crate) async fn unban_clears_strikes(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn unban_clears_strikes(location: &dyn StoreLocation) {
+    let store = location.open();
     let secret = Digest32::of(b"own");
     let (device, _) = secret.as_bytes().split_first_chunk().unwrap();
     let device = Profile(u128::from_le_bytes(*device));

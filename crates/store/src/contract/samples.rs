@@ -120,10 +120,10 @@ pub(crate) fn delta(job: JobId, seq: u64, completed: std::ops::RangeInclusive<u6
 }
 
 pub(crate) async fn persist(store: &dyn Store, delta: Delta) -> Result<(), StoreError> {
-    let (reply, answer) = oneshot::channel();
+    let (reply, receiver) = oneshot::channel();
     let done = Box::new(move |stored| drop(reply.send(stored)));
     store.persist(Box::new(delta), done);
-    let stored: Result<Sharing, StoreError> = answer.await.expect("every delta is answered");
+    let stored: Result<Sharing, StoreError> = receiver.await.expect("every delta gets an outcome");
     stored.map(|_| ())
 }
 

@@ -1,21 +1,21 @@
 use super::samples::{StoreLocation, entry, invite, named};
 use crate::Admission;
 
-pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn StoreLocation) {
+pub(crate) async fn a_worker_id_belongs_to_its_first_secret(location: &dyn StoreLocation) {
     let [own, foreign] =
         [b"own".as_slice(), b"foreign"].map(|secret| entry(named(1), secret, None));
     {
-        let store = home.open();
+        let store = location.open();
         assert_eq!(store.check_entry(own.clone()).await, Ok(Admission::Open));
         let twice = [&own, &own].map(|own| store.admit_worker(own.clone()));
         for admitted in twice {
             assert_eq!(admitted.await, Ok(Admission::Noted));
         }
-        let refused = store.admit_worker(foreign.clone()).await;
-        assert_eq!(refused, Ok(Admission::Foreign));
+        let rejected = store.admit_worker(foreign.clone()).await;
+        assert_eq!(rejected, Ok(Admission::Foreign));
         store.close().await.unwrap();
     }
-    let store = home.open();
+    let store = location.open();
     for (entry, expected) in [(foreign, Admission::Foreign), (own, Admission::Noted)] {
         let would = store.check_entry(entry.clone()).await;
         assert_eq!(would, Ok(expected));
@@ -23,11 +23,11 @@ pub(crate) async fn a_worker_id_belongs_to_its_first_secret(home: &dyn StoreLoca
     }
 }
 
-pub(crate) async fn invite_admits_up_to_max_uses_distinct_workers(home: &dyn StoreLocation) {
+pub(crate) async fn invite_admits_up_to_max_uses_distinct_workers(location: &dyn StoreLocation) {
     let limited = |number| entry(named(number), &[number], Some(("limited", true)));
     let any = |number| entry(named(number), &[number], Some(("any", false)));
     {
-        let store = home.open();
+        let store = location.open();
         let mut record = invite("limited", &[], &[]);
         record.record.max_uses = Some(2);
         store.record_invite(record).await.unwrap();
@@ -44,7 +44,7 @@ pub(crate) async fn invite_admits_up_to_max_uses_distinct_workers(home: &dyn Sto
         }
         store.close().await.unwrap();
     }
-    let store = home.open();
+    let store = location.open();
     let lost = |is_limited| entry(named(6), &[6], Some(("lost", is_limited)));
     for (entry, would, expected) in [
         (limited(2), Admission::Noted, Admission::Noted),
@@ -60,16 +60,16 @@ pub(crate) async fn invite_admits_up_to_max_uses_distinct_workers(home: &dyn Sto
     }
 }
 
-pub(crate) async fn rejected_admission_stores_no_worker_id(home: &dyn StoreLocation) {
-    let store = home.open();
+pub(crate) async fn rejected_admission_stores_no_worker_id(location: &dyn StoreLocation) {
+    let store = location.open();
     let mut record = invite("limited", &[], &[]);
     record.record.max_uses = Some(1);
     store.record_invite(record).await.unwrap();
     let limited = |secret: &[u8], number| entry(named(number), secret, Some(("limited", true)));
     let admitted = store.admit_worker(limited(b"first", 1)).await;
     assert_eq!(admitted, Ok(Admission::Noted));
-    let refused = store.admit_worker(limited(b"second", 2)).await;
-    assert_eq!(refused, Ok(Admission::UsedUp));
+    let rejected = store.admit_worker(limited(b"second", 2)).await;
+    assert_eq!(rejected, Ok(Admission::UsedUp));
     let lost = entry(named(2), b"second", Some(("lost", true)));
     assert_eq!(store.admit_worker(lost).await, Ok(Admission::Unknown));
     let third = store.admit_worker(entry(named(2), b"third", None)).await;

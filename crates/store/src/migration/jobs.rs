@@ -132,14 +132,14 @@ fn rows_to_server(
     while let Some(page) = sqlite::arrivals(file, job, last)?.filter(|page| !page.is_empty()) {
         last = page.last().map_or(last, |arrival| arrival.place);
         let shards: Vec<i64> = page.iter().map(|it| number(it.shard.0)).collect();
-        let places: Vec<i64> = page.iter().map(|it| number(it.place)).collect();
+        let positions: Vec<i64> = page.iter().map(|it| number(it.place)).collect();
         let results: Vec<Vec<u8>> = page.iter().map(|it| encode_result(&it.result)).collect();
         bytes += results.iter().map(|it| it.len() as u64).sum::<u64>();
         let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, * FROM \
                    unnest($2::bigint[], $3::bigint[], $4::bytea[])";
         session.execute(
             sql,
-            &[&job.as_bytes().as_slice(), &shards, &places, &results],
+            &[&job.as_bytes().as_slice(), &shards, &positions, &results],
         )?;
     }
     let sql = "UPDATE job_states SET arrived = $2, row_bytes = \

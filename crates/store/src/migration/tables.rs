@@ -114,10 +114,11 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
         // Invites from before short links existed have no token.
         let read = columns.replace(" token", " coalesce(token, '') AS token");
         let order = if name == "jobs" { "rowid" } else { "1" };
-        let places: Vec<String> = (1..=table.columns.len()).map(|n| format!("${n}")).collect();
+        let placeholders: Vec<String> =
+            (1..=table.columns.len()).map(|n| format!("${n}")).collect();
         let insert = format!(
             "INSERT INTO {name} ({columns}) OVERRIDING SYSTEM VALUE VALUES ({})",
-            places.join(", ")
+            placeholders.join(", ")
         );
         session.run(&format!("DELETE FROM {name}"))?;
         let sql = format!(
@@ -158,19 +159,23 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
         file.execute(&format!("DELETE FROM {name}"), ())?;
         let mut insert =
             file.prepare(&format!("INSERT INTO {name} ({columns}) VALUES ({marks})"))?;
-        let texts = texts(file, table)?;
+        let text_columns = text_columns(file, table)?;
         let sql = format!(
             "SELECT {columns} FROM {name} {} ORDER BY {order}",
             without_removed(name)
         );
         let rows = session.all(&sql, &[], |row| {
             (0..row.len())
-                .map(|place| from_postgres(row, place))
+                .map(|index| from_postgres(row, index))
                 .collect::<Result<Vec<Value>, _>>()
         })?;
         let count = rows.len() as u64;
         for mut row in rows {
-            for (value, _) in row.iter_mut().zip(&texts).filter(|(_, is_text)| **is_text) {
+            for (value, _) in row
+                .iter_mut()
+                .zip(&text_columns)
+                .filter(|(_, is_text)| **is_text)
+            {
                 if let Value::Blob(bytes) = value {
                     let text = String::from_utf8(std::mem::take(bytes));
                     let text = text.map_err(|error| MoveError::Failed(error.to_string()))?;
@@ -215,7 +220,7 @@ pub(super) fn check(what: &str, read: u64, written: u64) -> Result<(), MoveError
 }
 
 /// Returns, for each column of `table`, whether its SQLite type is `TEXT`.
-fn texts(file: &Transaction<'_>, table: &Table) -> rusqlite::Result<Vec<bool>> {
+fn text_columns(file: &Transaction<'_>, table: &Table) -> rusqlite::Result<Vec<bool>> {
     let sql = "SELECT type = 'TEXT' FROM pragma_table_info(?1) WHERE name = ?2";
     let mut statement = file.prepare(sql)?;
     let columns = table.columns.iter();

@@ -17,30 +17,30 @@ use crate::workers::WorkerStore;
 use crate::{Store, nobody};
 
 /// Dumps the data that clients can read from a store, for comparison.
-async fn told(store: &dyn Store) -> String {
+async fn snapshot(store: &dyn Store) -> String {
     let mut jobs = store.jobs(None, 100).await.unwrap();
     // The two databases track the high-water mark differently.
     jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
-    let mut told = format!("{jobs:?}");
+    let mut snapshot = format!("{jobs:?}");
     for number in 1..=5 {
-        told += &format!("\n{:?}", store.receipt(job_id(number)).await);
-        told += &format!("\n{:?}", store.arrivals(job_id(number), 0).await);
-        told += &format!("\n{:?}", store.owner(job_id(number)).await);
+        snapshot += &format!("\n{:?}", store.receipt(job_id(number)).await);
+        snapshot += &format!("\n{:?}", store.arrivals(job_id(number), 0).await);
+        snapshot += &format!("\n{:?}", store.owner(job_id(number)).await);
     }
     for job in store.unfinished_jobs().await.unwrap() {
-        told += &format!("\n{:?}", job.completed);
+        snapshot += &format!("\n{:?}", job.completed);
     }
-    told += &format!("\n{:?}", store.invites(10).await.unwrap());
-    told += &format!("\n{:?}", store.knows_worker(named(1)).await);
-    told
+    snapshot += &format!("\n{:?}", store.invites(10).await.unwrap());
+    snapshot += &format!("\n{:?}", store.knows_worker(named(1)).await);
+    snapshot
 }
 
 #[tokio::test]
 async fn data_round_trips_from_sqlite_through_postgres() {
     let postgres = Postgres::start();
     let url = postgres.create_database().unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let store = SqliteStore::open(folder.path(), None, nobody()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(directory.path(), None, nobody()).unwrap();
     store.insert_job(sharded_job(1)).await.unwrap();
     persist(&store, delta(job_id(1), 1, 3..=9)).await.unwrap();
     store.insert_job(collecting_job(2, 6)).await.unwrap();
@@ -73,21 +73,21 @@ async fn data_round_trips_from_sqlite_through_postgres() {
         .admit_worker(entry(named(1), b"own", Some(("a", false))))
         .await
         .unwrap();
-    let before = told(&store).await;
+    let before = snapshot(&store).await;
     store.close().await.unwrap();
     drop(store);
 
     let run = |work: Box<dyn FnOnce() -> Result<Moved, MoveError> + Send>| {
         std::thread::spawn(work).join().unwrap()
     };
-    let (from, to) = (folder.path().to_owned(), url.clone());
+    let (from, to) = (directory.path().to_owned(), url.clone());
     let moved = run(Box::new(move || into_server(&from, &to))).unwrap();
     assert!(
         moved
             .to_string()
             .starts_with("Moved 4 jobs with 14 completed shards and 4 results")
     );
-    let (from, to) = (folder.path().to_owned(), url.clone());
+    let (from, to) = (directory.path().to_owned(), url.clone());
     let again = run(Box::new(move || into_server(&from, &to)));
     assert!(matches!(again, Err(MoveError::Taken)));
 
@@ -95,7 +95,7 @@ async fn data_round_trips_from_sqlite_through_postgres() {
     let data = home.path().to_owned();
     let opened = std::thread::spawn(move || PostgresStore::open(&to, &data, None, nobody()));
     let server: Arc<dyn Store> = Arc::new(opened.join().unwrap().unwrap());
-    assert_eq!(told(&*server).await, before);
+    assert_eq!(snapshot(&*server).await, before);
     server.close().await.unwrap();
     drop(server);
 
@@ -103,7 +103,7 @@ async fn data_round_trips_from_sqlite_through_postgres() {
     let (from, to) = (url.clone(), file.clone());
     run(Box::new(move || into_file(&from, &to))).unwrap();
     let store = SqliteStore::open(home.path(), None, nobody()).unwrap();
-    assert_eq!(told(&store).await, before);
+    assert_eq!(snapshot(&store).await, before);
     let seq = store.job(job_id(5)).await.unwrap().unwrap().progress.seq;
     add_rows(&store, 5, seq + 1, &[2], 10).await;
     assert_eq!(store.arrivals(job_id(5), 0).await.unwrap()[0].place, 3);

@@ -32,11 +32,11 @@ impl ArchiveStore for PostgresStore {
     }
 
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
-        self.write(move |writing| remove(writing.session, id))
+        self.write(move |context| remove(context.session, id))
     }
 
     fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
-        self.write(move |writing| reopen(writing, id))
+        self.write(move |context| reopen(context, id))
     }
 }
 
@@ -61,8 +61,8 @@ fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>
     Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
 }
 
-fn reopen(writing: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
-    let session = &mut *writing.session;
+fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
+    let session = &mut *context.session;
     let key = id.as_bytes().as_slice();
     let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
     let outcome = session.first(sql, &[&key, &REMOVED], |row| {
@@ -97,8 +97,8 @@ fn reopen(writing: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
                skipped = '{}', completed = completed - $3, free = $4::text::int8multirange, \
                changed = pg_current_xact_id() WHERE job = $1";
     let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
-    let now = number(writing.now.0);
+    let now = number(context.now.0);
     session.execute(sql, &[&key, &now, &count, &failed_text])?;
-    let reopened = unfinished_job(session, writing.node, id)?;
+    let reopened = unfinished_job(session, context.node, id)?;
     Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))
 }

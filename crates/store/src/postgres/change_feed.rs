@@ -35,13 +35,13 @@ impl NodeStore for PostgresStore {
     }
 
     fn beat(&self, figures: NodeFigures) -> StoreFuture<()> {
-        self.write(move |writing| {
+        self.write(move |context| {
             let figures = serde_json::to_vec(&figures).map_err(corrupt)?;
             let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
-            let node = writing.node.0.as_slice();
-            writing.session.execute(sql, &[&node, &figures])?;
-            usage::compact(writing.session)?;
-            retire_expired(writing.session, writing.node)
+            let node = context.node.0.as_slice();
+            context.session.execute(sql, &[&node, &figures])?;
+            usage::compact(context.session)?;
+            retire_expired(context.session, context.node)
         })
     }
 
@@ -61,11 +61,11 @@ impl NodeStore for PostgresStore {
     }
 
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
-        self.write(move |writing| common_settings::agree(writing.session, writing.node, &settings))
+        self.write(move |context| common_settings::agree(context.session, context.node, &settings))
     }
 
     fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
-        self.write(move |writing| messages::send(writing.session, (writing.node, to), &body))
+        self.write(move |context| messages::send(context.session, (context.node, to), &body))
     }
 
     fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)> {

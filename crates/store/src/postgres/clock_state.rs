@@ -8,12 +8,12 @@ use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::sql::number;
 
 /// Saves the clocks if `interval` has passed since the last save.
-pub(super) fn note(
+pub(super) fn save(
     times: &mut ClockSaver,
     interval: SaveInterval,
     session: &mut Session,
 ) -> Result<(), PostgresError> {
-    times.note(interval, |OwnTimes { running, signing }| {
+    times.save(interval, |OwnTimes { running, signing }| {
         let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, $1, $2) \
                    ON CONFLICT (id) DO UPDATE SET \
                    running_ms = greatest(own_times.running_ms, $1), \
@@ -26,13 +26,13 @@ pub(super) fn note(
 /// Resumes the clocks from their saved readings.
 pub(super) fn resume(session: &mut Session) -> Result<Clock, PostgresError> {
     let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
-    let noted = session.first(sql, &[], |row| {
+    let saved = session.first(sql, &[], |row| {
         Ok(OwnTimes {
             running: row.time("running_ms")?,
             signing: row.time("signing_ms")?,
         })
     })?;
-    clock_state::resume(noted, || {
+    clock_state::resume(saved, || {
         let sql = "SELECT ended_ms FROM job_states WHERE outcome IS NOT NULL \
                    ORDER BY ended_ms DESC LIMIT 1";
         session.first(sql, &[], |row| row.time("ended_ms"))

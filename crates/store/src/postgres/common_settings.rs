@@ -41,11 +41,11 @@ pub(super) fn agree(
 fn of_others(session: &mut Session, own: NodeId) -> Result<Vec<CommonSetting>, PostgresError> {
     let sql = "SELECT settings FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen > clock_timestamp() - make_interval(secs => $2)";
-    let told = session.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
+    let stored = session.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
         row.value::<Option<Vec<u8>>>("settings")
     })?;
     let mut all = Vec::new();
-    for json in &told {
+    for json in &stored {
         all.extend(match json {
             Some(json) => serde_json::from_slice(json).map_err(corrupt)?,
             None => session.all("SELECT name, digest FROM common_settings", &[], |row| {

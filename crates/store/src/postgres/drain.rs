@@ -48,27 +48,31 @@ impl fmt::Display for Drained {
 
 /// Drains the node that runs on `data_dir`, and returns once it has exited.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
-    let folder = of_dir(data_dir)?;
+    let directory = of_dir(data_dir)?;
     let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
-    if !is_there(&mut session, "folder = $1", &folder)? {
+    if !is_there(&mut session, "folder = $1", &directory)? {
         return Err(DrainError::Nobody);
     }
-    if !is_there(&mut session, "folder <> $1 AND NOT draining", &folder)? {
+    if !is_there(&mut session, "folder <> $1 AND NOT draining", &directory)? {
         return Err(DrainError::Alone);
     }
     let sql = "UPDATE nodes SET draining = true WHERE folder = $1 AND NOT retired";
-    session.execute(sql, &[&folder.as_slice()])?;
-    while is_there(&mut session, "folder = $1 AND draining", &folder)? {
+    session.execute(sql, &[&directory.as_slice()])?;
+    while is_there(&mut session, "folder = $1 AND draining", &directory)? {
         sleep(POLL_INTERVAL);
     }
     Ok(Drained)
 }
 
-/// Returns whether a node that matches the SQL `condition` has a current lease.
-fn is_there(session: &mut Session, what: &str, folder: &[u8; 16]) -> Result<bool, PostgresError> {
+/// Returns whether a node that matches the SQL condition `what` has a current lease.
+fn is_there(
+    session: &mut Session,
+    what: &str,
+    directory: &[u8; 16],
+) -> Result<bool, PostgresError> {
     let sql = format!(
         "SELECT 1 FROM nodes WHERE {what} AND NOT retired \
          AND seen > clock_timestamp() - make_interval(secs => $2)"
     );
-    session.has(&sql, &[&folder.as_slice(), &LEASE_SEC])
+    session.has(&sql, &[&directory.as_slice(), &LEASE_SEC])
 }

@@ -21,7 +21,7 @@ pub enum PostgresError {
 pub enum OpenError {
     /// The data directory, which still holds blobs and secrets, cannot be used.
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
     #[error("invalid DATABASE_URL: {0}; the format is postgres://USER:PASSWORD@HOST/DATABASE")]
     Address(String),
     #[error(
@@ -60,8 +60,8 @@ impl From<PostgresError> for OpenError {
 
 /// Returns PostgreSQL's message and code, or else the cause of the connection failure.
 pub(super) fn describe(error: &tokio_postgres::Error) -> String {
-    if let Some(said) = error.as_db_error() {
-        return format!("{} ({})", said.message(), said.code().code());
+    if let Some(db_error) = error.as_db_error() {
+        return format!("{} ({})", db_error.message(), db_error.code().code());
     }
     let cause = std::error::Error::source(error);
     cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))

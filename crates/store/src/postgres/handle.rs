@@ -38,7 +38,7 @@ pub(super) struct WriteContext<'w> {
     /// Wall time.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
-    pub(super) names: &'w mut WorkerIds,
+    pub(super) worker_ids: &'w mut WorkerIds,
     pub(super) node: NodeId,
 }
 
@@ -53,7 +53,7 @@ pub struct PostgresStore {
     pub(super) lost: CancellationToken,
     pub(super) doorbell: Arc<Notify>,
     pub(super) reducers: Arc<Reducers>,
-    pub(super) _folder: Held,
+    pub(super) _lock: Held,
 }
 
 impl PostgresStore {
@@ -104,12 +104,12 @@ impl SqlStore for PostgresStore {
     ) -> Box<dyn FnOnce() -> StoreFuture<T> + Send> {
         let queue = self.writes.clone();
         Box::new(move || {
-            queue.write(move |writing| {
+            queue.write(move |context| {
                 Ok(change(&mut Tx {
-                    db: writing.session,
-                    now: writing.now,
-                    running: writing.running,
-                    names: writing.names,
+                    db: context.session,
+                    now: context.now,
+                    running: context.running,
+                    worker_ids: context.worker_ids,
                 })?)
             })
         })

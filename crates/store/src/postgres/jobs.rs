@@ -28,7 +28,7 @@ use crate::tables::{blob_refs, idempotency, programs, receipts};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
-        self.write(move |writing| insert(writing, &job))
+        self.write(move |context| insert(context, &job))
     }
 
     fn persist(&self, delta: Box<Delta>, done: Done) {
@@ -50,11 +50,11 @@ impl JobStore for PostgresStore {
     }
 
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()> {
-        self.write(move |writing| {
+        self.write(move |context| {
             // The count starts again after a restart, so keep the maximum.
             let sql = "UPDATE job_states SET workers = greatest(workers, $2) WHERE job = $1";
             let key = job.as_bytes().as_slice();
-            writing.session.execute(sql, &[&key, &number(workers)])?;
+            context.session.execute(sql, &[&key, &number(workers)])?;
             Ok(())
         })
     }
@@ -79,10 +79,10 @@ impl JobStore for PostgresStore {
     }
 }
 
-fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
+fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
-    let node = writing.node.0.as_slice();
-    let session = &mut *writing.session;
+    let node = context.node.0.as_slice();
+    let session = &mut *context.session;
     programs::insert_job(session, job)?;
     let total = job.spec.plan().total_shards();
     let (mark, total) = (number(job.high_water.min(total)), number(total));
@@ -93,9 +93,9 @@ fn insert(writing: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresEr
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
     session.execute(sql, &[&id, &node, &created, &mark])?;
     blob_refs::hold(session, job.job, &job.spec)?;
-    receipts::insert(session, job, writing.running)?;
+    receipts::insert(session, job, context.running)?;
     match &job.answer {
-        Some(answer) => Ok(idempotency::keep(session, answer, writing.running)?),
+        Some(record) => Ok(idempotency::keep(session, record, context.running)?),
         None => Ok(()),
     }
 }

@@ -33,13 +33,13 @@ const ENTER_ATTEMPTS: u32 = 5;
 pub(super) fn enter(
     session: &mut Session,
     node: NodeId,
-    folder: [u8; 16],
+    directory: [u8; 16],
     clock: Clock,
     schema_version: i32,
 ) -> Result<(), PostgresError> {
     let mut attempts = 1;
     loop {
-        match try_enter(session, node, folder, clock, schema_version) {
+        match try_enter(session, node, directory, clock, schema_version) {
             Err(error) if error.is_collision() && attempts < ENTER_ATTEMPTS => {
                 session.run("ROLLBACK")?
             }
@@ -52,11 +52,11 @@ pub(super) fn enter(
 fn try_enter(
     session: &mut Session,
     node: NodeId,
-    folder: [u8; 16],
+    directory: [u8; 16],
     clock: Clock,
     schema_version: i32,
 ) -> Result<(), PostgresError> {
-    let (node, folder) = (node.0.as_slice(), folder.as_slice());
+    let (node, directory) = (node.0.as_slice(), directory.as_slice());
     let name = machine_name();
     session.run("BEGIN")?;
     let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings, schema_version) \
@@ -65,7 +65,7 @@ fn try_enter(
         sql,
         &[
             &node,
-            &folder,
+            &directory,
             &name,
             &number(clock.wall().0),
             &schema_version,
@@ -74,7 +74,7 @@ fn try_enter(
     // If a snapshot of the directory runs beside the original with the same id, the later start wins.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
                RETURNING node";
-    let before = session.all(sql, &[&folder, &node], |row| {
+    let before = session.all(sql, &[&directory, &node], |row| {
         Ok(row.try_get::<_, Vec<u8>>("node")?)
     })?;
     if let Some(before) = before.last() {
@@ -135,9 +135,11 @@ pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, Postgr
 }
 
 /// Returns the id of a data directory.
-pub(super) fn of_dir(folder: &Path) -> Result<[u8; 16], OpenError> {
-    let folder = DataDir(folder);
-    let (known, file) = folder.node().map_err(|cause| folder.unusable(cause))?;
+pub(super) fn of_dir(directory: &Path) -> Result<[u8; 16], OpenError> {
+    let directory = DataDir(directory);
+    let (known, file) = directory
+        .node()
+        .map_err(|cause| directory.unusable(cause))?;
     let digest = Digest32::of(&[&known[..], &file.to_le_bytes()].concat());
     let mut short = [0; 16];
     short.copy_from_slice(&digest.as_bytes()[..16]);

@@ -23,16 +23,16 @@ use crate::jobs::{JobStore, NewJob, Sharing};
 use crate::keys::KeyStore;
 use crate::nodes::{CommonSetting, Mark, MessageCursor, NodeFigures, NodeStore, SharedJobEnd};
 
-struct Own {
+struct TestNode {
     url: String,
-    folder: TempDir,
+    directory: TempDir,
 }
 
-impl Own {
+impl TestNode {
     fn new(postgres: &Postgres) -> Self {
         Self {
             url: postgres.create_database().unwrap(),
-            folder: tempfile::tempdir().unwrap(),
+            directory: tempfile::tempdir().unwrap(),
         }
     }
 
@@ -56,12 +56,12 @@ impl Own {
     fn another(&self) -> Self {
         Self {
             url: self.url.clone(),
-            folder: tempfile::tempdir().unwrap(),
+            directory: tempfile::tempdir().unwrap(),
         }
     }
 
     fn try_open(&self) -> Result<PostgresStore, OpenError> {
-        blocking(|| PostgresStore::open(&self.url, self.folder.path(), None, crate::nobody()))
+        blocking(|| PostgresStore::open(&self.url, self.directory.path(), None, crate::nobody()))
     }
 }
 
@@ -79,7 +79,7 @@ async fn eventually(mut condition: impl AsyncFnMut() -> bool) {
     }
 }
 
-impl StoreLocation for Own {
+impl StoreLocation for TestNode {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(self.try_open().unwrap())
     }
@@ -88,24 +88,24 @@ impl StoreLocation for Own {
 #[tokio::test]
 async fn postgres_passes_the_store_contract() {
     let postgres = Postgres::start();
-    run_contract!(Own::new(&postgres));
+    run_contract!(TestNode::new(&postgres));
 }
 
 #[tokio::test]
 async fn chunks_of_rejected_dataset_are_deleted() {
     use crate::blob_index::{BlobChunk, BlobIndex, Stored};
     let postgres = Postgres::start();
-    let store = Own::new(&postgres).try_open().unwrap();
+    let store = TestNode::new(&postgres).try_open().unwrap();
     let missing = vec![shared::ids::Digest32::of(b"missing")];
     let new = crate::contract::blob_index::dataset(1, missing.clone());
-    let place = BlobChunk {
+    let chunk = BlobChunk {
         stored: Stored::Dataset(new.dataset),
         part: 0,
         piece: 0,
     };
-    store.put_chunk(place, vec![1]).await.unwrap();
+    store.put_chunk(chunk, vec![1]).await.unwrap();
     assert_eq!(store.add_dataset(new).await, Ok(missing));
-    assert_eq!(store.piece(place).await, Ok(None));
+    assert_eq!(store.get_chunk(chunk).await, Ok(None));
 }
 
 async fn usage(store: &PostgresStore, key: &str) -> u64 {
@@ -120,7 +120,7 @@ async fn usage(store: &PostgresStore, key: &str) -> u64 {
 async fn usage_per_key_follows_jobs_and_results_on_every_node() {
     use shared::wire::{ResultStatus, ShardResult};
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let second = first.another();
     let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
     let job = NewJob {
@@ -140,7 +140,7 @@ async fn usage_per_key_follows_jobs_and_results_on_every_node() {
             rows: [(shared::ids::ShardIndex(shard), result.clone())].into(),
             ..asking(shard + 1, shard..=shard, 0)
         };
-        told(&one, delta).await.unwrap();
+        commit(&one, delta).await.unwrap();
     }
     assert_eq!(usage(&two, "ada").await, empty + 40 * row);
     two.beat(NodeFigures::default()).await.unwrap();
@@ -156,7 +156,7 @@ async fn usage_per_key_follows_jobs_and_results_on_every_node() {
         end: Some(scheduler::JobEnd::Cancelled),
         ..asking(41, 0..=0, 0)
     };
-    told(&two, cancel).await.unwrap();
+    commit(&two, cancel).await.unwrap();
     two.remove_job(job_id(1)).await.unwrap();
     assert_eq!(
         (usage(&one, "ada").await, usage(&one, "").await),
@@ -175,11 +175,11 @@ fn asking(seq: u64, completed: std::ops::RangeInclusive<u64>, wanted: u64) -> De
     }
 }
 
-async fn told(store: &PostgresStore, delta: Delta) -> Result<Sharing, StoreError> {
-    let (reply, answer) = oneshot::channel();
+async fn commit(store: &PostgresStore, delta: Delta) -> Result<Sharing, StoreError> {
+    let (reply, receiver) = oneshot::channel();
     let done = Box::new(move |stored| drop(reply.send(stored)));
     store.persist(Box::new(delta), done);
-    answer.await.unwrap()
+    receiver.await.unwrap()
 }
 
 fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> RangeSetBlaze<u64> {
@@ -189,7 +189,7 @@ fn shards(ranges: impl IntoIterator<Item = std::ops::RangeInclusive<u64>>) -> Ra
 #[tokio::test]
 async fn nodes_share_a_job_and_the_last_commit_ends_it() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let second = first.another();
     let (one, two) = (first.try_open().unwrap(), second.try_open().unwrap());
     let job = NewJob {
@@ -214,14 +214,14 @@ async fn nodes_share_a_job_and_the_last_commit_ends_it() {
         over: None,
     };
     for _ in 0..2 {
-        assert_eq!(told(&two, ask.clone()).await, Ok(granted.clone()));
+        assert_eq!(commit(&two, ask.clone()).await, Ok(granted.clone()));
     }
     assert_eq!(
-        told(&one, asking(1, 0..=3, 0)).await,
+        commit(&one, asking(1, 0..=3, 0)).await,
         Ok(Sharing::default())
     );
     assert_eq!(
-        told(&two, asking(2, 4..=16, 0)).await,
+        commit(&two, asking(2, 4..=16, 0)).await,
         Ok(Sharing::default())
     );
 
@@ -236,9 +236,9 @@ async fn nodes_share_a_job_and_the_last_commit_ends_it() {
         completed: RangeSetBlaze::new(),
         ..asking(2, 0..=0, 100)
     };
-    let granted = told(&one, rest).await.unwrap().granted.unwrap();
+    let granted = commit(&one, rest).await.unwrap().granted.unwrap();
     assert_eq!((granted.shards, granted.free), (shards([17..=19]), 0));
-    let end = told(&one, asking(3, 17..=19, 0)).await.unwrap();
+    let end = commit(&one, asking(3, 17..=19, 0)).await.unwrap();
     let over = SharedJobEnd {
         ending: Ending::Done,
         completed: 20,
@@ -247,7 +247,7 @@ async fn nodes_share_a_job_and_the_last_commit_ends_it() {
     assert_eq!(end.over, Some(over));
     // A delta after the end is told how the job ended.
     assert_eq!(
-        told(&two, asking(3, 4..=4, 0)).await.unwrap().over,
+        commit(&two, asking(3, 4..=4, 0)).await.unwrap().over,
         Some(over)
     );
     assert!(two.unfinished_job(job_id(1)).await.unwrap().is_none());
@@ -256,13 +256,13 @@ async fn nodes_share_a_job_and_the_last_commit_ends_it() {
 #[tokio::test]
 async fn expired_node_loses_its_shards_and_is_fenced() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let (one, two) = (
         first.try_open().unwrap(),
         first.another().try_open().unwrap(),
     );
     one.insert_job(sharded_job(1)).await.unwrap();
-    told(&one, asking(1, 0..=4, 0)).await.unwrap();
+    commit(&one, asking(1, 0..=4, 0)).await.unwrap();
     let free = async || {
         let job = two.unfinished_job(job_id(1)).await.unwrap().unwrap();
         job.own.unwrap().share.elsewhere.free
@@ -277,7 +277,7 @@ async fn expired_node_loses_its_shards_and_is_fenced() {
     assert!(since.elapsed().as_secs_f64() > node::LEASE_SEC);
     assert_eq!(free().await, 1_000_000 - 5);
     assert!(!one.lost().is_cancelled());
-    let late = told(&one, asking(2, 5..=5, 0)).await;
+    let late = commit(&one, asking(2, 5..=5, 0)).await;
     assert_eq!(late, Err(StoreError::Taken));
     assert!(one.lost().is_cancelled());
     assert_eq!(two.nodes().await.unwrap().len(), 1);
@@ -299,7 +299,7 @@ async fn expired_node_loses_its_shards_and_is_fenced() {
 #[tokio::test]
 async fn shards_of_migrated_worker_are_reserved_for_its_new_node() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
     let job = NewJob {
@@ -313,19 +313,19 @@ async fn shards_of_migrated_worker_are_reserved_for_its_new_node() {
             claim: Some(claim),
             ..delta(job_id(1), seq, 0..=0)
         };
-        let granted = told(store, delta).await.unwrap().granted.unwrap();
+        let granted = commit(store, delta).await.unwrap().granted.unwrap();
         (granted.shards, granted.pending, granted.free)
     };
     let none = RangeSetBlaze::new;
-    told(&one, asking(1, 0..=2, 0)).await.unwrap();
+    commit(&one, asking(1, 0..=2, 0)).await.unwrap();
 
     // Shard 2 is completed, 3 and 4 are open on another node, and 10 is free.
     let held = |held| Claim {
         held,
         ..Claim::default()
     };
-    let answer = granted(&two, 1, held(shards([2..=4, 10..=10]))).await;
-    assert_eq!(answer, (shards([10..=10]), shards([3..=4]), 0));
+    let grant = granted(&two, 1, held(shards([2..=4, 10..=10]))).await;
+    assert_eq!(grant, (shards([10..=10]), shards([3..=4]), 0));
     let news = one.news(Mark::default()).await.unwrap();
     assert_eq!(news.changed[0].1.wanted, shards([3..=4]));
 
@@ -339,14 +339,14 @@ async fn shards_of_migrated_worker_are_reserved_for_its_new_node() {
         ..Claim::default()
     };
     assert_eq!(granted(&three, 1, all).await, (shards([5..=5]), none(), 0));
-    let answer = granted(&two, 2, held(shards([3..=4]))).await;
-    assert_eq!(answer, (shards([3..=4]), none(), 0));
+    let grant = granted(&two, 2, held(shards([3..=4]))).await;
+    assert_eq!(grant, (shards([3..=4]), none(), 0));
 }
 
 #[tokio::test]
 async fn node_messages_reach_each_recipient_exactly_once() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let (second, third) = (first.another(), first.another());
     let [one, two, three] = [&first, &second, &third].map(|it| it.try_open().unwrap());
     let (mark, _) = one.messages(MessageCursor::default()).await.unwrap();
@@ -377,7 +377,7 @@ async fn node_messages_reach_each_recipient_exactly_once() {
 #[tokio::test]
 async fn secret_rotation_accepts_only_adjacent_steps() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let second = first.another();
     let [one, two] = [&first, &second].map(|it| it.try_open().unwrap());
     let [old, new] = [b"old", b"new"].map(|it| Digest32::of(it));
@@ -387,7 +387,7 @@ async fn secret_rotation_accepts_only_adjacent_steps() {
         (new, vec![old]),
         (new, vec![]),
     ];
-    let told = |step: usize| {
+    let settings = |step: usize| {
         let (used, accepted) = steps[step].clone();
         vec![CommonSetting {
             name: "KEY".into(),
@@ -397,18 +397,18 @@ async fn secret_rotation_accepts_only_adjacent_steps() {
         }]
     };
     for step in 0..3 {
-        assert_eq!(one.agree(told(step)).await, Ok(None));
+        assert_eq!(one.agree(settings(step)).await, Ok(None));
         if step < 2 {
-            assert_eq!(two.agree(told(step + 2)).await, Ok(Some("KEY".into())));
+            assert_eq!(two.agree(settings(step + 2)).await, Ok(Some("KEY".into())));
         }
-        assert_eq!(two.agree(told(step + 1)).await, Ok(None));
+        assert_eq!(two.agree(settings(step + 1)).await, Ok(None));
     }
 }
 
 #[tokio::test]
 async fn change_feed_reports_other_nodes_changes() {
     let postgres = Postgres::start();
-    let first = Own::new(&postgres);
+    let first = TestNode::new(&postgres);
     let one = first.try_open().unwrap();
     let alone = one.news(Mark::default()).await.unwrap();
     assert!(alone.others.is_empty() && alone.unfinished.is_empty());
@@ -424,7 +424,7 @@ async fn change_feed_reports_other_nodes_changes() {
     let quiet = one.news(news.mark).await.unwrap();
     let quiet = one.news(quiet.mark).await.unwrap();
     assert_eq!((quiet.unfinished.len(), quiet.changed.len()), (1, 0));
-    told(&two, asking(1, 0..=4, 0)).await.unwrap();
+    commit(&two, asking(1, 0..=4, 0)).await.unwrap();
     two.revoke_invite("a".into(), shared::time::UnixMillis(1))
         .await
         .unwrap();
@@ -436,7 +436,7 @@ async fn change_feed_reports_other_nodes_changes() {
 #[tokio::test]
 async fn commits_survive_postgres_kill_and_writes_resume() {
     let mut postgres = Postgres::start();
-    let own = Own::new(&postgres);
+    let own = TestNode::new(&postgres);
     let store = own.try_open().unwrap();
     store.insert_job(sharded_job(1)).await.unwrap();
     for seq in 1..=5 {
@@ -464,7 +464,7 @@ const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/
 #[tokio::test]
 async fn schema_1_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
-    let own = Own::with(&postgres, RELEASED);
+    let own = TestNode::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
     let jobs = store.jobs(None, 10).await.unwrap();
     let seen: Vec<_> = jobs
@@ -532,7 +532,7 @@ async fn schema_1_dump_migrates_without_data_loss() {
 #[tokio::test]
 async fn schema_2_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
-    let own = Own::with(
+    let own = TestNode::with(
         &postgres,
         include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
     );
@@ -563,7 +563,7 @@ async fn schema_2_dump_migrates_without_data_loss() {
 #[tokio::test]
 async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
     let postgres = Postgres::start();
-    let own = Own::with(
+    let own = TestNode::with(
         &postgres,
         include_str!("../../../../server/tests/released/postgres/721ac2c.sql"),
     );
@@ -587,9 +587,9 @@ async fn the_schema_is_upgraded_only_when_no_older_node_is_running() {
 #[tokio::test]
 async fn newer_postgres_schema_is_rejected() {
     let postgres = Postgres::start();
-    let own = Own::new(&postgres);
+    let own = TestNode::new(&postgres);
     drop(own.try_open().unwrap());
     own.run("UPDATE schema_version SET version = 99");
-    let refused = own.try_open();
-    assert!(matches!(refused, Err(OpenError::Newer { found: 99, .. })));
+    let rejected = own.try_open();
+    assert!(matches!(rejected, Err(OpenError::Newer { found: 99, .. })));
 }

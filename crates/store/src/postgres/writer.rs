@@ -38,7 +38,7 @@ pub(super) struct Writer {
     commits: i64,
     lost: CancellationToken,
     times: ClockSaver,
-    names: WorkerIds,
+    worker_ids: WorkerIds,
     health: Health,
     sweeper: Sweeper,
 }
@@ -58,7 +58,7 @@ impl Writer {
         (database, session): (Database, Session),
         (node, lost): (NodeId, CancellationToken),
         times: ClockSaver,
-        names: WorkerIds,
+        worker_ids: WorkerIds,
         sweeper: Sweeper,
     ) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Writer {
             commits: 0,
             lost,
             times,
-            names,
+            worker_ids,
             health: Health::default(),
             sweeper,
         }
@@ -117,7 +117,7 @@ impl Writer {
         } else {
             // If the rollback fails, the transaction has ended anyway.
             let _ = self.session.run("ROLLBACK");
-            self.names.recount();
+            self.worker_ids.recount();
             self.times = ClockSaver::new(self.times.clock);
         }
         if changed
@@ -139,15 +139,15 @@ impl Writer {
         let clock = self.times.clock;
         let (now, running) = (clock.wall(), clock.running());
         let mut folds = MergedDeltas::default();
-        let mut verdicts = Vec::with_capacity(writes.len());
+        let mut outcomes = Vec::with_capacity(writes.len());
         // The deltas of jobs shared between nodes, with their indices in `writes`.
         let mut shared = Vec::new();
         let mut ended = BTreeSet::new();
-        for (place, write) in writes.iter_mut().enumerate() {
-            verdicts.push(match write {
+        for (index, write) in writes.iter_mut().enumerate() {
+            outcomes.push(match write {
                 Write::Delta { delta, .. } => {
                     let (job, seq) = (delta.job, delta.seq);
-                    let verdict = folds.fold(delta, || {
+                    let outcome = folds.fold(delta, || {
                         let found = deltas::find(&mut self.session, (job, self.node))?;
                         if matches!(found, Found::Ended(_) | Found::Unknown) {
                             ended.insert(job);
@@ -156,13 +156,13 @@ impl Writer {
                     })?;
                     match &delta.claim {
                         Some(claim) => {
-                            shared.push((place, job, seq, claim.asks()));
-                            match verdict {
+                            shared.push((index, job, seq, claim.asks()));
+                            match outcome {
                                 Err(StoreError::JobNotOpen) => Ok(Sharing::default()),
-                                verdict => verdict,
+                                outcome => outcome,
                             }
                         }
-                        None => verdict,
+                        None => outcome,
                     }
                 }
                 Write::Change(change) => {
@@ -170,7 +170,7 @@ impl Writer {
                         session: &mut self.session,
                         now,
                         running,
-                        names: &mut self.names,
+                        worker_ids: &mut self.worker_ids,
                         node: self.node,
                     })?;
                     Ok(Sharing::default())
@@ -185,22 +185,22 @@ impl Writer {
                 self.sweeper.wake();
             }
         }
-        for (place, job, seq, _) in shared.iter().filter(|(.., asks)| *asks) {
-            if let Some(Ok(sharing)) = verdicts.get_mut(*place) {
+        for (index, job, seq, _) in shared.iter().filter(|(.., asks)| *asks) {
+            if let Some(Ok(sharing)) = outcomes.get_mut(*index) {
                 sharing.granted = parts::granted(&mut self.session, (*job, self.node), *seq)?;
                 ended.extend(sharing.granted.is_none().then_some(*job));
             }
         }
         // A job's end is reported with its last delta, because the scheduler treats deltas after the end as not stored.
-        for (place, job, ..) in shared.into_iter().rev() {
-            if let Some(Ok(sharing)) = verdicts.get_mut(place)
+        for (index, job, ..) in shared.into_iter().rev() {
+            if let Some(Ok(sharing)) = outcomes.get_mut(index)
                 && ended.remove(&job)
             {
                 sharing.over = parts::over(&mut self.session, job)?;
             }
         }
-        clock_state::note(&mut self.times, SaveInterval::Beside, &mut self.session)?;
-        Ok(verdicts)
+        clock_state::save(&mut self.times, SaveInterval::Beside, &mut self.session)?;
+        Ok(outcomes)
     }
 
     fn failed(&mut self, error: &PostgresError, writes: usize) -> StoreError {
@@ -215,10 +215,10 @@ impl Writer {
 
     /// Saves the clocks if due. After a failure they are saved later, or with the next write.
     fn save_clocks(&mut self, interval: SaveInterval) {
-        let noted = self.reconnect();
-        let noted =
-            noted.and_then(|()| clock_state::note(&mut self.times, interval, &mut self.session));
-        if let Err(error) = noted {
+        let saved = self.reconnect();
+        let saved =
+            saved.and_then(|()| clock_state::save(&mut self.times, interval, &mut self.session));
+        if let Err(error) = saved {
             tracing::debug!(%error, "cannot save the clocks");
         }
     }
@@ -267,7 +267,7 @@ impl Transactor<Postgres> for Writer {
             return outcome;
         }
         let written = self.transaction(|writer| {
-            clock_state::note(&mut writer.times, SaveInterval::Now, &mut writer.session)
+            clock_state::save(&mut writer.times, SaveInterval::Now, &mut writer.session)
         });
         let written = written.map_err(|error| self.failed(&error, 0));
         self.health.note(written.clone());

@@ -27,7 +27,7 @@ impl ArchiveStore for SqliteStore {
     }
 
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
-        let removed = self.write(move |writing| remove(writing.transaction, id));
+        let removed = self.write(move |context| remove(context.transaction, id));
         let writes = self.writes.clone();
         Box::pin(async move {
             // The quota counts used pages, so the rows cannot wait for the sweeper.
@@ -35,7 +35,7 @@ impl ArchiveStore for SqliteStore {
             let deadline = Instant::now() + MAX_DELETION_TIME;
             while has_rows && Instant::now() < deadline {
                 let slice: StoreFuture<bool> =
-                    writes.write(move |writing| sweep::delete_some_rows(writing.transaction, id));
+                    writes.write(move |context| sweep::delete_some_rows(context.transaction, id));
                 has_rows = slice.await.unwrap_or(false);
             }
             Ok(removal)
@@ -51,7 +51,7 @@ impl ArchiveStore for SqliteStore {
             let failed = failed.await?;
             let now = clock.wall().0;
             let reopened: StoreFuture<Reopening> =
-                writes.write(move |writing| reopen(writing.transaction, id, &failed, now));
+                writes.write(move |context| reopen(context.transaction, id, &failed, now));
             reopened.await
         })
     }

@@ -109,21 +109,21 @@ struct Group {
 }
 
 /// Returns the group that contains `position`, or else the next group.
-fn group_at(connection: &Connection, job: JobId, place: u64) -> rusqlite::Result<Option<Group>> {
+fn group_at(connection: &Connection, job: JobId, position: u64) -> rusqlite::Result<Option<Group>> {
     let sql = "SELECT first, count, ranges FROM job_arrivals WHERE job = ?1 AND first <= ?2 \
                ORDER BY first DESC LIMIT 1";
     let found = connection
         .prepare_cached(sql)?
-        .query_row(params![job.as_bytes(), place], group)
+        .query_row(params![job.as_bytes(), position], group)
         .optional()?;
-    if let Some(group) = found.filter(|group| group.first + group.count > place) {
+    if let Some(group) = found.filter(|group| group.first + group.count > position) {
         return Ok(Some(group));
     }
     let sql = "SELECT first, count, ranges FROM job_arrivals WHERE job = ?1 AND first > ?2 \
                ORDER BY first LIMIT 1";
     connection
         .prepare_cached(sql)?
-        .query_row(params![job.as_bytes(), place], group)
+        .query_row(params![job.as_bytes(), position], group)
         .optional()
 }
 
@@ -182,7 +182,7 @@ impl Page<'_> {
         first: u64,
         mut skipped: u64,
     ) -> rusqlite::Result<()> {
-        let mut place = first;
+        let mut position = first;
         for range in shards.ranges() {
             let length = range.end() - range.start() + 1;
             let passed = skipped.min(length);
@@ -191,12 +191,12 @@ impl Page<'_> {
                 self.add(
                     range.start() + passed,
                     *range.end(),
-                    place + passed,
+                    position + passed,
                     0,
                     |_| true,
                 )?;
             }
-            place += length;
+            position += length;
         }
         Ok(())
     }
@@ -222,7 +222,7 @@ impl Page<'_> {
         &mut self,
         start: u64,
         end: u64,
-        mut place: u64,
+        mut position: u64,
         mut skipped: u64,
         wanted: impl Fn(u64) -> bool,
     ) -> rusqlite::Result<()> {
@@ -243,12 +243,12 @@ impl Page<'_> {
                 let encoded = row.get_ref(1)?.as_blob()?;
                 self.bytes += encoded.len();
                 self.arrivals.push(Arrival {
-                    place,
+                    place: position,
                     shard: ShardIndex(shard),
                     result: decode_result(encoded)?,
                 });
             }
-            place += 1;
+            position += 1;
         }
         Ok(())
     }

@@ -76,7 +76,7 @@ pub enum BackupError {
         cause: rusqlite::Error,
     },
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
 }
 
 /// A summary of a backup's database.
@@ -101,7 +101,7 @@ impl fmt::Display for Content {
 /// A summary of the blob directory beside a database.
 #[derive(Debug)]
 struct Beside {
-    folder: PathBuf,
+    directory: PathBuf,
     /// The number of blobs that the database refers to.
     known: usize,
     /// The number of those that exist in the directory.
@@ -110,15 +110,15 @@ struct Beside {
 
 impl fmt::Display for Beside {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (folder, there) = (self.folder.display(), self.there);
+        let (directory, there) = (self.directory.display(), self.there);
         let missing = self.known.saturating_sub(there);
         if there > 0 {
-            writeln!(f, "Files and datasets are in {folder}: {there}.")?;
+            writeln!(f, "Files and datasets are in {directory}: {there}.")?;
         }
         if missing > 0 {
             writeln!(
                 f,
-                "Files and datasets are missing in {folder}: {missing}. Upload them again if they are needed."
+                "Files and datasets are missing in {directory}: {missing}. Upload them again if they are needed."
             )?;
         }
         Ok(())
@@ -182,13 +182,13 @@ impl fmt::Display for Restored {
 /// Writes a snapshot of a data directory's database to a file that only its owner can read. A running server is not
 /// blocked. An error before the final rename leaves `file` unchanged.
 pub fn backup(data_dir: &Path, file: &Path, force: bool) -> Result<Backup, BackupError> {
-    let folder = DataDir(data_dir);
-    let database = folder.database();
-    folder.check_whole()?;
+    let directory = DataDir(data_dir);
+    let database = directory.database();
+    directory.check_whole()?;
     if !database.exists() {
         return Err(BackupError::NoDatabase(data_dir.into()));
     }
-    let target = Target::new(folder, file, force)?;
+    let target = Target::new(directory, file, force)?;
     let written = writing(file);
     let draft = target.draft().map_err(&written)?;
     let (ours, beside) = (BlobDir::of(&database), BlobDir::of(file));
@@ -230,17 +230,17 @@ pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
     if !file.is_file() {
         return Err(BackupError::NotAFile(file.into()));
     }
-    let folder = DataDir(data_dir);
-    let unusable = |cause| folder.unusable(cause);
-    folder.make().map_err(unusable)?;
-    let held = folder.hold()?;
-    if folder.is_restoring(file) {
+    let directory = DataDir(data_dir);
+    let unusable = |cause| directory.unusable(cause);
+    directory.make().map_err(unusable)?;
+    let held = directory.hold()?;
+    if directory.is_restoring(file) {
         return Err(BackupError::Draft(file.into()));
     }
-    let draft = folder.restoring().map_err(unusable)?;
-    let (content, known) = copy(file, &draft, &folder.database())?;
-    let (backed_up, ours) = (BlobDir::of(file), BlobDir::of(&folder.database()));
-    let replaced = swap::swap_in(folder, draft, &backed_up).map_err(unusable)?;
+    let draft = directory.restoring().map_err(unusable)?;
+    let (content, known) = copy(file, &draft, &directory.database())?;
+    let (backed_up, ours) = (BlobDir::of(file), BlobDir::of(&directory.database()));
+    let replaced = swap::swap_in(directory, draft, &backed_up).map_err(unusable)?;
     held.mark_restored().map_err(unusable)?;
     Ok(Restored {
         file: file.into(),
@@ -251,11 +251,11 @@ pub fn restore(data_dir: &Path, file: &Path) -> Result<Restored, BackupError> {
 }
 
 /// Deletes the blobs that the database does not refer to, and counts the rest.
-fn settle(folder: &BlobDir, known: &BTreeSet<Stored>) -> io::Result<Beside> {
+fn settle(directory: &BlobDir, known: &BTreeSet<Stored>) -> io::Result<Beside> {
     Ok(Beside {
-        folder: folder.path().into(),
+        directory: directory.path().into(),
         known: known.len(),
-        there: folder.keep_only(known)?,
+        there: directory.keep_only(known)?,
     })
 }
 
@@ -373,23 +373,23 @@ mod tests {
 
     #[test]
     fn restore_errors_name_the_backup_file() {
-        let folder = tempfile::tempdir().unwrap();
-        let (data, backup_file) = (folder.path().join("data"), folder.path().join("b.db"));
+        let directory = tempfile::tempdir().unwrap();
+        let (data, backup_file) = (directory.path().join("data"), directory.path().join("b.db"));
         open_and_close(&data).unwrap();
         backup(&data, &backup_file, false).unwrap();
         let whole = std::fs::read(&backup_file).unwrap();
         let before = std::fs::read(data.join(DATABASE)).unwrap();
         for kept in [30_000, 5] {
             std::fs::write(&backup_file, &whole[..kept]).unwrap();
-            let told = restore(&data, &backup_file).unwrap_err().to_string();
+            let message = restore(&data, &backup_file).unwrap_err().to_string();
             assert!(
-                told.contains("b.db") && told.contains("truncated"),
-                "{told}"
+                message.contains("b.db") && message.contains("truncated"),
+                "{message}"
             );
-            assert!(!told.contains("data directory"), "{told}");
+            assert!(!message.contains("data directory"), "{message}");
         }
-        let told = restore(&data, folder.path()).unwrap_err().to_string();
-        assert!(told.contains("is not a file"), "{told}");
+        let message = restore(&data, directory.path()).unwrap_err().to_string();
+        assert!(message.contains("is not a file"), "{message}");
         assert_eq!(std::fs::read(data.join(DATABASE)).unwrap(), before);
     }
 }

@@ -17,15 +17,15 @@ use crate::writer::CommitOutcome;
 pub(super) struct WriterState {
     pub(super) times: ClockSaver,
     pub(super) deltas: Deltas,
-    names: WorkerIds,
+    worker_ids: WorkerIds,
 }
 
 impl WriterState {
-    pub(super) fn new(times: ClockSaver, names: WorkerIds) -> Self {
+    pub(super) fn new(times: ClockSaver, worker_ids: WorkerIds) -> Self {
         Self {
             times,
             deltas: Deltas::default(),
-            names,
+            worker_ids,
         }
     }
 
@@ -33,7 +33,7 @@ impl WriterState {
     pub(super) fn forget(&mut self) {
         self.times = ClockSaver::new(self.times.clock);
         self.deltas = Deltas::default();
-        self.names.recount();
+        self.worker_ids.recount();
     }
 
     /// Applies `writes` in one transaction, and returns the outcome of each in order. After an error nothing is stored,
@@ -47,24 +47,24 @@ impl WriterState {
         let now = self.times.clock.wall();
         let running = self.times.clock.running();
         let mut folds = MergedDeltas::default();
-        let mut verdicts = Vec::with_capacity(writes.len());
+        let mut outcomes = Vec::with_capacity(writes.len());
         for write in writes {
-            verdicts.push(match write {
+            outcomes.push(match write {
                 Write::Delta { delta, .. } => self.deltas.fold(&transaction, delta, &mut folds)?,
                 Write::Change(change) => {
                     change.make(&mut WriteContext {
                         transaction: &transaction,
                         now,
                         running,
-                        names: &mut self.names,
+                        worker_ids: &mut self.worker_ids,
                     })?;
                     Ok(Sharing::default())
                 }
             });
         }
         self.deltas.write(&transaction, folds, (now, running))?;
-        clock_state::note(&mut self.times, SaveInterval::Beside, &transaction)?;
+        clock_state::save(&mut self.times, SaveInterval::Beside, &transaction)?;
         transaction.commit()?;
-        Ok(verdicts)
+        Ok(outcomes)
     }
 }

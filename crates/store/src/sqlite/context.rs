@@ -22,5 +22,5 @@ pub(super) struct WriteContext<'w> {
     /// Wall time.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
-    pub(super) names: &'w mut WorkerIds,
+    pub(super) worker_ids: &'w mut WorkerIds,
 }

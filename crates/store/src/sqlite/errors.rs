@@ -9,7 +9,7 @@ use crate::error::{Corrupt, StoreError};
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(transparent)]
-    Folder(#[from] DataDirError),
+    Directory(#[from] DataDirError),
     #[error(
         "{DATABASE} in the data directory is not a database of this program; set DATA_DIR to another directory"
     )]

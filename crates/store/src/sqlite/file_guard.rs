@@ -70,13 +70,13 @@ struct Watched {
 
 impl FileGuard {
     /// Starts monitoring a data directory whose database is open in WAL mode.
-    pub(super) fn of(folder: DataDir<'_>) -> io::Result<Self> {
-        let database = folder.database();
+    pub(super) fn of(directory: DataDir<'_>) -> io::Result<Self> {
+        let database = directory.database();
         let wal = data_dir::wal(&database);
         let marks = Watermarks::of(&database)?;
         let files = [
             Watched::find(database)?,
-            Watched::find(folder.lock_file())?,
+            Watched::find(directory.lock_file())?,
             Watched::find(wal)?,
         ];
         Ok(Self {

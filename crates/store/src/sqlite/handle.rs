@@ -24,7 +24,7 @@ pub struct SqliteStore {
     pub(super) writes: Queue<Sqlite>,
     pub(super) readers: Arc<Pool<Readers>>,
     pub(super) clock: Clock,
-    pub(super) _folder: Held,
+    pub(super) _lock: Held,
 }
 
 impl SqliteStore {
@@ -83,12 +83,12 @@ impl SqlStore for SqliteStore {
     ) -> Box<dyn FnOnce() -> StoreFuture<T> + Send> {
         let queue = self.writes.clone();
         Box::new(move || {
-            queue.write(move |writing| {
+            queue.write(move |context| {
                 Ok(change(&mut Tx {
-                    db: &mut Db(writing.transaction),
-                    now: writing.now,
-                    running: writing.running,
-                    names: writing.names,
+                    db: &mut Db(context.transaction),
+                    now: context.now,
+                    running: context.running,
+                    worker_ids: context.worker_ids,
                 })?)
             })
         })

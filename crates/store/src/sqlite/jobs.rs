@@ -26,7 +26,7 @@ use crate::tables::{blob_refs, idempotency, programs, receipts};
 
 impl JobStore for SqliteStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
-        self.write(move |writing| insert(writing, &job))
+        self.write(move |context| insert(context, &job))
     }
 
     fn persist(&self, delta: Box<Delta>, done: Done) {
@@ -48,11 +48,11 @@ impl JobStore for SqliteStore {
     }
 
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()> {
-        self.write(move |writing| {
+        self.write(move |context| {
             // The count starts again after a restart, so keep the maximum.
             let sql =
                 "UPDATE job_states SET workers = max(coalesce(workers, 0), ?2) WHERE job = ?1";
-            let mut statement = writing.transaction.prepare_cached(sql)?;
+            let mut statement = context.transaction.prepare_cached(sql)?;
             statement
                 .execute(params![job.as_bytes(), workers])
                 .map(|_| ())
@@ -78,8 +78,8 @@ impl JobStore for SqliteStore {
     }
 }
 
-fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
-    let transaction = writing.transaction;
+fn insert(context: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
+    let transaction = context.transaction;
     let created = job.created_at.0;
     programs::insert_job(&mut Db(transaction), job)?;
     let sql = "INSERT INTO job_states (job, updated_ms, seq, high_water, completed, failed_shards) \
@@ -90,9 +90,9 @@ fn insert(writing: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
         job.high_water
     ])?;
     blob_refs::hold(&mut Db(transaction), job.job, &job.spec)?;
-    receipts::insert(&mut Db(transaction), job, writing.running)?;
+    receipts::insert(&mut Db(transaction), job, context.running)?;
     if let Some(record) = &job.answer {
-        idempotency::keep(&mut Db(transaction), record, writing.running)?;
+        idempotency::keep(&mut Db(transaction), record, context.running)?;
     }
     Ok(())
 }

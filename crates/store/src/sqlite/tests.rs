@@ -17,9 +17,9 @@ use crate::data_dir::{DATABASE, DataDirError};
 use crate::jobs::JobStore;
 use crate::{Outcome, SessionAction, StoreError};
 
-struct Folder(TempDir);
+struct TestDir(TempDir);
 
-impl Folder {
+impl TestDir {
     fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
@@ -29,22 +29,22 @@ impl Folder {
     }
 }
 
-impl StoreLocation for Folder {
+impl StoreLocation for TestDir {
     fn open(&self) -> Arc<dyn Store> {
         Arc::new(SqliteStore::open(self.0.path(), None, crate::nobody()).unwrap())
     }
 }
 
-contract_tests!(Folder::new());
+contract_tests!(TestDir::new());
 
 #[test]
 fn data_files_have_owner_only_permissions() {
     let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("data");
-    let _store = SqliteStore::open(&folder, None, crate::nobody()).unwrap();
+    let directory = parent.path().join("data");
+    let _store = SqliteStore::open(&directory, None, crate::nobody()).unwrap();
     let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
-    assert_eq!(mode(&folder), 0o700);
-    for entry in std::fs::read_dir(&folder).unwrap() {
+    assert_eq!(mode(&directory), 0o700);
+    for entry in std::fs::read_dir(&directory).unwrap() {
         let path = entry.unwrap().path();
         assert_eq!(mode(&path), 0o600, "{}", path.display());
     }
@@ -52,33 +52,33 @@ fn data_files_have_owner_only_permissions() {
 
 #[test]
 fn locked_data_directory_is_rejected() {
-    let folder = Folder::new();
-    let _store = folder.open();
-    let again = SqliteStore::open(folder.0.path(), None, crate::nobody());
+    let directory = TestDir::new();
+    let _store = directory.open();
+    let again = SqliteStore::open(directory.0.path(), None, crate::nobody());
     assert!(
-        matches!(again, Err(OpenError::Folder(DataDirError::InUse(_)))),
+        matches!(again, Err(OpenError::Directory(DataDirError::InUse(_)))),
         "{again:?}"
     );
 }
 
 #[test]
 fn non_database_file_is_rejected_and_left_unchanged() {
-    let folder = Folder::new();
+    let directory = TestDir::new();
     let garbage =
         b"not a database, but long enough to be taken for the header of one ...".repeat(100);
-    std::fs::write(folder.database(), &garbage).unwrap();
-    let opened = SqliteStore::open(folder.0.path(), None, crate::nobody());
+    std::fs::write(directory.database(), &garbage).unwrap();
+    let opened = SqliteStore::open(directory.0.path(), None, crate::nobody());
     assert!(matches!(opened, Err(OpenError::Damaged)), "{opened:?}");
-    assert_eq!(std::fs::read(folder.database()).unwrap(), garbage);
+    assert_eq!(std::fs::read(directory.database()).unwrap(), garbage);
 }
 
 #[tokio::test]
 async fn damaged_job_does_not_affect_other_jobs() {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     store.insert_job(sharded_job(2)).await.unwrap();
-    Connection::open(folder.database())
+    Connection::open(directory.database())
         .unwrap()
         .execute(
             "UPDATE jobs SET spec = x'ff' WHERE id = ?1",
@@ -92,10 +92,10 @@ async fn damaged_job_does_not_affect_other_jobs() {
 /// Otherwise a follower of results can skip those that are committed between two of its statements.
 #[tokio::test]
 async fn a_read_does_not_see_commits_between_its_statements() {
-    let folder = Folder::new();
-    let store = SqliteStore::open(folder.0.path(), None, crate::nobody()).unwrap();
+    let directory = TestDir::new();
+    let store = SqliteStore::open(directory.0.path(), None, crate::nobody()).unwrap();
     store.insert_job(sharded_job(1)).await.unwrap();
-    let other = Connection::open(folder.database()).unwrap();
+    let other = Connection::open(directory.database()).unwrap();
     let next = |connection: &Connection| arrivals::next_position(connection, job_id(1));
     let positions = store.read(move |connection| {
         let before = next(connection)?;
@@ -109,17 +109,17 @@ async fn a_read_does_not_see_commits_between_its_statements() {
 
 #[tokio::test]
 async fn writes_fail_while_locked_and_then_recover() {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     store.insert_job(sharded_job(1)).await.unwrap();
-    let other = Connection::open(folder.database()).unwrap();
+    let other = Connection::open(directory.database()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     assert_eq!(
         store.insert_job(sharded_job(2)).await,
         Err(StoreError::Locked)
     );
-    let refused = persist(&*store, delta(job_id(1), 1, 0..=0)).await;
-    assert_eq!(refused, Err(StoreError::Locked));
+    let rejected = persist(&*store, delta(job_id(1), 1, 0..=0)).await;
+    assert_eq!(rejected, Err(StoreError::Locked));
     other.execute_batch("ROLLBACK").unwrap();
     store.insert_job(sharded_job(2)).await.unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0)).await.unwrap();
@@ -127,9 +127,9 @@ async fn writes_fail_while_locked_and_then_recover() {
 
 #[tokio::test]
 async fn check_writable_detects_lock_without_pending_writes() {
-    let folder = Folder::new();
-    let store = folder.open();
-    let other = Connection::open(folder.database()).unwrap();
+    let directory = TestDir::new();
+    let store = directory.open();
+    let other = Connection::open(directory.database()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     for _ in 0..2 {
         assert_eq!(store.check_writable().await, Err(StoreError::Locked));
@@ -140,22 +140,22 @@ async fn check_writable_detects_lock_without_pending_writes() {
     store.close().await.unwrap();
     assert_eq!(store.check_writable().await, Err(StoreError::Closed));
     drop(store);
-    folder.open();
+    directory.open();
 }
 
 #[tokio::test]
 async fn full_write_queue_fails_immediately_with_busy() {
-    let folder = Folder::new();
-    let store = folder.open();
-    let other = Connection::open(folder.database()).unwrap();
+    let directory = TestDir::new();
+    let store = directory.open();
+    let other = Connection::open(directory.database()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     let waiting: Vec<_> = (0..crate::queue::MAX_WAITING)
         .map(|_| store.check_writable())
         .collect();
     assert_eq!(store.check_writable().await, Err(StoreError::Busy));
     drop(waiting);
-    let refused = store.insert_job(sharded_job(1)).await;
-    assert_eq!(refused, Err(StoreError::Busy), "who gives up still waits");
+    let rejected = store.insert_job(sharded_job(1)).await;
+    assert_eq!(rejected, Err(StoreError::Busy), "who gives up still waits");
     other.execute_batch("ROLLBACK").unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0))
         .await
@@ -171,42 +171,42 @@ fn sqlite_version_has_the_wal_reset_fix() {
 
 #[tokio::test]
 async fn full_disk_is_reported_and_keeps_stored_jobs() {
-    let folder = Folder::new();
-    drop(SqliteStore::open(folder.0.path(), None, crate::nobody()).unwrap());
-    let connection = connect(&folder.database()).unwrap();
+    let directory = TestDir::new();
+    drop(SqliteStore::open(directory.0.path(), None, crate::nobody()).unwrap());
+    let connection = connect(&directory.database()).unwrap();
     connection
         .pragma_update(None, "max_page_count", 20)
         .unwrap();
     schema::version(&connection).unwrap();
-    let guard = FileGuard::of(DataDir(folder.0.path())).unwrap();
-    let names = WorkerIds::new(crate::nobody());
-    let writer_state = WriterState::new(ClockSaver::new(Clock::start()), names);
+    let guard = FileGuard::of(DataDir(directory.0.path())).unwrap();
+    let worker_ids = WorkerIds::new(crate::nobody());
+    let writer_state = WriterState::new(ClockSaver::new(Clock::start()), worker_ids);
     let store = SqliteStore {
         writes: writer::start(connection, guard.clone(), writer_state, Sweeper::new(None)),
         readers: Pool::new(Readers {
-            path: folder.database(),
+            path: directory.database(),
             guard,
         }),
         clock: Clock::start(),
-        _folder: DataDir(folder.0.path()).hold().unwrap(),
+        _lock: DataDir(directory.0.path()).hold().unwrap(),
     };
     let mut stored = 0;
-    let refused = loop {
+    let rejected = loop {
         match store.insert_job(sharded_job(stored)).await {
             Ok(()) => stored += 1,
             Err(error) => break error,
         }
     };
-    assert_eq!(refused, StoreError::Full);
+    assert_eq!(rejected, StoreError::Full);
     let unfinished = store.unfinished_jobs().await.unwrap();
     assert_eq!(unfinished.len(), usize::from(stored));
 }
 
 #[tokio::test]
 async fn session_action_limit_evicts_earliest_expiry() {
-    let folder = Folder::new();
-    let store = folder.open();
-    let other = connect(&folder.database()).unwrap();
+    let directory = TestDir::new();
+    let store = directory.open();
+    let other = connect(&directory.database()).unwrap();
     let sql = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1) \
                INSERT INTO session_orders (session, state, until_ms) \
                SELECT randomblob(16), 2, i FROM n";
@@ -227,8 +227,8 @@ async fn session_action_limit_evicts_earliest_expiry() {
 
 #[tokio::test]
 async fn rejected_write_does_not_fail_its_batch() {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let answers = [
         store.insert_job(sharded_job(2)),
@@ -267,11 +267,11 @@ impl std::fmt::Display for Taken {
 
 /// Completes `shards` in deltas of 500.
 async fn complete(shards: &[u64]) -> Taken {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     store.insert_job(sharded_job(1)).await.unwrap();
     let size = |name: &str| {
-        let metadata = folder.0.path().join(name).metadata();
+        let metadata = directory.0.path().join(name).metadata();
         metadata.map_or(0, |metadata| metadata.len())
     };
     let (mut file_bytes, mut slowest) = (0, Duration::ZERO);
@@ -285,7 +285,7 @@ async fn complete(shards: &[u64]) -> Taken {
         slowest = slowest.max(began.elapsed());
         file_bytes = file_bytes.max(size("cluster.db") + size("cluster.db-wal"));
     }
-    let set_bytes = Connection::open(folder.database())
+    let set_bytes = Connection::open(directory.database())
         .unwrap()
         .query_row("SELECT sum(length(ranges)) FROM job_completed", (), |row| {
             row.get(0)
@@ -293,7 +293,7 @@ async fn complete(shards: &[u64]) -> Taken {
         .unwrap();
     store.close().await.unwrap();
     drop(store);
-    let completed = only_unfinished(&*folder.open()).await.completed;
+    let completed = only_unfinished(&*directory.open()).await.completed;
     assert_eq!(completed, shards.iter().collect());
     Taken {
         set_bytes,
@@ -306,12 +306,12 @@ async fn complete(shards: &[u64]) -> Taken {
 fn shuffled(count: u64) -> Vec<u64> {
     let mut numbers: Vec<_> = (0..count).collect();
     let mut state = 1_u64;
-    for place in (1..numbers.len()).rev() {
+    for index in (1..numbers.len()).rev() {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        let other = (state >> 33) % (place as u64 + 1);
-        numbers.swap(place, usize::try_from(other).unwrap());
+        let other = (state >> 33) % (index as u64 + 1);
+        numbers.swap(index, usize::try_from(other).unwrap());
     }
     numbers
 }
@@ -336,15 +336,15 @@ async fn completed_shards_take_bounded_space_in_any_order() {
 
 #[tokio::test]
 async fn revoking_unknown_invites_evicts_no_real_revocation() {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     let far = UnixMillis(1 << 50);
     let revoke = async |jti: &str| store.revoke_invite(jti.into(), far).await;
     for jti in ["issued", "issued-later"] {
         store.record_invite(invite(jti, &[], &[])).await.unwrap();
     }
     assert_eq!(revoke("issued").await, Ok(true));
-    let filled = Connection::open(folder.database()).unwrap().execute(
+    let filled = Connection::open(directory.database()).unwrap().execute(
         "WITH RECURSIVE made_up(n) AS (SELECT 2 UNION ALL SELECT n + 1 FROM made_up WHERE n < ?1) \
          INSERT INTO revoked_invites SELECT 'made-up-' || n, ?2 FROM made_up",
         (MAX_UNKNOWN_REVOKED, far.0 + 1),
@@ -361,8 +361,8 @@ async fn revoking_unknown_invites_evicts_no_real_revocation() {
 
 #[tokio::test]
 async fn rejected_delta_spares_other_jobs_and_allows_failing_its_own() {
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     for job in 1..=8 {
         store.insert_job(sharded_job(job)).await.unwrap();
     }
@@ -372,7 +372,7 @@ async fn rejected_delta_spares_other_jobs_and_allows_failing_its_own() {
          WHEN new.job = x'{poisoned}' AND new.outcome IS NULL \
          BEGIN SELECT RAISE(ABORT, 'poisoned'); END"
     );
-    let other = Connection::open(folder.database()).unwrap();
+    let other = Connection::open(directory.database()).unwrap();
     other.execute_batch(&poison).unwrap();
     let persisted: Vec<_> = (1..=8)
         .flat_map(|job| [(job, 1), (job, 2)])
@@ -398,8 +398,8 @@ async fn rejected_delta_spares_other_jobs_and_allows_failing_its_own() {
 #[tokio::test]
 async fn large_idempotency_records_count_more_towards_the_limit() {
     use crate::{IdempotencyKey, IdempotencyRecord, NewJob, StoredResponse};
-    let folder = Folder::new();
-    let store = folder.open();
+    let directory = TestDir::new();
+    let store = directory.open();
     let name = |number: u8| IdempotencyKey {
         owner: String::new(),
         route: "POST /api/datasets".into(),

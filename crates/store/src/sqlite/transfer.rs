@@ -6,7 +6,7 @@ use shared::ids::JobId;
 use shared::job::JobSpec;
 
 use super::errors::OpenError;
-use super::{arrivals as places, schema, shard_sets};
+use super::{arrivals as arrival_order, schema, shard_sets};
 use crate::jobs::Arrival;
 use crate::ranges;
 use crate::records::decode_spec;
@@ -59,24 +59,24 @@ pub(crate) fn arrivals(
     job: JobId,
     after: u64,
 ) -> rusqlite::Result<Option<Vec<Arrival>>> {
-    places::page(connection, job, after)
+    arrival_order::page(connection, job, after)
 }
 
 /// Returns the highest arrival position that a result has taken.
 pub(crate) fn arrived(connection: &Connection, job: JobId) -> rusqlite::Result<u64> {
-    places::next_position(connection, job).map(|next| next - 1)
+    arrival_order::next_position(connection, job).map(|next| next - 1)
 }
 
 /// Records that the results of `shards` arrived consecutively, starting at `position`.
 pub(crate) fn add_arrivals(
     transaction: &Transaction<'_>,
     job: JobId,
-    place: u64,
+    position: u64,
     shards: &RangeSetBlaze<u64>,
 ) -> rusqlite::Result<()> {
     let sql = "INSERT INTO job_arrivals (job, first, count, ranges) VALUES (?1, ?2, ?3, ?4)";
     let count = u64::try_from(shards.len()).unwrap_or(u64::MAX);
-    let values = params![job.as_bytes(), place, count, ranges::encode(shards)];
+    let values = params![job.as_bytes(), position, count, ranges::encode(shards)];
     transaction.prepare_cached(sql)?.execute(values)?;
     Ok(())
 }

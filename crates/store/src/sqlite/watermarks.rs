@@ -26,7 +26,7 @@ pub(super) struct Watermarks {
     /// A URI that makes SQLite open the file without its WAL.
     uri: String,
     /// The file's modification time at the last check.
-    looked_at: Option<SystemTime>,
+    last_modified: Option<SystemTime>,
     last: Option<Seen>,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Watermarks {
 struct Seen {
     changes: u32,
     /// The saved running time, in milliseconds.
-    noted: u64,
+    running_ms: u64,
 }
 
 impl Watermarks {
@@ -45,7 +45,7 @@ impl Watermarks {
         let mut marks = Self {
             file: File::open(database)?,
             uri: format!("file:{escaped}?immutable=1"),
-            looked_at: None,
+            last_modified: None,
             last: None,
         };
         marks.went_back();
@@ -58,15 +58,16 @@ impl Watermarks {
     /// WAL, and skips pages that were changed again later.
     pub(super) fn went_back(&mut self) -> bool {
         let modified = self.file.metadata().and_then(|found| found.modified()).ok();
-        if modified.is_some() && modified == self.looked_at {
+        if modified.is_some() && modified == self.last_modified {
             return false;
         }
-        self.looked_at = modified;
+        self.last_modified = modified;
         let seen = match self.read() {
             Ok(seen) => seen,
             Err(unreadable) => return matches!(unreadable, Unreadable::NoDatabase),
         };
-        let is_earlier = |last: Seen| seen.changes < last.changes || seen.noted < last.noted;
+        let is_earlier =
+            |last: Seen| seen.changes < last.changes || seen.running_ms < last.running_ms;
         if self.last.is_some_and(is_earlier) {
             return true;
         }
@@ -87,10 +88,10 @@ impl Watermarks {
             | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let connection = Connection::open_with_flags(&self.uri, flags)?;
         let sql = "SELECT running_ms FROM own_times WHERE id = 1";
-        let noted = connection.query_row(sql, (), |row| row.get(0)).optional()?;
+        let running_ms = connection.query_row(sql, (), |row| row.get(0)).optional()?;
         Ok(Seen {
             changes: u32::from_be_bytes(changes),
-            noted: noted.unwrap_or_default(),
+            running_ms: running_ms.unwrap_or_default(),
         })
     }
 }
@@ -111,8 +112,8 @@ mod tests {
     /// Regression test: this happened when thousands of workers joined while a client was listing them.
     #[test]
     fn partial_wal_checkpoint_is_not_mistaken_for_overwrite() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("cluster.db");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("cluster.db");
         let writer = Connection::open(&path).unwrap();
         writer.pragma_update(None, "journal_mode", "WAL").unwrap();
         let tables = "CREATE TABLE own_times (id INTEGER PRIMARY KEY, running_ms INTEGER); \

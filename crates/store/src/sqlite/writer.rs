@@ -54,7 +54,7 @@ impl Writer {
             return;
         }
         if let Err(error) =
-            clock_state::note(&mut self.writer_state.times, interval, &self.connection)
+            clock_state::save(&mut self.writer_state.times, interval, &self.connection)
         {
             tracing::debug!(%error, "cannot save the clocks");
         }

@@ -124,7 +124,7 @@ fn delete_excess(db: &mut dyn Sql, table: &str, key: &str) -> SqlResult<u64> {
 /// Bans or unbans every worker that shares the secret of `worker`. The ban is on the secret, so only its most recent
 /// ids need to be kept.
 fn ban(tx: &mut Tx<'_>, worker: &WorkerId, since_ms: Option<u64>) -> SqlResult<Option<Profile>> {
-    tx.names.recount();
+    tx.worker_ids.recount();
     let Some((secret, _)) = worker_ids::worker(tx.db, worker)? else {
         return Ok(None);
     };
@@ -145,7 +145,7 @@ fn ban(tx: &mut Tx<'_>, worker: &WorkerId, since_ms: Option<u64>) -> SqlResult<O
     workers.sort();
     tx.announce(ADMIN_ACTIONS)?;
     Ok(Some(Profile {
-        serial: tx.names.next_change(),
+        serial: tx.worker_ids.next_change(),
         secret,
         workers,
     }))

@@ -52,7 +52,7 @@ pub(crate) struct Tx<'t> {
     /// The wall clock.
     pub(crate) now: UnixMillis,
     pub(crate) running: UnixMillis,
-    pub(crate) names: &'t mut WorkerIds,
+    pub(crate) worker_ids: &'t mut WorkerIds,
 }
 
 impl Tx<'_> {

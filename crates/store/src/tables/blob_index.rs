@@ -101,7 +101,7 @@ impl<S: SqlStore> BlobIndex for S {
         })
     }
 
-    fn piece(&self, chunk: BlobChunk) -> StoreFuture<Option<Vec<u8>>> {
+    fn get_chunk(&self, chunk: BlobChunk) -> StoreFuture<Option<Vec<u8>>> {
         self.query(move |db| {
             if !db.is_shared() {
                 return Ok(None);

@@ -77,7 +77,7 @@ fn stored(row: &Row<'_>) -> SqlResult<StoredDataset> {
         dataset: DatasetId::from_bytes(row.get("id")?),
         created_at: row.time("created_ms")?,
         understood: serde_json::from_str(&row.text("understood")?.unwrap_or_default())?,
-        standing: files::removability(row)?,
+        removability: files::removability(row)?,
     })
 }
 

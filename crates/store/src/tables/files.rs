@@ -94,7 +94,7 @@ pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<S
             hash: Digest32::from_bytes(row.get("hash")?),
             bytes: row.get("bytes")?,
             created_at: row.time("created_ms")?,
-            standing: removability(row)?,
+            removability: removability(row)?,
         })
     })
 }

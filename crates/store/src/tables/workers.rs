@@ -61,7 +61,7 @@ fn admit(tx: &mut Tx<'_>, entry: &Entry) -> SqlResult<Admission> {
     match admission_check.known {
         Some(_) => worker_ids::note_visits(tx.db, slice::from_ref(&entry.worker), tx.running)?,
         None => tx
-            .names
+            .worker_ids
             .add(tx.db, &entry.worker, entry.secret, tx.running)?,
     }
     if let Some(invite) = entry.invite.as_ref().filter(|_| admission_check.is_use) {

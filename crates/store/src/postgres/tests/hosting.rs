@@ -6,10 +6,10 @@ use testkit::postgres::PgBouncer;
 
 use super::*;
 
-fn at(url: String) -> Own {
-    Own {
+fn at(url: String) -> TestNode {
+    TestNode {
         url,
-        folder: tempfile::tempdir().unwrap(),
+        directory: tempfile::tempdir().unwrap(),
     }
 }
 
@@ -160,7 +160,7 @@ fn a_version_1_certificate_works_unless_its_chain_must_be_verified() {
 #[tokio::test]
 async fn a_role_needs_only_to_own_the_schema() {
     let postgres = Postgres::start();
-    let admin = Own::new(&postgres);
+    let admin = TestNode::new(&postgres);
     admin.run("CREATE ROLE app LOGIN");
     let url = format!("{}&user=app", admin.url);
     let error = open_error(url.clone());
@@ -177,7 +177,7 @@ async fn a_role_needs_only_to_own_the_schema() {
 #[tokio::test]
 async fn hung_node_is_taken_over_despite_different_login() {
     let postgres = Postgres::start();
-    let admin = Own::new(&postgres);
+    let admin = TestNode::new(&postgres);
     admin.run(
         "CREATE ROLE owner; CREATE SCHEMA cluster AUTHORIZATION owner; \
          CREATE ROLE a LOGIN IN ROLE owner; ALTER ROLE a SET role = owner; \
@@ -223,7 +223,7 @@ async fn pgbouncer_works_in_session_mode_and_is_rejected_in_the_others() {
 }
 
 /// Opens a store with one job, whose address lists a primary and then its synchronous standby.
-async fn replicated(primary: &Postgres) -> (Postgres, Own, PostgresStore) {
+async fn replicated(primary: &Postgres) -> (Postgres, TestNode, PostgresStore) {
     let url = primary.create_database().unwrap();
     let standby = primary.start_standby().unwrap();
     let own = at(format!("{url}&host={}", standby.dir().display()));

@@ -33,20 +33,20 @@ impl Step {
 /// Makes `draft` the database of a locked data directory, and adds the blobs in `files`. Returns the new path of the
 /// replaced database, if there was one.
 pub(super) fn swap_in(
-    folder: DataDir<'_>,
+    directory: DataDir<'_>,
     draft: NamedTempFile,
     files: &BlobDir,
 ) -> io::Result<Option<PathBuf>> {
     draft.as_file().sync_all()?;
-    let began = folder.placing()?;
-    let time = time(folder, began.as_deref());
+    let began = directory.placing()?;
+    let time = time(directory, began.as_deref());
     let (_, draft) = draft.keep().map_err(|error| error.error)?;
-    let steps = steps(folder, draft, began.as_deref().unwrap_or(&time), &time);
-    let replaced = folder.replaced_at(&time);
+    let steps = steps(directory, draft, began.as_deref().unwrap_or(&time), &time);
+    let replaced = directory.replaced_at(&time);
     let (begin, replace) = steps.split_at(2);
     begin.iter().try_for_each(Step::take)?;
-    let ours = BlobDir::of(&folder.database());
-    if folder.database().exists() || replaced.exists() {
+    let ours = BlobDir::of(&directory.database());
+    if directory.database().exists() || replaced.exists() {
         BlobDir::of(&replaced).add_all_of(&ours)?;
     }
     ours.add_all_of(files)?;
@@ -56,10 +56,10 @@ pub(super) fn swap_in(
 
 /// Returns the timestamp for the file names: that of an interrupted restore, or else the current time. The old one is
 /// not reused if that would overwrite a database that was already set aside.
-fn time(folder: DataDir<'_>, began: Option<&str>) -> String {
+fn time(directory: DataDir<'_>, began: Option<&str>) -> String {
     let is_there = |path: PathBuf| path.symlink_metadata().is_ok();
     let is_taken =
-        |began: &&str| is_there(folder.replaced_at(began)) && is_there(folder.database());
+        |began: &&str| is_there(directory.replaced_at(began)) && is_there(directory.database());
     let now = || IsoTime(Clock::start().wall()).to_string().replace(':', "");
     began
         .filter(|began| !is_taken(began))
@@ -67,13 +67,13 @@ fn time(folder: DataDir<'_>, began: Option<&str>) -> String {
 }
 
 /// Lists the renames in order. The WAL moves before its database, so it is never left behind for the new one.
-fn steps(folder: DataDir<'_>, draft: PathBuf, began: &str, time: &str) -> [Step; 6] {
-    let database = folder.database();
-    let placing = folder.placing_since(time);
-    let replaced = folder.replaced_at(time);
+fn steps(directory: DataDir<'_>, draft: PathBuf, began: &str, time: &str) -> [Step; 6] {
+    let database = directory.database();
+    let placing = directory.placing_since(time);
+    let replaced = directory.replaced_at(time);
     let step = |from: PathBuf, to: PathBuf| Step { from, to };
     [
-        step(folder.placing_since(began), placing.clone()),
+        step(directory.placing_since(began), placing.clone()),
         step(draft, placing.clone()),
         step(wal(&database), wal(&replaced)),
         step(wal_index(&database), wal_index(&replaced)),

@@ -23,19 +23,19 @@ const ABANDONED: Duration = Duration::from_secs(3600);
 /// A validated destination for a backup.
 #[derive(Debug)]
 pub(super) struct Target {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Target {
     /// Checks that a backup of `data` may be written to `file`. With `force` it may replace a regular file.
     pub(super) fn new(data: DataDir<'_>, file: &Path, force: bool) -> Result<Self, BackupError> {
-        let folder = dir_of(file).canonicalize();
-        let folder = folder.map_err(writing(file))?;
+        let directory = dir_of(file).canonicalize();
+        let directory = directory.map_err(writing(file))?;
         let name = file
             .file_name()
             .ok_or_else(|| BackupError::NotAFile(file.into()))?;
         if data
-            .works_with(&folder, &folder.join(name))
+            .works_with(&directory, &directory.join(name))
             .map_err(writing(file))?
         {
             return Err(BackupError::InDataDir(file.into()));
@@ -53,22 +53,22 @@ impl Target {
                 return Err(BackupError::Beside(part));
             }
         }
-        Ok(Self { folder })
+        Ok(Self { directory })
     }
 
     /// Creates an empty private file in the destination's directory.
     pub(super) fn draft(&self) -> io::Result<NamedTempFile> {
-        remove_abandoned(&self.folder)?;
+        remove_abandoned(&self.directory)?;
         tempfile::Builder::new()
             .prefix(DRAFT)
             .rand_bytes(DRAFT_RANDOM)
-            .tempfile_in(&self.folder)
+            .tempfile_in(&self.directory)
     }
 }
 
 /// Removes the temporary files of backups that were killed. A failure to remove one is ignored.
-fn remove_abandoned(folder: &Path) -> io::Result<()> {
-    for entry in folder.read_dir()? {
+fn remove_abandoned(directory: &Path) -> io::Result<()> {
+    for entry in directory.read_dir()? {
         let entry = entry?;
         let name = entry.file_name();
         if name.to_str().is_some_and(is_draft) && entry.metadata().is_ok_and(is_abandoned) {
@@ -112,7 +112,7 @@ mod tests {
         home
     }
 
-    fn refusal(home: &TempDir, name: &str) -> BackupError {
+    fn rejection(home: &TempDir, name: &str) -> BackupError {
         let data = home.path().join("data");
         backup(&data, &home.path().join(name), true).unwrap_err()
     }
@@ -140,10 +140,10 @@ mod tests {
             "hard.env",
             "symbolic.db",
         ] {
-            let refusal = refusal(&home, name);
+            let rejection = rejection(&home, name);
             assert!(
-                matches!(refusal, BackupError::InDataDir(_)),
-                "{name}: {refusal}"
+                matches!(rejection, BackupError::InDataDir(_)),
+                "{name}: {rejection}"
             );
         }
         let secret = std::fs::read(at("data/secrets.env")).unwrap();
@@ -159,10 +159,10 @@ mod tests {
         std::fs::rename(at("data/cluster.db"), at("disk/real.db")).unwrap();
         symlink(at("disk/real.db"), at("data/cluster.db")).unwrap();
         for name in ["disk/real.db", "disk/real.db-wal", "disk/real.db-shm"] {
-            let refusal = refusal(&home, name);
+            let rejection = rejection(&home, name);
             assert!(
-                matches!(refusal, BackupError::InDataDir(_)),
-                "{name}: {refusal}"
+                matches!(rejection, BackupError::InDataDir(_)),
+                "{name}: {rejection}"
             );
         }
         backup(&at("data"), &at("disk/copy.db"), false).unwrap();
@@ -178,10 +178,10 @@ mod tests {
         symlink(at("nothing"), at("dangling")).unwrap();
         let _socket = std::os::unix::net::UnixListener::bind(at("socket")).unwrap();
         for name in ["folder", "link", "dangling", "socket"] {
-            let refusal = refusal(&home, name);
+            let rejection = rejection(&home, name);
             assert!(
-                matches!(refusal, BackupError::NotAFile(_)),
-                "{name}: {refusal}"
+                matches!(rejection, BackupError::NotAFile(_)),
+                "{name}: {rejection}"
             );
             assert!(at(name).symlink_metadata().is_ok());
         }
@@ -195,8 +195,8 @@ mod tests {
         let home = home();
         let wal = home.path().join("copy.db-wal");
         std::fs::write(&wal, "of another").unwrap();
-        let refusal = refusal(&home, "copy.db");
-        assert!(matches!(refusal, BackupError::Beside(_)), "{refusal}");
+        let rejection = rejection(&home, "copy.db");
+        assert!(matches!(rejection, BackupError::Beside(_)), "{rejection}");
         assert!(!home.path().join("copy.db").exists());
         assert_eq!(std::fs::read(&wal).unwrap(), b"of another");
     }

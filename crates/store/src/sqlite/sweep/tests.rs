@@ -17,12 +17,12 @@ use crate::sqlite::SqliteStore;
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const ROWS: u64 = 3000;
 
-fn open(folder: &TempDir, retention: Option<Duration>) -> SqliteStore {
-    SqliteStore::open(folder.path(), retention, crate::nobody()).unwrap()
+fn open(directory: &TempDir, retention: Option<Duration>) -> SqliteStore {
+    SqliteStore::open(directory.path(), retention, crate::nobody()).unwrap()
 }
 
-fn database(folder: &TempDir) -> Connection {
-    let connection = Connection::open(folder.path().join(DATABASE)).unwrap();
+fn database(directory: &TempDir) -> Connection {
+    let connection = Connection::open(directory.path().join(DATABASE)).unwrap();
     connection
         .pragma_update(None, "foreign_keys", true)
         .unwrap();
@@ -87,13 +87,13 @@ fn sweep_all(connection: &mut Connection, retention: Option<Duration>) -> u32 {
 
 #[tokio::test]
 async fn jobs_past_retention_are_deleted_with_all_rows() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
     for number in [1, 2] {
         collected(&store, number, JobEnd::Reduced).await;
     }
     store.insert_job(sharded_job(3)).await.unwrap();
-    let mut connection = database(&folder);
+    let mut connection = database(&directory);
     age(&connection, 1, 3 * DAY + DAY / 24);
     age(&connection, 2, 3 * DAY - DAY / 24);
     age(&connection, 3, 100 * DAY);
@@ -115,12 +115,12 @@ async fn jobs_past_retention_are_deleted_with_all_rows() {
 
 #[tokio::test]
 async fn expired_job_is_unknown_before_its_rows_are_gone() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
     collected(&store, 1, JobEnd::Reduced).await;
     let first = store.rows(job_id(1), ShardIndex(0)).await.unwrap();
     assert!(!first.is_empty());
-    let mut connection = database(&folder);
+    let mut connection = database(&directory);
     age(&connection, 1, 2 * DAY);
     assert!(
         Sweeper::new(Some(DAY))
@@ -142,12 +142,12 @@ async fn expired_job_is_unknown_before_its_rows_are_gone() {
 
 #[tokio::test]
 async fn rows_of_failed_and_cancelled_jobs_are_swept() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
     collected(&store, 1, JobEnd::Failed("why".into())).await;
     collected(&store, 2, JobEnd::Cancelled).await;
     collected(&store, 3, JobEnd::Reduced).await;
-    let connection = database(&folder);
+    let connection = database(&directory);
     // The writer thread sweeps without further requests.
     while count(&connection, "job_rows", 1) + count(&connection, "job_rows", 2) > 0 {
         std::thread::yield_now();
@@ -161,11 +161,11 @@ async fn rows_of_failed_and_cancelled_jobs_are_swept() {
 
 #[tokio::test]
 async fn busy_writer_still_sweeps() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
     collected(&store, 1, JobEnd::Cancelled).await;
     store.insert_job(sharded_job(2)).await.unwrap();
-    let connection = database(&folder);
+    let connection = database(&directory);
     let mut seq = 0;
     while count(&connection, "job_rows", 1) > 0 {
         seq += 1;
@@ -178,9 +178,9 @@ async fn busy_writer_still_sweeps() {
 
 #[tokio::test]
 async fn freed_pages_are_used_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
-    let mut connection = database(&folder);
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
+    let mut connection = database(&directory);
     let pages = |connection: &Connection| -> u64 {
         connection
             .query_row("PRAGMA page_count", (), |row| row.get(0))
@@ -200,9 +200,9 @@ async fn freed_pages_are_used_again() {
 #[tokio::test]
 async fn the_file_shrinks_after_a_deletion() {
     use crate::archive::ArchiveStore;
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder, None);
-    let size = || folder.path().join(DATABASE).metadata().unwrap().len();
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
+    let size = || directory.path().join(DATABASE).metadata().unwrap().len();
     for number in 1..=3 {
         collected(&store, number, JobEnd::Reduced).await;
     }
@@ -222,9 +222,9 @@ async fn the_file_shrinks_after_a_deletion() {
 
 #[test]
 fn sweep_queries_use_their_indexes() {
-    let folder = tempfile::tempdir().unwrap();
-    drop(open(&folder, None));
-    let connection = database(&folder);
+    let directory = tempfile::tempdir().unwrap();
+    drop(open(&directory, None));
+    let connection = database(&directory);
     for (sql, index) in [(SWEPT, "swept_jobs"), (EXPIRED, "kept_jobs")] {
         let mut statement = connection
             .prepare(&format!("EXPLAIN QUERY PLAN {sql}"))

@@ -13,26 +13,26 @@ use crate::workers::{Admission, Entry, WorkerStore};
 
 /// A database with `MAX_WORKERS` ids, each last seen later than the one before.
 struct Full {
-    folder: TempDir,
+    directory: TempDir,
     other: Connection,
 }
 
 impl Full {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        drop(SqliteStore::open(folder.path(), None, crate::nobody()).unwrap());
-        let other = Connection::open(folder.path().join(DATABASE)).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        drop(SqliteStore::open(directory.path(), None, crate::nobody()).unwrap());
+        let other = Connection::open(directory.path().join(DATABASE)).unwrap();
         let sql = format!(
             "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {MAX_WORKERS}) \
              INSERT INTO workers (id, secret_digest, first_seen_ms, last_seen_ms) \
              SELECT printf('worker-%06d', i), zeroblob(32), i, i FROM n"
         );
         other.execute_batch(&sql).unwrap();
-        Self { folder, other }
+        Self { directory, other }
     }
 
     fn open(&self, is_here: IsHere) -> SqliteStore {
-        SqliteStore::open(self.folder.path(), None, is_here).unwrap()
+        SqliteStore::open(self.directory.path(), None, is_here).unwrap()
     }
 
     fn is_known(&self, worker: &WorkerId) -> bool {

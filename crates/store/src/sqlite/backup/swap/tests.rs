@@ -13,27 +13,27 @@ const BEGAN: &str = "2026-01-02T030405.000Z";
 
 /// A data directory whose database holds the text "replaced", and a backup that holds "backed up".
 struct StoreLocation {
-    folder: TempDir,
+    directory: TempDir,
     backup: PathBuf,
 }
 
 impl StoreLocation {
     /// Leaves the database's latest commit in its WAL.
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let home = Self {
-            backup: folder.path().join("backup.db"),
-            folder,
+            backup: directory.path().join("backup.db"),
+            directory,
         };
         home.open().unwrap();
-        say(&home.database(), "backed up");
+        write_text(&home.database(), "backed up");
         backup(&home.data(), &home.backup, false).unwrap();
         // Copy the files while the database is open, to get the state of a killed server.
         let live = Connection::open(home.database()).unwrap();
         live.pragma_update(None, "wal_autocheckpoint", 0).unwrap();
         live.execute_batch("UPDATE said SET text = 'replaced'")
             .unwrap();
-        let killed = home.folder.path().join("killed");
+        let killed = home.directory.path().join("killed");
         std::fs::create_dir(&killed).unwrap();
         for entry in std::fs::read_dir(home.data()).unwrap() {
             let entry = entry.unwrap();
@@ -47,7 +47,7 @@ impl StoreLocation {
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.directory.path().join("data")
     }
 
     fn database(&self) -> PathBuf {
@@ -77,11 +77,11 @@ impl StoreLocation {
             let name = path.file_name().unwrap().to_str().unwrap();
             name.starts_with("cluster-replaced-") && name.ends_with(".db")
         };
-        paths.filter(is_kept).map(|path| said(&path)).collect()
+        paths.filter(is_kept).map(|path| read_text(&path)).collect()
     }
 }
 
-fn say(database: &Path, text: &str) {
+fn write_text(database: &Path, text: &str) {
     let connection = Connection::open(database).unwrap();
     let table = "CREATE TABLE IF NOT EXISTS said (text); DELETE FROM said";
     connection.execute_batch(table).unwrap();
@@ -90,7 +90,7 @@ fn say(database: &Path, text: &str) {
         .unwrap();
 }
 
-fn said(database: &Path) -> String {
+fn read_text(database: &Path) -> String {
     let connection = Connection::open(database).unwrap();
     connection
         .query_row("SELECT text FROM said", (), |row| row.get(0))
@@ -105,7 +105,7 @@ fn restore_can_be_repeated_after_interruption_at_any_step() {
         home.cut_short(cut);
         let restored = restore(&home.data(), &home.backup).unwrap();
         assert!(restored.replaced.is_some(), "{cut}");
-        assert_eq!(said(&home.database()), "backed up", "{cut}");
+        assert_eq!(read_text(&home.database()), "backed up", "{cut}");
         let mut kept = home.kept();
         kept.sort();
         let expected: &[&str] = if cut == STEPS {
@@ -123,12 +123,15 @@ fn interrupted_restore_blocks_open_and_backup() {
     for cut in 0..=6 {
         let home = StoreLocation::new();
         home.cut_short(cut);
-        let copy = home.folder.path().join("copy.db");
+        let copy = home.directory.path().join("copy.db");
         let copied = backup(&home.data(), &copy, false);
         if (2..6).contains(&cut) {
             let opened = home.open();
             assert!(
-                matches!(opened, Err(OpenError::Folder(DataDirError::HalfRestored))),
+                matches!(
+                    opened,
+                    Err(OpenError::Directory(DataDirError::HalfRestored))
+                ),
                 "{opened:?}"
             );
             assert!(copied.is_err() && !copy.exists(), "{cut}");
@@ -137,7 +140,7 @@ fn interrupted_restore_blocks_open_and_backup() {
             copied.unwrap();
             let is_in_place = cut == 6;
             let expected = if is_in_place { "backed up" } else { "replaced" };
-            assert_eq!(said(&home.database()), expected, "{cut}");
+            assert_eq!(read_text(&home.database()), expected, "{cut}");
         }
     }
 }
@@ -148,7 +151,7 @@ fn restore_sets_aside_an_orphaned_wal() {
     std::fs::remove_file(home.database()).unwrap();
     let restored = restore(&home.data(), &home.backup).unwrap();
     assert!(restored.replaced.is_none());
-    assert_eq!(said(&home.database()), "backed up");
+    assert_eq!(read_text(&home.database()), "backed up");
     assert!(!wal(&home.database()).exists());
     home.open().unwrap();
 }
@@ -158,7 +161,7 @@ fn database_added_after_interrupted_restore_is_kept() {
     let home = StoreLocation::new();
     home.cut_short(5);
     std::fs::copy(&home.backup, home.database()).unwrap();
-    say(&home.database(), "by hand");
+    write_text(&home.database(), "by hand");
     restore(&home.data(), &home.backup).unwrap();
     let mut kept = home.kept();
     kept.sort();
@@ -171,7 +174,7 @@ fn restore_rejects_its_own_temporary_file() {
     let home = StoreLocation::new();
     home.cut_short(0);
     let left = home.data().join("cluster.db.restoring");
-    let refused = restore(&home.data(), &left);
-    assert!(matches!(refused, Err(super::super::BackupError::Draft(_))));
-    assert_eq!(said(&left), "backed up");
+    let rejected = restore(&home.data(), &left);
+    assert!(matches!(rejected, Err(super::super::BackupError::Draft(_))));
+    assert_eq!(read_text(&left), "backed up");
 }
