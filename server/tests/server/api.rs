@@ -50,9 +50,9 @@ async fn typo_in_key_mnemonic_gets_a_hint() {
         ("correct horse battery staple".into(), json!(null)),
     ] {
         let given = [("x-client-token", given.as_str())];
-        let answer = anyone.get_with("/api/auth/check", &given).await;
-        assert_eq!(answer.error(401), "Unauthorized client token.");
-        assert_eq!(answer.json()["hint"], hint);
+        let response = anyone.get_with("/api/auth/check", &given).await;
+        assert_eq!(response.error(401), "Unauthorized client token.");
+        assert_eq!(response.json()["hint"], hint);
     }
 }
 
@@ -70,8 +70,8 @@ async fn api_key_is_accepted_in_every_encoding_and_others_get_401() {
         ("x-client-token", KEY.into()),
     ];
     for (name, value) in &good {
-        let answer = anyone.get_with("/api/auth/check", &[(name, value)]).await;
-        assert_eq!(answer.status, 200, "{name}: {value}");
+        let response = anyone.get_with("/api/auth/check", &[(name, value)]).await;
+        assert_eq!(response.status, 200, "{name}: {value}");
     }
     let bearer_wins = [("authorization", "Bearer wrong"), ("x-client-token", KEY)];
     for headers in [
@@ -82,17 +82,17 @@ async fn api_key_is_accepted_in_every_encoding_and_others_get_401() {
         &bearer_wins,
     ] {
         for path in ["/api/auth/check", "/api/workers", "/api/jobs/x"] {
-            let answer = anyone.get_with(path, headers).await;
+            let response = anyone.get_with(path, headers).await;
             assert_eq!(
-                answer.error(401),
+                response.error(401),
                 "Unauthorized client token.",
                 "{headers:?}"
             );
         }
     }
     for path in ["/api/jobs", "/api/jobs/run-js", "/api/invites/worker"] {
-        let answer = anyone.post(path, &json!({})).await;
-        assert_eq!(answer.error(401), "Unauthorized client token.");
+        let response = anyone.post(path, &json!({})).await;
+        assert_eq!(response.error(401), "Unauthorized client token.");
     }
 }
 
@@ -223,7 +223,7 @@ async fn request_bodies_follow_content_type_and_size_limit() {
 }
 
 /// Sends the request head and the whole body before reading the response, as most clients do.
-async fn answer_to(server: &TestServer, head: &str, body: &[u8]) -> String {
+async fn response_to(server: &TestServer, head: &str, body: &[u8]) -> String {
     let address = server.url.strip_prefix("http://").unwrap();
     let mut socket = tokio::net::TcpStream::connect(address).await.unwrap();
     let head = format!(
@@ -232,9 +232,9 @@ async fn answer_to(server: &TestServer, head: &str, body: &[u8]) -> String {
     );
     socket.write_all(head.as_bytes()).await.unwrap();
     socket.write_all(body).await.unwrap();
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.unwrap();
-    answer
+    let mut response = String::new();
+    socket.read_to_string(&mut response).await.unwrap();
+    response
 }
 
 #[tokio::test]
@@ -253,9 +253,12 @@ async fn oversized_body_gets_413_without_connection_reset() {
         ("transfer-encoding: chunked", &chunked),
         (&format!("{announced}\r\nexpect: 100-continue"), b""),
     ] {
-        let answer = answer_to(&server, head, body).await;
-        assert!(answer.starts_with("HTTP/1.1 413 "), "{head}: {answer}");
-        assert!(answer.contains("Body exceeds max size"), "{head}: {answer}");
+        let response = response_to(&server, head, body).await;
+        assert!(response.starts_with("HTTP/1.1 413 "), "{head}: {response}");
+        assert!(
+            response.contains("Body exceeds max size"),
+            "{head}: {response}"
+        );
     }
 }
 
@@ -275,17 +278,17 @@ async fn unknown_paths_and_methods_get_json_errors() {
     let unknown = "00000000-0000-4000-8000-000000000000";
     assert_eq!(client.get("/assets/%ff.js").await.error(404), "Not found.");
     for id in [unknown, "not-an-id", "%ff"] {
-        let answer = client.get(&format!("/api/jobs/{id}")).await;
-        assert_eq!(answer.error(404), "Job not found.");
+        let response = client.get(&format!("/api/jobs/{id}")).await;
+        assert_eq!(response.error(404), "Job not found.");
     }
     for (method, path, allowed) in [
         ("DELETE", "/api/workers", "GET,HEAD"),
         ("POST", "/health", "GET,HEAD"),
         ("OPTIONS", "/api/jobs/run-js", "POST"),
     ] {
-        let answer = client.send(method, path, &[], Vec::new()).await;
-        assert_eq!(answer.error(405), "Method not allowed.");
-        assert_eq!(answer.header("allow"), Some(allowed), "{method} {path}");
+        let response = client.send(method, path, &[], Vec::new()).await;
+        assert_eq!(response.error(405), "Method not allowed.");
+        assert_eq!(response.header("allow"), Some(allowed), "{method} {path}");
     }
     assert_eq!(
         client
@@ -300,12 +303,12 @@ async fn unknown_paths_and_methods_get_json_errors() {
 async fn errors_use_problem_json_when_the_client_accepts_it() {
     let server = TestServer::start().await;
     let accept = [("accept", "application/problem+json, application/json;q=0.5")];
-    let answer = server.client.get_with("/api/jobs/x", &accept).await;
+    let response = server.client.get_with("/api/jobs/x", &accept).await;
     assert_eq!(
-        answer.header("content-type"),
+        response.header("content-type"),
         Some("application/problem+json")
     );
-    assert_eq!(answer.json()["type"], "urn:cluster:problem:unknown-job");
+    assert_eq!(response.json()["type"], "urn:cluster:problem:unknown-job");
     let fine = server.client.get_with("/api/auth/check", &accept).await;
     assert_eq!(fine.header("content-type"), Some("application/json"));
 }
@@ -321,12 +324,12 @@ async fn invite_urls_use_forwarded_host_and_base_path() {
     let body = json!({"ttlSec": 5, "workerLabel": "class 7"})
         .to_string()
         .into_bytes();
-    let answer = server
+    let response = server
         .client
         .send("POST", "/api/invites/worker", &headers, body)
         .await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    let invite = answer.json();
+    assert_eq!(response.status, 201, "{}", response.text);
+    let invite = response.json();
     let token = invite["inviteToken"].as_str().unwrap();
     assert_eq!(
         invite["inviteUrl"],
@@ -373,19 +376,19 @@ async fn short_invite_links_redirect_regardless_of_case_and_separators() {
         format!("/p/{}", slug.replace('-', "%20")),
         format!("/p/{}", slug.replace('-', "_")),
     ] {
-        let answer = anyone.get(&path).await;
-        let location = answer.header("location");
-        assert_eq!((answer.status, location), (302, Some(target.as_str())));
-        assert_eq!(answer.header("cache-control"), Some("no-store"));
+        let response = anyone.get(&path).await;
+        let location = response.header("location");
+        assert_eq!((response.status, location), (302, Some(target.as_str())));
+        assert_eq!(response.header("cache-control"), Some("no-store"));
     }
     for path in ["/j/0000", "/p/no-such-phrase", "/j/%ff", "/p/%00", "/p/--"] {
-        let answer = anyone.get(path).await;
-        assert_eq!(answer.status, 404, "{path}");
+        let response = anyone.get(path).await;
+        assert_eq!(response.status, 404, "{path}");
         assert_eq!(
-            answer.header("content-type"),
+            response.header("content-type"),
             Some("text/plain; charset=utf-8")
         );
-        assert!(answer.text.starts_with("This invite link is not known."));
+        assert!(response.text.starts_with("This invite link is not known."));
     }
 }
 
@@ -394,7 +397,7 @@ async fn expired_invite_link_gets_410_even_after_newer_invite() {
     let server = TestServer::start().await;
     let invite = server.client.post("/api/invites/worker", &json!({})).await;
     let path = format!("/j/{}", text(&invite.json(), "shortCode"));
-    let database = rusqlite::Connection::open(server.folder.path().join("cluster.db")).unwrap();
+    let database = rusqlite::Connection::open(server.directory.path().join("cluster.db")).unwrap();
     let expired = database.execute("UPDATE invites SET expires_sec = 1", ());
     assert_eq!(expired, Ok(1));
     for _ in 0..2 {
@@ -407,28 +410,28 @@ async fn expired_invite_link_gets_410_even_after_newer_invite() {
 
 #[tokio::test]
 async fn unknown_invite_link_shows_html_error_to_browsers() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let page = "<base href=\"/__BASE__/\"><body data-refusal=\"\">__ASKER__this server";
-    std::fs::write(folder.path().join("worker.html"), page).unwrap();
+    std::fs::write(directory.path().join("worker.html"), page).unwrap();
     let server = TestServer::with(&[
-        ("ASSETS_DIR", folder.path().to_str().unwrap()),
+        ("ASSETS_DIR", directory.path().to_str().unwrap()),
         ("SERVER_NAME", " Physics & <b>friends</b> "),
     ])
     .await;
     let accept = [("accept", "text/html,application/xhtml+xml,*/*;q=0.8")];
     for path in ["/j/zzzzzzz", "/p/no-such-words"] {
-        let answer = server.client.get_with(path, &accept).await;
-        assert_eq!(answer.status, 404);
+        let response = server.client.get_with(path, &accept).await;
+        assert_eq!(response.status, 404);
         assert_eq!(
-            answer.header("content-type"),
+            response.header("content-type"),
             Some("text/html; charset=utf-8")
         );
-        assert_eq!(answer.header("cache-control"), Some("no-store"));
-        let policy = answer.header("content-security-policy").unwrap();
+        assert_eq!(response.header("cache-control"), Some("no-store"));
+        let policy = response.header("content-security-policy").unwrap();
         assert!(policy.contains("script-src 'self'"), "{policy}");
-        let told = "<base href=\"/\"><body data-refusal=\"unknown_link\">\
+        let message = "<base href=\"/\"><body data-refusal=\"unknown_link\">\
                     Physics &amp; &lt;b>friends&lt;/b> at this server";
-        assert_eq!(answer.text, told);
+        assert_eq!(response.text, message);
         let plain = server.client.get(path).await;
         assert!(plain.text.starts_with("This invite link is not known."));
     }
@@ -441,18 +444,21 @@ async fn unknown_invite_link_shows_html_error_to_browsers() {
 async fn every_response_has_security_headers() {
     let server = TestServer::start().await;
     for path in ["/health", "/api/workers", "/nothing", "/client", "/"] {
-        let answer = server.client.get(path).await;
+        let response = server.client.get(path).await;
         for (name, value) in SECURITY {
-            assert_eq!(answer.header(name), Some(value), "{path}");
+            assert_eq!(response.header(name), Some(value), "{path}");
         }
-        assert!(answer.header("content-security-policy").is_some(), "{path}");
+        assert!(
+            response.header("content-security-policy").is_some(),
+            "{path}"
+        );
         assert_eq!(
-            answer.header("strict-transport-security"),
+            response.header("strict-transport-security"),
             None,
             "not on http"
         );
-        assert_eq!(answer.header("server"), None);
-        assert_eq!(answer.header("access-control-allow-origin"), None);
+        assert_eq!(response.header("server"), None);
+        assert_eq!(response.header("access-control-allow-origin"), None);
     }
 }
 
@@ -471,12 +477,12 @@ async fn pages_send_isolation_headers_only_in_secure_contexts() {
         ("/client", &here[..], true),
         ("/", &here[..], true),
     ] {
-        let answer = server.client.get_with(path, headers).await;
+        let response = server.client.get_with(path, headers).await;
         for name in ["cross-origin-opener-policy", "origin-agent-cluster"] {
-            let asks = answer.header(name).is_some();
+            let asks = response.header(name).is_some();
             assert_eq!(asks, is_asked, "{name} of {path} with {headers:?}");
         }
-        assert_eq!(answer.header("x-frame-options"), Some("SAMEORIGIN"));
+        assert_eq!(response.header("x-frame-options"), Some("SAMEORIGIN"));
     }
 }
 
@@ -499,9 +505,9 @@ async fn routes_are_served_under_base_path_case_insensitively() {
         ("/Grid", "/Grid/client"),
         ("/Grid/", "/Grid/client"),
     ] {
-        let answer = root.get(path).await;
+        let response = root.get(path).await;
         assert_eq!(
-            (answer.status, answer.header("location")),
+            (response.status, response.header("location")),
             (302, Some(target)),
             "{path}"
         );
@@ -513,7 +519,7 @@ const PACKED: [u8; 13] = [
     0x1b, 0x77, 0, 0xf8, 0x25, 0xc3, 0xc4, 0xc6, 0x22, 0xb3, 0x20, 0xe0, 0x69,
 ];
 
-fn write_pages(folder: &std::path::Path) {
+fn write_pages(directory: &std::path::Path) {
     for (name, text) in [
         ("client.html", "<base href=\"/__BASE__/\">client"),
         ("worker.html", "<base href=\"/__BASE__/\">worker"),
@@ -531,16 +537,16 @@ fn write_pages(folder: &std::path::Path) {
         ("worker-1A.js.br", "pressed"),
         ("worker-1a.wasm", "wasm"),
     ] {
-        std::fs::write(folder.join(name), text).unwrap();
+        std::fs::write(directory.join(name), text).unwrap();
     }
-    std::fs::write(folder.join("packed-1a.wasm.br"), PACKED).unwrap();
+    std::fs::write(directory.join("packed-1a.wasm.br"), PACKED).unwrap();
 }
 
 #[tokio::test]
 async fn assets_dir_is_served_with_csp_and_cache_headers() {
-    let folder = tempfile::tempdir().unwrap();
-    write_pages(folder.path());
-    let assets = folder.path().to_str().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    write_pages(directory.path());
+    let assets = directory.path().to_str().unwrap();
     let server = TestServer::with(&[("BASE_PATH", "/grid"), ("ASSETS_DIR", assets)]).await;
     let anyone = server.client.without_key();
     let page = anyone.get("/worker").await;
@@ -634,9 +640,13 @@ async fn assets_dir_is_served_with_csp_and_cache_headers() {
 async fn unbuilt_pages_get_503_naming_the_build_command() {
     let empty = tempfile::tempdir().unwrap();
     let server = TestServer::with(&[("ASSETS_DIR", empty.path().to_str().unwrap())]).await;
-    let answer = server.client.get("/client").await;
-    assert_eq!(answer.status, 503);
-    assert!(answer.text.contains("cargo xtask build"), "{}", answer.text);
+    let response = server.client.get("/client").await;
+    assert_eq!(response.status, 503);
+    assert!(
+        response.text.contains("cargo xtask build"),
+        "{}",
+        response.text
+    );
 }
 
 #[tokio::test]
@@ -661,15 +671,15 @@ async fn websocket_requires_allowed_origin_and_subprotocol() {
         "null",
         "https://pages.example.evil.example",
     ] {
-        let status = refused_status(&server.url, &[("origin", origin)]).await;
+        let status = rejected_status(&server.url, &[("origin", origin)]).await;
         assert_eq!(status, 403, "{origin}");
     }
     assert_eq!(
-        refused_status(&server.url, &[("sec-websocket-protocol", "")]).await,
+        rejected_status(&server.url, &[("sec-websocket-protocol", "")]).await,
         400
     );
     assert_eq!(
-        refused_status(&server.url, &[("sec-websocket-protocol", "cluster.v9")]).await,
+        rejected_status(&server.url, &[("sec-websocket-protocol", "cluster.v9")]).await,
         400
     );
     let plain = server.client.get("/ws/worker").await;
@@ -679,9 +689,9 @@ async fn websocket_requires_allowed_origin_and_subprotocol() {
     );
 }
 
-async fn refused_status(url: &str, headers: &[(&'static str, &str)]) -> u16 {
+async fn rejected_status(url: &str, headers: &[(&'static str, &str)]) -> u16 {
     match open(url, headers).await {
-        Err(tokio_tungstenite::tungstenite::Error::Http(answer)) => answer.status().as_u16(),
+        Err(tokio_tungstenite::tungstenite::Error::Http(response)) => response.status().as_u16(),
         other => panic!("not refused: {other:?}"),
     }
 }
@@ -689,13 +699,13 @@ async fn refused_status(url: &str, headers: &[(&'static str, &str)]) -> u16 {
 #[tokio::test]
 async fn submission_gets_503_while_database_is_locked() {
     let server = TestServer::start().await;
-    let database = server.folder.path().join("cluster.db");
+    let database = server.directory.path().join("cluster.db");
     let other = rusqlite::Connection::open(database).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     let body = json!({"a": 1, "b": 1});
-    let refused = server.client.post("/api/jobs", &body).await;
+    let rejected = server.client.post("/api/jobs", &body).await;
     assert_eq!(
-        refused.error(503),
+        rejected.error(503),
         "The server cannot use its database: the database is locked."
     );
     let health = server.client.get("/health").await;

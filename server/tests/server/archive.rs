@@ -50,8 +50,8 @@ async fn job_list_keeps_worker_count_across_restart() {
     for worker in workers {
         worker.abort();
     }
-    let folder = server.stop().await;
-    let server = TestServer::on(folder, &[]).await;
+    let directory = server.stop().await;
+    let server = TestServer::on(directory, &[]).await;
     assert_eq!(listed(&server.client).await["workers"], 2);
 }
 
@@ -67,17 +67,17 @@ async fn stored_job_request_can_be_resubmitted() {
         let request = if before.is_null() { &asked } else { &before };
         let id = server.client.submit("/api/jobs/run", request).await;
         let path = format!("/api/jobs/{id}/request");
-        let told = server.client.get(&path).await.json();
+        let reported = server.client.get(&path).await.json();
         for (name, value) in asked.as_object().unwrap() {
-            assert_eq!(told[name], *value, "{name}");
+            assert_eq!(reported[name], *value, "{name}");
         }
-        assert!(before.is_null() || before == told);
-        before = told;
+        assert!(before.is_null() || before == reported);
+        before = reported;
     }
     let sum = server
         .client
         .submit("/api/jobs", &json!({"a": 1, "b": 2}))
         .await;
-    let refused = server.client.get(&format!("/api/jobs/{sum}/request")).await;
-    assert!(refused.error(400).contains("has no program"));
+    let rejected = server.client.get(&format!("/api/jobs/{sum}/request")).await;
+    assert!(rejected.error(400).contains("has no program"));
 }

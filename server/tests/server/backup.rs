@@ -24,27 +24,27 @@ fn text(path: &Path) -> &str {
 }
 
 /// Asserts that a command succeeded, and returns its stdout.
-fn said(output: &Output) -> String {
+fn stdout_of(output: &Output) -> String {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stderr}");
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
 /// Asserts that a command failed, and returns its single error line.
-fn refused(output: &Output) -> String {
+fn error_line(output: &Output) -> String {
     assert!(!output.status.success());
     assert_eq!(output.stdout, b"");
     let stderr = String::from_utf8(output.stderr.clone()).unwrap();
-    let faults = stderr
+    let errors = stderr
         .lines()
         .filter(|it| it.starts_with("cluster-server: "));
-    let faults: Vec<_> = faults.collect();
-    assert_eq!(faults.len(), 1, "{stderr}");
-    faults[0].to_owned()
+    let errors: Vec<_> = errors.collect();
+    assert_eq!(errors.len(), 1, "{stderr}");
+    errors[0].to_owned()
 }
 
-fn names(folder: &Path) -> Vec<String> {
-    let entries = std::fs::read_dir(folder).unwrap();
+fn names(directory: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(directory).unwrap();
     let mut names: Vec<_> = entries
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
@@ -67,30 +67,34 @@ async fn work(mut worker: Worker) {
 }
 
 /// Starts a server in `directory`, submits a job and kills the server. Returns the job's id.
-async fn stopped(folder: &TempDir) -> String {
-    let server = Process::start(folder.path(), &[]);
+async fn stopped(directory: &TempDir) -> String {
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     server.kill();
     job
 }
 
 /// Restores `backup`, and then calls [`stopped`].
-async fn stopped_on(folder: &TempDir, backup: &Path) -> String {
-    said(&run_to_end(folder.path(), &[], &["restore", text(backup)]));
-    stopped(folder).await
+async fn stopped_on(directory: &TempDir, backup: &Path) -> String {
+    stdout_of(&run_to_end(
+        directory.path(),
+        &[],
+        &["restore", text(backup)],
+    ));
+    stopped(directory).await
 }
 
 /// Backs up the database in `directory`, and returns the backup's path.
-fn backed_up(folder: &TempDir, name: &str) -> PathBuf {
-    let file = folder.path().join(name);
-    said(&run_to_end(folder.path(), &[], &["backup", text(&file)]));
+fn backed_up(directory: &TempDir, name: &str) -> PathBuf {
+    let file = directory.path().join(name);
+    stdout_of(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
     file
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn online_backup_restores_and_its_job_completes() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let worker = Worker::join(&server.url, &server.client.invite().await).await;
     let working = tokio::spawn(work(worker));
@@ -108,8 +112,8 @@ async fn online_backup_restores_and_its_job_completes() {
         }
         before = completed(&server.client, &job).await;
         assert!(before < SHARDS, "it is still at work");
-        let told = said(&run_to_end(folder.path(), &[], args));
-        assert!(told.contains("jobs: 1 (1 unfinished)"), "{told}");
+        let printed = stdout_of(&run_to_end(directory.path(), &[], args));
+        assert!(printed.contains("jobs: 1 (1 unfinished)"), "{printed}");
     }
     working.abort();
     server.kill();
@@ -118,7 +122,7 @@ async fn online_backup_restores_and_its_job_completes() {
     assert_eq!(mode & 0o777, 0o600);
 
     let elsewhere = tempfile::tempdir().unwrap();
-    said(&run_to_end(
+    stdout_of(&run_to_end(
         elsewhere.path(),
         &[],
         &["restore", text(&file)],
@@ -145,15 +149,15 @@ async fn online_backup_restores_and_its_job_completes() {
 
 #[tokio::test]
 async fn backup_overwrites_a_file_only_with_force() {
-    let folder = tempfile::tempdir().unwrap();
-    stopped(&folder).await;
-    let file = folder.path().join("precious");
+    let directory = tempfile::tempdir().unwrap();
+    stopped(&directory).await;
+    let file = directory.path().join("precious");
     std::fs::write(&file, "precious").unwrap();
-    let line = refused(&run_to_end(folder.path(), &[], &["backup", text(&file)]));
+    let line = error_line(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
     assert!(line.contains("--force"), "{line}");
     assert_eq!(std::fs::read(&file).unwrap(), b"precious");
-    said(&run_to_end(
-        folder.path(),
+    stdout_of(&run_to_end(
+        directory.path(),
         &[],
         &["backup", text(&file), "--force"],
     ));
@@ -162,22 +166,22 @@ async fn backup_overwrites_a_file_only_with_force() {
 
 #[test]
 fn backup_without_database_fails_and_creates_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let none = folder.path().join("none");
+    let directory = tempfile::tempdir().unwrap();
+    let none = directory.path().join("none");
     let args = ["backup", "copy.db", "--data-dir", text(&none)];
-    let line = refused(&run_to_end(folder.path(), &[("DATA_DIR", "")], &args));
+    let line = error_line(&run_to_end(directory.path(), &[("DATA_DIR", "")], &args));
     assert!(line.contains("there is no database"), "{line}");
-    assert!(names(folder.path()).is_empty());
+    assert!(names(directory.path()).is_empty());
 }
 
 #[tokio::test]
 async fn backup_of_damaged_database_fails() {
-    let folder = tempfile::tempdir().unwrap();
-    stopped(&folder).await;
-    backed_up(&folder, "whole.db");
-    damage(&folder.path().join("data/cluster.db"));
-    let file = folder.path().join("copy.db");
-    let line = refused(&run_to_end(folder.path(), &[], &["backup", text(&file)]));
+    let directory = tempfile::tempdir().unwrap();
+    stopped(&directory).await;
+    backed_up(&directory, "whole.db");
+    damage(&directory.path().join("data/cluster.db"));
+    let file = directory.path().join("copy.db");
+    let line = error_line(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
     assert!(line.contains("damaged"), "{line}");
     assert!(!file.exists());
 }
@@ -196,11 +200,11 @@ fn damage(database: &Path) {
 
 #[tokio::test]
 async fn restore_rejects_invalid_files_and_keeps_the_database() {
-    let folder = tempfile::tempdir().unwrap();
-    let job = stopped(&folder).await;
-    let good = backed_up(&folder, "good.db");
+    let directory = tempfile::tempdir().unwrap();
+    let job = stopped(&directory).await;
+    let good = backed_up(&directory, "good.db");
     let make = |name: &str, change: &dyn Fn(&Path)| {
-        let file = folder.path().join(name);
+        let file = directory.path().join(name);
         std::fs::copy(&good, &file).unwrap();
         change(&file);
         file
@@ -210,7 +214,7 @@ async fn restore_rejects_invalid_files_and_keeps_the_database() {
         connection.execute_batch(sql).unwrap();
     };
     let cases = [
-        (folder.path().join("missing.db"), "there is no file"),
+        (directory.path().join("missing.db"), "there is no file"),
         (
             make("empty.db", &|file| std::fs::write(file, "").unwrap()),
             "not a database of this program",
@@ -232,53 +236,65 @@ async fn restore_rejects_invalid_files_and_keeps_the_database() {
         (make("damaged.db", &damage), "damaged"),
     ];
     for (file, words) in cases {
-        let line = refused(&run_to_end(folder.path(), &[], &["restore", text(&file)]));
+        let line = error_line(&run_to_end(
+            directory.path(),
+            &[],
+            &["restore", text(&file)],
+        ));
         assert!(line.contains(words), "{line}");
         assert!(line.contains(text(&file)), "{line}");
     }
-    let there = names(&folder.path().join("data"));
+    let there = names(&directory.path().join("data"));
     assert!(
         !there.iter().any(|name| name.contains("restor")),
         "{there:?}"
     );
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&job).await;
 
-    let line = refused(&run_to_end(folder.path(), &[], &["restore", text(&good)]));
+    let line = error_line(&run_to_end(
+        directory.path(),
+        &[],
+        &["restore", text(&good)],
+    ));
     assert!(line.contains("another server uses"), "{line}");
 }
 
 #[tokio::test]
 async fn restore_keeps_replaced_database_with_all_commits() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = stopped(&folder).await;
-    let good = backed_up(&folder, "good.db");
-    let second = stopped(&folder).await;
-    let told = said(&run_to_end(folder.path(), &[], &["restore", text(&good)]));
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let first = stopped(&directory).await;
+    let good = backed_up(&directory, "good.db");
+    let second = stopped(&directory).await;
+    let printed = stdout_of(&run_to_end(
+        directory.path(),
+        &[],
+        &["restore", text(&good)],
+    ));
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&first).await;
     let gone = server.client.get(&format!("/api/jobs/{second}")).await;
     assert_eq!(gone.error(404), "Job not found.");
     server.kill();
 
-    let kept = told.split("kept as ").nth(1).unwrap();
+    let kept = printed.split("kept as ").nth(1).unwrap();
     let kept = kept.trim_end().trim_end_matches('.');
     assert!(kept.contains("cluster-replaced-2"), "{kept}");
-    said(&run_to_end(folder.path(), &[], &["restore", kept]));
-    let server = Process::start(folder.path(), &[]);
+    stdout_of(&run_to_end(directory.path(), &[], &["restore", kept]));
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&second).await;
 }
 
 #[tokio::test]
 async fn missing_or_empty_database_prevents_startup() {
-    let folder = tempfile::tempdir().unwrap();
-    let job = stopped(&folder).await;
-    let good = backed_up(&folder, "good.db");
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let job = stopped(&directory).await;
+    let good = backed_up(&directory, "good.db");
+    let data = directory.path().join("data");
     let database = data.join("cluster.db");
 
     std::fs::write(&database, "").unwrap();
-    let line = refused(&run_to_end(folder.path(), &[], &[]));
+    let line = error_line(&run_to_end(directory.path(), &[], &[]));
     assert!(
         line.contains("is empty") && line.contains("restore"),
         "{line}"
@@ -286,13 +302,17 @@ async fn missing_or_empty_database_prevents_startup() {
     assert_eq!(std::fs::read(&database).unwrap(), b"");
 
     // After `kill -9` and a manual delete, the WAL remains without its database.
-    let other = stopped_on(&folder, &good).await;
+    let other = stopped_on(&directory, &good).await;
     std::fs::remove_file(&database).unwrap();
     assert!(data.join("cluster.db-wal").metadata().unwrap().len() > 0);
-    let line = refused(&run_to_end(folder.path(), &[], &[]));
+    let line = error_line(&run_to_end(directory.path(), &[], &[]));
     assert!(line.contains("is missing"), "{line}");
-    said(&run_to_end(folder.path(), &[], &["restore", text(&good)]));
-    let server = Process::start(folder.path(), &[]);
+    stdout_of(&run_to_end(
+        directory.path(),
+        &[],
+        &["restore", text(&good)],
+    ));
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&job).await;
     let gone = server.client.get(&format!("/api/jobs/{other}")).await;
     assert_eq!(gone.error(404), "Job not found.");
@@ -303,10 +323,14 @@ async fn missing_or_empty_database_prevents_startup() {
 
     // An interrupted restore leaves this file.
     std::fs::copy(&good, data.join("cluster.db.restoring")).unwrap();
-    let line = refused(&run_to_end(folder.path(), &[], &[]));
+    let line = error_line(&run_to_end(directory.path(), &[], &[]));
     assert!(line.contains("is missing"), "{line}");
 
-    said(&run_to_end(folder.path(), &[], &["restore", text(&good)]));
-    let server = Process::start(folder.path(), &[]);
+    stdout_of(&run_to_end(
+        directory.path(),
+        &[],
+        &["restore", text(&good)],
+    ));
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&job).await;
 }

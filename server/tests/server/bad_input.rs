@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 
-use crate::support::raw::{RawAnswer, answer};
+use crate::support::raw::{RawResponse, send_raw};
 use crate::support::server::KEY;
 use crate::support::{Process, Worker, returned};
 use bodies::Body;
@@ -45,25 +45,25 @@ impl Case {
     }
 
     /// Sends the request, and describes what is wrong with the response, if anything.
-    async fn fault(&self, url: &str) -> Option<String> {
-        let answer = answer(url, &self.bytes).await;
-        let said = format!("{}: {} {}", self.what, answer.status, answer.body);
-        if !self.statuses.contains(&answer.status) {
-            return Some(format!("{said} instead of {:?}", self.statuses));
+    async fn failure(&self, url: &str) -> Option<String> {
+        let response = send_raw(url, &self.bytes).await;
+        let summary = format!("{}: {} {}", self.what, response.status, response.body);
+        if !self.statuses.contains(&response.status) {
+            return Some(format!("{summary} instead of {:?}", self.statuses));
         }
-        if let Some(header) = answer.unsafe_header() {
-            return Some(format!("{said} is wrong about {header}"));
+        if let Some(header) = response.unsafe_header() {
+            return Some(format!("{summary} is wrong about {header}"));
         }
-        let is_silent = answer.status >= 400 && !self.is_head && !says_why(&answer);
-        is_silent.then(|| format!("{said} does not say why"))
+        let is_silent = response.status >= 400 && !self.is_head && !explains_error(&response);
+        is_silent.then(|| format!("{summary} does not say why"))
     }
 }
 
 /// Returns whether a response explains its error: in a JSON `error` field, or in plain text for an invite link.
-fn says_why(answer: &RawAnswer) -> bool {
-    match answer.header("content-type") {
-        Some("text/plain; charset=utf-8") => answer.body.starts_with("This invite"),
-        Some(_) => answer.error().is_some_and(|text| !text.is_empty()),
+fn explains_error(response: &RawResponse) -> bool {
+    match response.header("content-type") {
+        Some("text/plain; charset=utf-8") => response.body.starts_with("This invite"),
+        Some(_) => response.error().is_some_and(|text| !text.is_empty()),
         None => false,
     }
 }
@@ -175,7 +175,7 @@ fn paths(route: &Route) -> Vec<Case> {
             b"{}",
         )
     };
-    let refused: &[u16] = match route.name {
+    let rejected: &[u16] = match route.name {
         // Any separator between or after the words of a phrase counts as a space.
         "/p/{invite}" => &[400, 404, 302],
         // Punctuation that chat programs or people append to a code is ignored.
@@ -186,7 +186,7 @@ fn paths(route: &Route) -> Vec<Case> {
     };
     let mut cases: Vec<_> = tricks
         .iter()
-        .map(|path| case(route, &path[..path.len().min(100)], ask(path), refused))
+        .map(|path| case(route, &path[..path.len().min(100)], ask(path), rejected))
         .collect();
     cases.push(case(route, "a path too long", ask(&too_long), &[414]));
     cases
@@ -331,13 +331,13 @@ fn bodies_of(route: &Route) -> Vec<Case> {
 async fn wave(server: &Process, routes: &[Route]) {
     let cases: Vec<_> = routes.iter().flat_map(cases).collect();
     let root = server.url.as_str();
-    let faults = stream::iter(&cases)
-        .map(|case| case.fault(root))
+    let errors = stream::iter(&cases)
+        .map(|case| case.failure(root))
         .buffer_unordered(ABREAST)
         .filter_map(std::future::ready)
         .collect::<Vec<_>>();
-    let faults = faults.await;
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    let errors = errors.await;
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
     let stopped = server.client.post("/api/jobs/stop-all", &json!({})).await;
     assert_eq!(stopped.status, 200);
 }
@@ -380,13 +380,13 @@ fn has_inline_code(html: &str) -> bool {
 
 #[tokio::test]
 async fn only_sandbox_page_has_inline_code_or_allows_framing() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let mut pages = 0;
     for route in routes::all("", &Known::of(&server).await) {
-        let answer = answer(&server.url, &good(&route).bytes).await;
+        let response = send_raw(&server.url, &good(&route).bytes).await;
         let is_sandbox = route.name == "/sandbox";
-        let policy = answer.header("content-security-policy").unwrap();
+        let policy = response.header("content-security-policy").unwrap();
         assert!(
             !policy.contains("'unsafe-inline'"),
             "{}: {policy}",
@@ -395,10 +395,15 @@ async fn only_sandbox_page_has_inline_code_or_allows_framing() {
         let framed_by = if is_sandbox { "'self'" } else { "'none'" };
         let rule = format!("frame-ancestors {framed_by}");
         assert!(policy.ends_with(&rule), "{}: {policy}", route.name);
-        let media = answer.header("content-type").unwrap_or_default();
+        let media = response.header("content-type").unwrap_or_default();
         if media.starts_with("text/html") {
             pages += 1;
-            assert_eq!(has_inline_code(&answer.body), is_sandbox, "{}", route.name);
+            assert_eq!(
+                has_inline_code(&response.body),
+                is_sandbox,
+                "{}",
+                route.name
+            );
         }
     }
     assert_eq!(pages, 13);
@@ -406,8 +411,8 @@ async fn only_sandbox_page_has_inline_code_or_allows_framing() {
 
 #[tokio::test]
 async fn every_route_rejects_bad_input_without_leaking_memory() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[EVERY_INVITE]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[EVERY_INVITE]);
     let routes = routes::all("", &Known::of(&server).await);
     let mut resident = Vec::new();
     for _ in 0..3 {
@@ -421,8 +426,8 @@ async fn every_route_rejects_bad_input_without_leaking_memory() {
 
 #[tokio::test]
 async fn every_route_rejects_bad_input_under_a_base_path() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[EVERY_INVITE, ("BASE_PATH", "/Grid")]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[EVERY_INVITE, ("BASE_PATH", "/Grid")]);
     let routes = routes::all("/Grid", &Known::of(&server).await);
     wave(&server, &routes).await;
     assert_works(&server).await;
@@ -445,8 +450,8 @@ fn bad_input_table_covers_every_route() {
 /// Redirecting http to https is left to the proxy.
 #[tokio::test]
 async fn pages_pass_mozilla_observatory_header_checks() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[("TRUST_PROXY", "1")]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[("TRUST_PROXY", "1")]);
     let https = [("host", "grid.example"), ("x-forwarded-proto", "https")];
     let anyone = server.client.without_key();
     // The first redirect must keep the host and the scheme.
@@ -466,9 +471,9 @@ async fn pages_pass_mozilla_observatory_header_checks() {
         ("/licences", 200),
         ("/j/nothing", 404),
     ] {
-        let answer = anyone.get_with(path, &https).await;
-        assert_eq!(answer.status, status, "{path}");
-        let header = |name: &str| answer.header(name).unwrap_or_default().to_owned();
+        let response = anyone.get_with(path, &https).await;
+        assert_eq!(response.status, status, "{path}");
+        let header = |name: &str| response.header(name).unwrap_or_default().to_owned();
         let policy = header("content-security-policy");
         for needed in [
             "default-src 'none'",
@@ -505,7 +510,7 @@ async fn pages_pass_mozilla_observatory_header_checks() {
         // All scripts are same-origin, so none needs a subresource integrity hash.
         let is_foreign = |rest: &str| rest.split('>').next().is_some_and(|tag| tag.contains("//"));
         assert!(
-            !answer.text.split("<script").skip(1).any(is_foreign),
+            !response.text.split("<script").skip(1).any(is_foreign),
             "{path}"
         );
     }

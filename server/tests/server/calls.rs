@@ -8,7 +8,7 @@ use shared::ids::Digest32;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::support::{Answer, Assigned, Client, KEY, TestServer, returned};
+use crate::support::{Assigned, Client, KEY, Response, TestServer, returned};
 
 const PATH: &str = "/api/calls";
 
@@ -17,7 +17,7 @@ fn job(items: Value) -> Value {
 }
 
 /// Returns the JSON lines of a response, except progress lines.
-fn lines(response: &Answer) -> Vec<Value> {
+fn lines(response: &Response) -> Vec<Value> {
     assert_eq!(response.status, 200, "{}", response.text);
     let lines = response.text.lines().filter(|it| !it.is_empty());
     let lines = lines.map(|it| serde_json::from_str::<Value>(it).unwrap());
@@ -28,7 +28,7 @@ fn session_of(assigned: &Assigned) -> Option<Digest32> {
     assigned.leaf.jobs[0].task.session()
 }
 
-async fn upload(client: &Client, token: &str, job: &str, bytes: &[u8]) -> Answer {
+async fn upload(client: &Client, token: &str, job: &str, bytes: &[u8]) -> Response {
     let (path, headers) = (
         format!("/api/content/results/{job}"),
         [("x-worker-token", token)],

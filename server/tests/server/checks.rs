@@ -23,13 +23,13 @@ fn device(number: u8, invite: &str) -> Offer {
 async fn join_all(url: &str, client: &Client) {
     let invite = client.invite().await;
     for number in [1, 2, 3, LIAR] {
-        let answer = if number == LIAR {
+        let result = if number == LIAR {
             |_| value(1_000)
         } else {
             value
         };
         let worker = Worker::offer(url, &device(number, &invite)).await;
-        tokio::spawn(worker.work(answer));
+        tokio::spawn(worker.work(result));
     }
 }
 
@@ -53,9 +53,9 @@ async fn workers(client: &Client) -> Value {
     client.get("/api/workers").await.json()
 }
 
-async fn until<T>(mut look: impl AsyncFnMut() -> Option<T>) -> T {
+async fn until<T>(mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     for _ in 0..1_000 {
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return found;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -63,15 +63,15 @@ async fn until<T>(mut look: impl AsyncFnMut() -> Option<T>) -> T {
     panic!("it has not come about in ten seconds");
 }
 
-fn stored(folder: &TempDir, sql: &str) -> Option<u64> {
-    let database = Connection::open(folder.path().join("data/cluster.db")).unwrap();
+fn stored(directory: &TempDir, sql: &str) -> Option<u64> {
+    let database = Connection::open(directory.path().join("data/cluster.db")).unwrap();
     database.query_row(sql, (), |row| row.get(0)).ok()
 }
 
 #[tokio::test]
 async fn three_strikes_across_restarts_ban_a_device_until_unbanned() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     join_all(&server.url, &server.client).await;
     for strikes in 1..=2 {
         let state = run(&server.client, "quorum").await;
@@ -79,11 +79,11 @@ async fn three_strikes_across_restarts_ban_a_device_until_unbanned() {
         assert_eq!(state["checks"]["refutedWorkers"], json!(["device-9"]));
         assert!(state["checks"]["wrong"]["atMost"].as_f64() > Some(0.0));
         let sql = "SELECT strikes FROM device_strikes WHERE worker = 'device-9'";
-        until(async || stored(&folder, sql).filter(|it| *it == strikes)).await;
+        until(async || stored(&directory, sql).filter(|it| *it == strikes)).await;
     }
     server.kill();
 
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     let client = &server.client;
     join_all(&server.url, client).await;
     let rows = workers(client).await["workers"].clone();
@@ -98,8 +98,8 @@ async fn three_strikes_across_restarts_ban_a_device_until_unbanned() {
         (&json!("device-9"), &json!(3))
     );
     let invite = client.invite().await;
-    let refused = Worker::refused(&server.url, &device(LIAR, &invite)).await;
-    assert_eq!(refused, ByeReason::Banned);
+    let rejected = Worker::rejected(&server.url, &device(LIAR, &invite)).await;
+    assert_eq!(rejected, ByeReason::Banned);
 
     let allowed = client.post("/api/workers/device-9/unban", &json!({})).await;
     assert_eq!(allowed.status, 200, "{}", allowed.text);
@@ -114,8 +114,8 @@ async fn three_strikes_across_restarts_ban_a_device_until_unbanned() {
 
 #[tokio::test]
 async fn device_trust_survives_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     join_all(&server.url, &server.client).await;
     run(&server.client, "quorum").await;
     let strangers = run(&server.client, "adaptive").await;
@@ -123,9 +123,9 @@ async fn device_trust_survives_restart() {
     server.signal(rustix::process::Signal::TERM);
     assert!(server.wait().success());
     let sql = "SELECT min(answers) FROM device_proofs WHERE answers > 1";
-    assert!(stored(&folder, sql) > Some(10), "{strangers}");
+    assert!(stored(&directory, sql) > Some(10), "{strangers}");
 
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     let invite = server.client.invite().await;
     for number in [1, 2, 3] {
         let worker = Worker::offer(&server.url, &device(number, &invite)).await;
@@ -138,8 +138,8 @@ async fn device_trust_survives_restart() {
 /// There is one device, and a quorum needs two.
 #[tokio::test]
 async fn known_results_count_towards_quorum_after_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let known = |shard: u64| json!({"index": shard, "value": {"samples": 1.0, "hits": shard}});
     let request = |known: Vec<Value>| {
         json!({
@@ -147,16 +147,16 @@ async fn known_results_count_towards_quorum_after_restart() {
             "reducer": {"type": "sum", "fields": ["hits"]}, "knownResults": known,
         })
     };
-    let refused = request(vec![known(3)]);
-    let refused = server.client.post("/api/jobs/run", &refused).await;
-    assert_eq!(refused.status, 400);
-    let told = "knownResults has index 3, but the job has 3 items or shards";
-    assert!(refused.text.contains(told), "{}", refused.text);
+    let rejected = request(vec![known(3)]);
+    let rejected = server.client.post("/api/jobs/run", &rejected).await;
+    assert_eq!(rejected.status, 400);
+    let message = "knownResults has index 3, but the job has 3 items or shards";
+    assert!(rejected.text.contains(message), "{}", rejected.text);
     let request = request((0..3).map(known).collect());
     let job = server.client.submit("/api/jobs/run", &request).await;
     server.kill();
 
-    let server = Process::start(folder.path(), &[("RECLAIM_SEC", "0")]);
+    let server = Process::start(directory.path(), &[("RECLAIM_SEC", "0")]);
     let client = &server.client;
     let invite = client.invite().await;
     let worker = Worker::offer(&server.url, &device(1, &invite)).await;
@@ -195,11 +195,11 @@ async fn required_redundancy_accepts_uncheckable_jobs_with_a_note() {
         .await;
     assert_eq!(limited.status, 201);
     let note = async |path: &str, body: Value| {
-        let answer = client.post(path, &body).await;
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        let answer = answer.json();
-        let state = client.job(answer["jobId"].as_str().unwrap()).await;
-        let note = answer["note"].as_str().unwrap_or_default().to_owned();
+        let response = client.post(path, &body).await;
+        assert_eq!(response.status, 201, "{}", response.text);
+        let response = response.json();
+        let state = client.job(response["jobId"].as_str().unwrap()).await;
+        let note = response["note"].as_str().unwrap_or_default().to_owned();
         (note, state["checks"].is_object())
     };
     let program = json!({"code": "return 1"});
@@ -207,14 +207,20 @@ async fn required_redundancy_accepts_uncheckable_jobs_with_a_note() {
     assert_eq!(among_friends, (String::new(), false));
     client.invite().await;
 
-    let (told, is_checked) = note("/api/jobs/run", program.clone()).await;
+    let (message, is_checked) = note("/api/jobs/run", program.clone()).await;
     assert!(
-        is_checked && told.contains("other devices verify"),
-        "{told}"
+        is_checked && message.contains("other devices verify"),
+        "{message}"
     );
     let random = json!({"code": "return 1", "random": "system"});
-    let (told, is_checked) = note("/api/jobs/run", random).await;
-    assert!(!is_checked && told.contains("not reproducible"), "{told}");
-    let (told, is_checked) = note("/api/jobs/run-js", program).await;
-    assert!(!is_checked && told.contains("POST /api/jobs/run"), "{told}");
+    let (message, is_checked) = note("/api/jobs/run", random).await;
+    assert!(
+        !is_checked && message.contains("not reproducible"),
+        "{message}"
+    );
+    let (message, is_checked) = note("/api/jobs/run-js", program).await;
+    assert!(
+        !is_checked && message.contains("POST /api/jobs/run"),
+        "{message}"
+    );
 }

@@ -21,19 +21,19 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 /// A server's directory, with a fake system clock.
 struct Machine {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     clock: FakeClock,
 }
 
 impl Machine {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let clock = FakeClock::new(folder.path());
-        Self { folder, clock }
+        let directory = tempfile::tempdir().unwrap();
+        let clock = FakeClock::new(directory.path());
+        Self { directory, clock }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Starts the server with a retention of one day.
@@ -46,7 +46,7 @@ impl Machine {
             .append(true)
             .open(self.path("log"))
             .unwrap();
-        Process::start_with_log(self.folder.path(), &values, log)
+        Process::start_with_log(self.directory.path(), &values, log)
     }
 
     fn log(&self) -> String {
@@ -144,8 +144,8 @@ async fn cancel_one(server: &Process, jobs: &mut Vec<String>) -> String {
 
 async fn control(server: &Process, job: &str, command: &str) {
     let path = format!("/api/jobs/{job}/{command}");
-    let answer = server.client.post(&path, &json!({})).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
+    let response = server.client.post(&path, &json!({})).await;
+    assert_eq!(response.status, 200, "{}", response.text);
 }
 
 fn shards(count: u64) -> serde_json::Value {
@@ -191,12 +191,12 @@ async fn revoked_invite(server: &Process) -> String {
     invite
 }
 
-async fn assert_refused(server: &Process, invite: &str) {
+async fn assert_rejected(server: &Process, invite: &str) {
     let stranger = Offer {
         worker: "worker-stranger".into(),
         ..Offer::invited(invite)
     };
-    Worker::refused(&server.url, &stranger).await;
+    Worker::rejected(&server.url, &stranger).await;
 }
 
 #[tokio::test]
@@ -247,7 +247,7 @@ async fn clock_jump_while_running_affects_only_displayed_times() {
     }
     bring(&mut worker, &assigned).await;
     finish(&server, &mut worker, &mut memory, &job, SHARDS).await;
-    assert_refused(&server, &revoked).await;
+    assert_rejected(&server, &revoked).await;
     let metrics = server.client.get("/api/metrics/cluster").await.json();
     let listed = metrics["runtime"]["jobs"].as_array().unwrap();
     assert!(listed.iter().any(|line| line["jobId"] == *kept[0]));
@@ -291,7 +291,7 @@ async fn clock_jump_between_runs_affects_only_displayed_times() {
         worker = Worker::offer(&server.url, &resumed).await;
         assert_eq!(worker.session(), welcome.session);
         let tickets = vec![assigned.ticket.clone()];
-        worker.say(&ToServer::Tickets(tickets)).await;
+        worker.send_message(&ToServer::Tickets(tickets)).await;
         bring(&mut worker, &assigned).await;
         assigned = worker.assigned().await;
         memory.take(&worker, &assigned);
@@ -306,7 +306,7 @@ async fn clock_jump_between_runs_affects_only_displayed_times() {
     }
     bring(&mut worker, &assigned).await;
     finish(&server, &mut worker, &mut memory, &job, SHARDS).await;
-    assert_refused(&server, &revoked).await;
+    assert_rejected(&server, &revoked).await;
     assert!(
         machine
             .log()
@@ -317,14 +317,17 @@ async fn clock_jump_between_runs_affects_only_displayed_times() {
 #[tokio::test]
 async fn signed_time_never_goes_back_across_restarts() {
     let machine = Machine::new();
-    let mut told = UnixMillis(0);
+    let mut previous = UnixMillis(0);
     for offset in ["+0", "+1y", "+0", "-1y", "+0"] {
         machine.clock.set(offset);
         let server = machine.start();
         let worker = Worker::join(&server.url, &server.client.invite().await).await;
-        let tells = worker.server_now();
-        assert!(tells > told, "{offset}: {tells:?} after {told:?}");
-        told = tells;
+        let current = worker.server_now();
+        assert!(
+            current > previous,
+            "{offset}: {current:?} after {previous:?}"
+        );
+        previous = current;
         server.kill();
     }
 }

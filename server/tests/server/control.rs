@@ -12,35 +12,35 @@ fn sharded(total: u64) -> Value {
     })
 }
 
-async fn order(client: &Client, id: &str, what: &str) -> Value {
-    let answer = client
+async fn control(client: &Client, id: &str, what: &str) -> Value {
+    let response = client
         .post(&format!("/api/jobs/{id}/{what}"), &json!({}))
         .await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    answer.json()
+    assert_eq!(response.status, 200, "{}", response.text);
+    response.json()
 }
 
-async fn refusal(client: &Client, id: &str, what: &str) -> String {
-    let answer = client
+async fn rejection(client: &Client, id: &str, what: &str) -> String {
+    let response = client
         .post(&format!("/api/jobs/{id}/{what}"), &json!({}))
         .await;
-    answer.error(400)
+    response.error(400)
 }
 
 #[tokio::test]
 async fn paused_job_survives_kill_and_finishes_after_resume() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded(10)).await;
     for _ in 0..2 {
-        let paused = order(&server.client, &id, "pause").await;
+        let paused = control(&server.client, &id, "pause").await;
         assert_eq!(
             paused,
             json!({"ok": true, "jobId": id, "controlState": "paused"})
         );
     }
     server.kill();
-    let server = Process::start(folder.path(), &[("RECLAIM_SEC", "0")]);
+    let server = Process::start(directory.path(), &[("RECLAIM_SEC", "0")]);
     let state = server.client.job(&id).await;
     assert_eq!(
         (
@@ -64,7 +64,7 @@ async fn paused_job_survives_kill_and_finishes_after_resume() {
     worker.finish(&assigned, |_| returned("2")).await;
     worker.all_disposed(1).await;
 
-    let resumed = order(&server.client, &id, "resume").await;
+    let resumed = control(&server.client, &id, "resume").await;
     assert_eq!(resumed["controlState"], "running");
     let mut left = 10;
     while left > 0 {
@@ -74,8 +74,8 @@ async fn paused_job_survives_kill_and_finishes_after_resume() {
         left -= assigned.attempts();
     }
     assert_eq!(server.client.job(&id).await["status"], "done");
-    assert_eq!(refusal(&server.client, &id, "pause").await, "terminal");
-    assert_eq!(refusal(&server.client, &id, "cancel").await, "terminal");
+    assert_eq!(rejection(&server.client, &id, "pause").await, "terminal");
+    assert_eq!(rejection(&server.client, &id, "cancel").await, "terminal");
 }
 
 #[tokio::test]
@@ -85,12 +85,12 @@ async fn concurrent_pause_and_resume_requests_all_succeed() {
     let id = client.submit("/api/jobs/run-js", &sharded(5)).await;
     for _ in 0..30 {
         let (paused, resumed, again) = tokio::join!(
-            order(client, &id, "pause"),
-            order(client, &id, "resume"),
-            order(client, &id, "pause"),
+            control(client, &id, "pause"),
+            control(client, &id, "resume"),
+            control(client, &id, "pause"),
         );
         assert_eq!(
-            [&paused, &resumed, &again].map(|answer| &answer["controlState"]),
+            [&paused, &resumed, &again].map(|response| &response["controlState"]),
             ["paused", "running", "paused"]
         );
     }
@@ -104,14 +104,14 @@ async fn pause_rejects_unsharded_and_unknown_jobs() {
         .submit("/api/jobs/run-js", &json!({"code": "return 1"}))
         .await;
     for what in ["pause", "resume"] {
-        assert_eq!(refusal(client, &single, what).await, "not_sharded");
-        assert_eq!(refusal(client, "nothing", what).await, "job_not_found");
+        assert_eq!(rejection(client, &single, what).await, "not_sharded");
+        assert_eq!(rejection(client, "nothing", what).await, "job_not_found");
     }
     let stranger = client.without_key();
-    let answer = stranger
+    let response = stranger
         .post(&format!("/api/jobs/{single}/cancel"), &json!({}))
         .await;
-    assert_eq!(answer.error(401), "Unauthorized client token.");
+    assert_eq!(response.error(401), "Unauthorized client token.");
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn cancelled_job_is_failed_and_late_results_are_stale() {
         .submit("/api/jobs/run-js", &sharded(1_000_000_000))
         .await;
     let assigned = worker.assigned().await;
-    let cancelled = order(&server.client, &id, "cancel").await;
+    let cancelled = control(&server.client, &id, "cancel").await;
     assert_eq!(cancelled["controlState"], "cancelled");
     let state = server.client.job(&id).await;
     assert_eq!(
@@ -146,7 +146,7 @@ async fn cancelled_job_is_failed_and_late_results_are_stale() {
         disposed.contains_key(&shared::wire::Disposition::Stale),
         "{disposed:?}"
     );
-    assert_eq!(refusal(&server.client, &id, "resume").await, "terminal");
+    assert_eq!(rejection(&server.client, &id, "resume").await, "terminal");
 }
 
 /// Submits a huge job and completes one assignment of it. Returns its id and the number of completed shards.
@@ -165,7 +165,7 @@ async fn cancelled_job_keeps_its_partial_aggregate() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let (id, counted) = begun(&server.client, &mut worker).await;
-    order(&server.client, &id, "cancel").await;
+    control(&server.client, &id, "cancel").await;
     for state in [
         server.client.job(&id).await,
         server.client.job_without_result(&id).await,
@@ -210,7 +210,7 @@ async fn stop_all_cancels_and_counts_unfinished_jobs() {
     for _ in 0..2 {
         jobs.push(client.submit("/api/jobs/run-js", &sharded(5)).await);
     }
-    order(client, &jobs[1], "pause").await;
+    control(client, &jobs[1], "pause").await;
     let stopped = client.post("/api/jobs/stop-all", &json!({})).await;
     assert_eq!(stopped.json(), json!({"ok": true, "stopped": 3}));
     for job in &jobs {
@@ -226,17 +226,17 @@ async fn stop_all_cancels_and_counts_unfinished_jobs() {
 async fn pause_gets_503_when_its_commit_times_out() {
     let server = TestServer::start().await;
     let id = server.client.submit("/api/jobs/run-js", &sharded(10)).await;
-    let database = server.folder.path().join("cluster.db");
+    let database = server.directory.path().join("cluster.db");
     let other = rusqlite::Connection::open(database).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     let path = format!("/api/jobs/{id}/pause");
-    let refused = server.client.post(&path, &json!({})).await;
+    let rejected = server.client.post(&path, &json!({})).await;
     assert_eq!(
-        refused.error(503),
+        rejected.error(503),
         "The server cannot use its database: the database did not respond in time; the change may still be applied."
     );
     assert_eq!(server.client.job(&id).await["controlState"], "running");
     other.execute_batch("ROLLBACK").unwrap();
-    let paused = order(&server.client, &id, "pause").await;
+    let paused = control(&server.client, &id, "pause").await;
     assert_eq!(paused["controlState"], "paused");
 }

@@ -62,36 +62,36 @@ impl Setup {
     }
 
     /// Runs a server that fails at startup, and asserts that it prints no secret. Returns its exit status and output.
-    fn fail(&self, folder: &Path, changes: &[(&str, &str)]) -> (ExitStatus, String) {
-        let output = run_to_end(folder, &self.with(changes), &[]);
-        let said = [output.stdout, output.stderr].concat();
-        let text = String::from_utf8_lossy(&said).into_owned();
+    fn fail(&self, directory: &Path, changes: &[(&str, &str)]) -> (ExitStatus, String) {
+        let output = run_to_end(directory, &self.with(changes), &[]);
+        let printed = [output.stdout, output.stderr].concat();
+        let text = String::from_utf8_lossy(&printed).into_owned();
         assert!(!output.status.success(), "{text}");
-        assert_eq!(self.secrets.find_in_bytes(&said), None, "{text}");
+        assert_eq!(self.secrets.find_in_bytes(&printed), None, "{text}");
         (output.status, text)
     }
 
     /// Starts a server that logs to a file in its directory, and has it use its secrets for an invite and an
     /// assignment.
     async fn at_work(&mut self) -> (TempDir, Process, Worker) {
-        let folder = tempfile::tempdir().unwrap();
-        let log = File::create(folder.path().join("log")).unwrap();
-        let server = Process::start_with_log(folder.path(), &self.with(&[]), log);
+        let directory = tempfile::tempdir().unwrap();
+        let log = File::create(directory.path().join("log")).unwrap();
+        let server = Process::start_with_log(directory.path(), &self.with(&[]), log);
         let invite = server.client.invite().await;
         let mut worker = Worker::join(&server.url, &invite).await;
         self.secrets.add("a session", &worker.welcome().token);
         let job = serde_json::json!({"code": "return 1"});
         server.client.submit("/api/jobs/run-js", &job).await;
         worker.assigned().await;
-        (folder, server, worker)
+        (directory, server, worker)
     }
 
-    fn assert_nothing_is_left(&self, folder: &Path, status: ExitStatus) {
+    fn assert_nothing_is_left(&self, directory: &Path, status: ExitStatus) {
         assert!(!status.core_dumped(), "{status}");
         // Invite tokens belong in the database, so only the log is searched for them.
-        let log = std::fs::read_to_string(folder.join("log")).unwrap_or_default();
+        let log = std::fs::read_to_string(directory.join("log")).unwrap_or_default();
         assert_eq!(self.secrets.find_in_log(&log), None, "{log}");
-        for file in files(folder) {
+        for file in files(directory) {
             let held = self.secrets.find_in_bytes(&std::fs::read(&file).unwrap());
             assert_eq!(held, None, "{}", file.display());
         }
@@ -103,27 +103,27 @@ async fn crash_leaves_no_secret_and_no_core_dump() {
     let mut setup = Setup::new();
 
     // Zero runtime threads cause a panic after the settings have been read.
-    let folder = tempfile::tempdir().unwrap();
-    let (status, said) = setup.fail(folder.path(), &[("TOKIO_WORKER_THREADS", "0")]);
-    assert!(said.contains("panicked at"), "{said}");
-    assert!(said.contains("stack backtrace"), "{said}");
-    setup.assert_nothing_is_left(folder.path(), status);
+    let directory = tempfile::tempdir().unwrap();
+    let (status, printed) = setup.fail(directory.path(), &[("TOKIO_WORKER_THREADS", "0")]);
+    assert!(printed.contains("panicked at"), "{printed}");
+    assert!(printed.contains("stack backtrace"), "{printed}");
+    setup.assert_nothing_is_left(directory.path(), status);
 
     // systemd's watchdog sends SIGABRT, and Ctrl-\ sends SIGQUIT.
     for signal in [Signal::ABORT, Signal::QUIT] {
-        let (folder, server, _worker) = setup.at_work().await;
+        let (directory, server, _worker) = setup.at_work().await;
         server.signal(signal);
         let status = server.wait();
         assert_eq!(status.signal(), Some(signal.as_raw()));
-        setup.assert_nothing_is_left(folder.path(), status);
+        setup.assert_nothing_is_left(directory.path(), status);
     }
 
-    let (folder, mut server, _worker) = setup.at_work().await;
+    let (directory, mut server, _worker) = setup.at_work().await;
     run_out_of_memory(&mut server);
     let status = server.wait();
-    let log = std::fs::read_to_string(folder.path().join("log")).unwrap();
+    let log = std::fs::read_to_string(directory.path().join("log")).unwrap();
     assert!(log.contains("memory allocation of"), "{status}: {log}");
-    setup.assert_nothing_is_left(folder.path(), status);
+    setup.assert_nothing_is_left(directory.path(), status);
 }
 
 /// Forbids the server further memory, and sends requests that need some.
@@ -159,7 +159,7 @@ fn startup_errors_contain_no_secrets() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     let (not_ascii, quoted) = (format!("{KEY}é"), format!("'{private}"));
-    let faults: [(&[(&str, &str)], &str); 8] = [
+    let cases: [(&[(&str, &str)], &str); 8] = [
         (&[("PORT", &port)], "cannot listen"),
         (&[("DATA_DIR", "/dev/null/data")], "/dev/null/data"),
         (&[("CLIENT_API_KEY", &not_ascii)], "CLIENT_API_KEY"),
@@ -170,11 +170,11 @@ fn startup_errors_contain_no_secrets() {
         (&[(PRIVATE_KEY, public), (PUBLIC_KEY, private)], PRIVATE_KEY),
         (&[(PUBLIC_KEY, private)], PUBLIC_KEY),
     ];
-    for (changes, why) in faults {
-        let folder = tempfile::tempdir().unwrap();
-        let (status, said) = setup.fail(folder.path(), changes);
-        assert!(said.contains(why), "{why}: {said}");
-        setup.assert_nothing_is_left(folder.path(), status);
+    for (changes, why) in cases {
+        let directory = tempfile::tempdir().unwrap();
+        let (status, printed) = setup.fail(directory.path(), changes);
+        assert!(printed.contains(why), "{why}: {printed}");
+        setup.assert_nothing_is_left(directory.path(), status);
     }
 
     // Files that were edited by hand, or appended to without a final line break.
@@ -187,10 +187,10 @@ fn startup_errors_contain_no_secrets() {
         ("data/secrets.env", format!("CLIENT_API_KEY {KEY}\n")),
         ("data/secrets.env", format!("CLIENT_API_KEY={KEY}\n")),
     ] {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("data")).unwrap();
-        std::fs::write(folder.path().join(file), text).unwrap();
-        let (_, said) = setup.fail(folder.path(), &unset);
-        assert!(said.contains(file), "{file}: {said}");
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("data")).unwrap();
+        std::fs::write(directory.path().join(file), text).unwrap();
+        let (_, printed) = setup.fail(directory.path(), &unset);
+        assert!(printed.contains(file), "{file}: {printed}");
     }
 }

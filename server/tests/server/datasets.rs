@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 use shared::ids::Digest32;
 
-use crate::support::{Answer, Client, TestServer};
+use crate::support::{Client, Response, TestServer};
 
-async fn post(client: &Client, query: &str, bytes: &[u8]) -> Answer {
+async fn post(client: &Client, query: &str, bytes: &[u8]) -> Response {
     let path = format!("/api/datasets{query}");
     client.send("POST", &path, &[], bytes.to_vec()).await
 }
 
-fn id(answer: &Answer) -> String {
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    answer.json()["dataset"].as_str().unwrap().to_owned()
+fn id(response: &Response) -> String {
+    assert_eq!(response.status, 201, "{}", response.text);
+    response.json()["dataset"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test]
@@ -54,17 +54,17 @@ async fn csv_dataset_can_be_created_paged_and_deleted() {
 async fn dataset_is_assembled_from_uploaded_parts() {
     let server = TestServer::start().await;
     let client = &server.client;
-    let pieces: [&[u8]; 2] = [b"{\"n\": 1}\n{\"n\"", b": 2}\n"];
-    let hashes = pieces.map(|piece| Digest32::of(piece).to_string());
+    let parts: [&[u8]; 2] = [b"{\"n\": 1}\n{\"n\"", b": 2}\n"];
+    let hashes = parts.map(|part| Digest32::of(part).to_string());
     let list = json!({ "files": hashes }).to_string();
     let kind = [("content-type", "application/vnd.cluster.files+json")];
     let make = || client.send("POST", "/api/datasets", &kind, list.clone().into());
-    let stored = client.send("POST", "/api/files", &[], pieces[0].to_vec());
+    let stored = client.send("POST", "/api/files", &[], parts[0].to_vec());
     assert_eq!(stored.await.status, 201);
-    let refused = make().await;
-    refused.error(409);
-    assert_eq!(refused.json()["missing"], json!([hashes[1]]));
-    let stored = client.send("POST", "/api/files", &[], pieces[1].to_vec());
+    let rejected = make().await;
+    rejected.error(409);
+    assert_eq!(rejected.json()["missing"], json!([hashes[1]]));
+    let stored = client.send("POST", "/api/files", &[], parts[1].to_vec());
     assert_eq!(stored.await.status, 201);
     assert_eq!(make().await.json()["sample"], json!([{"n": 1}, {"n": 2}]));
 }
@@ -75,9 +75,9 @@ async fn file_referenced_by_dataset_must_exist_and_cannot_be_deleted() {
     let client = &server.client;
     let hash = Digest32::of(b"picture").to_string();
     let items = json!({"name": "a.png", "file": {"$file": hash}}).to_string();
-    let refused = post(client, "", items.as_bytes()).await;
-    refused.error(409);
-    assert_eq!(refused.json()["missing"], json!([hash]));
+    let rejected = post(client, "", items.as_bytes()).await;
+    rejected.error(409);
+    assert_eq!(rejected.json()["missing"], json!([hash]));
     client
         .send("POST", "/api/files", &[], b"picture".to_vec())
         .await;
@@ -115,12 +115,12 @@ async fn dataset_parse_errors_name_the_line() {
 async fn unparsable_item_with_file_reference_is_reported_by_number() {
     let server = TestServer::start().await;
     let items = b"{}\n{\"$file\":\"x\",\"n\":1e999}\n";
-    let refused = post(&server.client, "", items).await.error(400);
-    assert!(refused.starts_with("Item 2 has"), "{refused}");
+    let rejected = post(&server.client, "", items).await.error(400);
+    assert!(rejected.starts_with("Item 2 has"), "{rejected}");
 }
 
 /// Runs a job over `items` that returns `value` for each, and requests its results as CSV.
-async fn table_of(items: &str, value: fn(u64) -> String) -> Answer {
+async fn table_of(items: &str, value: fn(u64) -> String) -> Response {
     let server = TestServer::start().await;
     let made = post(&server.client, "", items.as_bytes()).await.json();
     let job = json!({"code": "return 1", "items": made["dataset"]});
@@ -147,8 +147,8 @@ async fn csv_export_of_large_items_is_complete() {
 
 #[tokio::test]
 async fn csv_export_rejects_overlong_column_names() {
-    let refused = table_of("{}\n", |_| format!("{{\"{}\":1}}", "x".repeat(40_000))).await;
-    assert!(refused.error(400).contains("column names are too long"));
+    let rejected = table_of("{}\n", |_| format!("{{\"{}\":1}}", "x".repeat(40_000))).await;
+    assert!(rejected.error(400).contains("column names are too long"));
 }
 
 #[tokio::test]
@@ -156,8 +156,8 @@ async fn dataset_with_too_many_file_references_is_rejected() {
     let server = TestServer::start().await;
     let lines = (0..=100_000).map(|number| format!("{{\"$file\":\"{number:064x}\"}}\n"));
     let lines: String = lines.collect();
-    let refused = post(&server.client, "", lines.as_bytes()).await.error(400);
-    assert!(refused.contains("100000 files"), "{refused}");
+    let rejected = post(&server.client, "", lines.as_bytes()).await.error(400);
+    assert!(rejected.contains("100000 files"), "{rejected}");
 }
 
 #[tokio::test]

@@ -14,7 +14,7 @@ use crate::support::{Client, Process};
 
 /// The unpacked data directory of one release.
 pub(crate) struct Release {
-    pub(crate) folder: tempfile::TempDir,
+    pub(crate) directory: tempfile::TempDir,
     /// The directory that contains `data` and `must-be-found.json`.
     pub(crate) home: PathBuf,
 }
@@ -31,12 +31,12 @@ impl Release {
     }
 
     fn unpack(archive: &Path) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let file = GzDecoder::new(File::open(archive).unwrap());
-        tar::Archive::new(file).unpack(folder.path()).unwrap();
+        tar::Archive::new(file).unpack(directory.path()).unwrap();
         let name = archive.file_name().unwrap().to_str().unwrap();
-        let home = folder.path().join(name.strip_suffix(".tar.gz").unwrap());
-        Self { folder, home }
+        let home = directory.path().join(name.strip_suffix(".tar.gz").unwrap());
+        Self { directory, home }
     }
 
     pub(crate) fn must_be_found(&self) -> Value {
@@ -59,10 +59,10 @@ async fn released_data_directories_return_the_same_responses() {
     for release in Release::all() {
         println!("{}", release.home.display());
         let (server, client) = release.start(&[]);
-        let said = release.must_be_found();
-        assert_jobs(&client, &said["jobs"]).await;
-        assert_data(&client, &said).await;
-        if let Some(key) = said["readKey"].as_str() {
+        let expected = release.must_be_found();
+        assert_jobs(&client, &expected["jobs"]).await;
+        assert_data(&client, &expected).await;
+        if let Some(key) = expected["readKey"].as_str() {
             let reader = Client::new(&server.url, key);
             assert_eq!(reader.get("/api/workers").await.status, 200);
             let submitted = reader.post("/api/jobs", &json!({"a": 1, "b": 2})).await;
@@ -71,48 +71,56 @@ async fn released_data_directories_return_the_same_responses() {
     }
 }
 
-async fn assert_jobs(client: &Client, said: &Value) {
-    for job in said.as_array().unwrap() {
+async fn assert_jobs(client: &Client, expected: &Value) {
+    for job in expected.as_array().unwrap() {
         let id = job["id"].as_str().unwrap();
         let mut state = client.job(id).await;
         if job["result"]["error"].get("type").is_none() {
             put_name_before_message(&mut state);
         }
         for (name, query) in [("results", ""), ("table", "?format=csv")] {
-            if let Some(said) = job[name].as_str() {
+            if let Some(expected) = job[name].as_str() {
                 let path = format!("/api/jobs/{id}/results{query}");
-                assert_eq!(client.get(&path).await.text, said, "{name}");
+                assert_eq!(client.get(&path).await.text, expected, "{name}");
             }
         }
-        if let Some(said) = job.get("lines") {
+        if let Some(expected) = job.get("lines") {
             let text = client.get(&format!("/api/jobs/{id}/results")).await.text;
             let lines = text.lines().map(|line| serde_json::from_str(line).unwrap());
-            assert!(has(&Value::Array(lines.collect()), said), "{id}: {text}");
+            assert!(
+                has(&Value::Array(lines.collect()), expected),
+                "{id}: {text}"
+            );
         }
-        for (name, said) in job.as_object().unwrap() {
+        for (name, expected) in job.as_object().unwrap() {
             if !["id", "kind", "results", "table", "lines"].contains(&name.as_str()) {
-                let answer = &state[name];
-                assert!(has(answer, said), "{id}: {name}: {answer}");
+                let response = &state[name];
+                assert!(has(response, expected), "{id}: {name}: {response}");
             }
         }
     }
 }
 
-/// Whether an answer has all that a release said. It may say more.
-fn has(answer: &Value, said: &Value) -> bool {
-    match (answer, said) {
-        (Value::Object(answer), Value::Object(said)) => said
-            .iter()
-            .all(|(name, said)| answer.get(name).is_some_and(|answer| has(answer, said))),
-        (Value::Array(answers), Value::Array(said)) => {
-            let mut pairs = answers.iter().zip(said);
-            answers.len() == said.len() && pairs.all(|(answer, said)| has(answer, said))
+/// Returns whether a response contains everything that the release returned. It may have more fields.
+fn has(response: &Value, expected: &Value) -> bool {
+    match (response, expected) {
+        (Value::Object(response), Value::Object(expected)) => {
+            expected.iter().all(|(name, expected)| {
+                response
+                    .get(name)
+                    .is_some_and(|response| has(response, expected))
+            })
         }
-        _ => answer == said,
+        (Value::Array(responses), Value::Array(expected)) => {
+            let mut pairs = responses.iter().zip(expected);
+            responses.len() == expected.len()
+                && pairs.all(|(response, expected)| has(response, expected))
+        }
+        _ => response == expected,
     }
 }
 
-/// 95513d8 told the name of a script's error in its message; since then it stands beside it.
+/// Prefixes an error's message with its type, as 95513d8 did. Later releases return the two separately.
 fn put_name_before_message(state: &mut Value) {
     if let Some(Value::Object(error)) = state.pointer_mut("/result/error")
         && let (Some(Value::String(name)), Some(Value::String(message))) =
@@ -123,9 +131,9 @@ fn put_name_before_message(state: &mut Value) {
     }
 }
 
-/// What people had sent; the first release knew nothing of it.
-async fn assert_data(client: &Client, said: &Value) {
-    for file in said["files"].as_array().into_iter().flatten() {
+/// Checks the uploaded files and datasets, which the first release did not have.
+async fn assert_data(client: &Client, expected: &Value) {
+    for file in expected["files"].as_array().into_iter().flatten() {
         if let Some(path) = file["path"].as_str() {
             let hash = Digest32::of(&client.download(path).await);
             assert_eq!(hash.to_string(), file["sha256"]);
@@ -134,7 +142,7 @@ async fn assert_data(client: &Client, said: &Value) {
             assert_eq!(client.get(&path).await.text, file["text"].as_str().unwrap());
         }
     }
-    for dataset in said["datasets"].as_array().into_iter().flatten() {
+    for dataset in expected["datasets"].as_array().into_iter().flatten() {
         let path = format!(
             "/api/datasets/{}/items",
             dataset["dataset"].as_str().unwrap()

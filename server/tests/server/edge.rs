@@ -7,24 +7,24 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::support::TestServer;
-use crate::support::raw::{RawAnswer, answer, exchange};
+use crate::support::raw::{RawResponse, exchange, send_raw};
 
 /// Asserts an error response with a message and all standard headers.
-fn assert_refused(what: &str, answer: &RawAnswer, status: u16) {
-    assert_eq!(answer.status, status, "{what}: {}", answer.body);
+fn assert_rejected(what: &str, response: &RawResponse, status: u16) {
+    assert_eq!(response.status, status, "{what}: {}", response.body);
     assert!(
-        answer.error().is_some_and(|text| text.ends_with('.')),
+        response.error().is_some_and(|text| text.ends_with('.')),
         "{what}"
     );
-    assert_eq!(answer.unsafe_header(), None, "{what}");
-    let policy = answer.header("content-security-policy").expect(what);
+    assert_eq!(response.unsafe_header(), None, "{what}");
+    let policy = response.header("content-security-policy").expect(what);
     assert!(
         policy.contains("frame-ancestors 'none'"),
         "{what}: {policy}"
     );
-    assert!(answer.header("date").is_some(), "{what}");
-    let length: usize = answer.header("content-length").unwrap().parse().unwrap();
-    assert_eq!(length, answer.body.len(), "{what}");
+    assert!(response.header("date").is_some(), "{what}");
+    let length: usize = response.header("content-length").unwrap().parse().unwrap();
+    assert_eq!(length, response.body.len(), "{what}");
 }
 
 #[tokio::test]
@@ -44,8 +44,8 @@ async fn malformed_http_gets_400_with_standard_headers() {
         "POST /api/jobs HTTP/1.1\r\ncontent-length: -1\r\n\r\n",
         "POST /api/jobs HTTP/1.1\r\ntransfer-encoding: gzip\r\n\r\n",
     ] {
-        let answer = answer(&server.url, head.as_bytes()).await;
-        assert_refused(head, &answer, 400);
+        let response = send_raw(&server.url, head.as_bytes()).await;
+        assert_rejected(head, &response, 400);
     }
 }
 
@@ -59,10 +59,10 @@ async fn request_needs_exactly_one_host_header() {
         ("host: a\r\nHost: b\r\n", 400),
     ] {
         let head = format!("GET /health HTTP/1.1\r\n{hosts}connection: close\r\n\r\n");
-        let answer = answer(&server.url, head.as_bytes()).await;
-        assert_eq!(answer.status, status, "{hosts:?}: {}", answer.body);
+        let response = send_raw(&server.url, head.as_bytes()).await;
+        assert_eq!(response.status, status, "{hosts:?}: {}", response.body);
         if status == 400 {
-            assert_refused(hosts, &answer, 400);
+            assert_rejected(hosts, &response, 400);
         }
     }
     let old = exchange(&server.url, b"GET /health HTTP/1.0\r\n\r\n").await;
@@ -80,11 +80,11 @@ async fn oversized_request_head_gets_431_or_414() {
         ("endless", endless),
     ] {
         let head = format!("GET /health HTTP/1.1\r\n{headers}\r\n");
-        let answer = answer(&server.url, head.as_bytes()).await;
-        assert_refused(what, &answer, 431);
+        let response = send_raw(&server.url, head.as_bytes()).await;
+        assert_rejected(what, &response, 431);
     }
     let long = format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(65_535));
-    assert_refused("long", &answer(&server.url, long.as_bytes()).await, 414);
+    assert_rejected("long", &send_raw(&server.url, long.as_bytes()).await, 414);
 }
 
 #[tokio::test]
@@ -109,7 +109,7 @@ async fn pipelined_garbage_does_not_affect_earlier_responses() {
         let text = exchange(&server.url, requests.as_bytes()).await;
         let heads: Vec<_> = text
             .match_indices("HTTP/1.1 ")
-            .map(|(place, name)| &text[place + name.len()..][..3])
+            .map(|(index, name)| &text[index + name.len()..][..3])
             .filter(|digits| digits.parse::<u16>().is_ok())
             .collect();
         assert_eq!(heads, statuses, "{text}");
@@ -128,9 +128,12 @@ async fn idle_keep_alive_connection_is_closed() {
     let mut socket = TcpStream::connect(authority).await.unwrap();
     let request = "GET /health HTTP/1.1\r\nhost: h\r\n\r\n";
     socket.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    let ended = timeout(Duration::from_secs(20), socket.read_to_string(&mut answer));
+    let mut response = String::new();
+    let ended = timeout(
+        Duration::from_secs(20),
+        socket.read_to_string(&mut response),
+    );
     ended.await.expect("it is not kept for ever").unwrap();
-    assert_eq!(answer.matches("HTTP/1.1 ").count(), 1, "{answer}");
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    assert_eq!(response.matches("HTTP/1.1 ").count(), 1, "{response}");
+    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
 }

@@ -15,9 +15,9 @@ fn sharded(total: u64, reducer: &Value) -> Value {
 }
 
 async fn page(client: &Client, id: &str, query: &str) -> Value {
-    let answer = client.get(&format!("/api/jobs/{id}/events{query}")).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    answer.json()
+    let response = client.get(&format!("/api/jobs/{id}/events{query}")).await;
+    assert_eq!(response.status, 200, "{}", response.text);
+    response.json()
 }
 
 fn kinds(page: &Value) -> Vec<&str> {
@@ -160,7 +160,7 @@ async fn job_done_event_omits_collection_over_two_mib() {
         let result = returned(&large);
         let rows = vec![ResultRow { index, result }];
         worker
-            .say(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
+            .send_message(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
             .await;
     }
     worker.all_disposed(3).await;
@@ -201,8 +201,8 @@ async fn shard_failed_event_includes_the_error() {
 
 #[tokio::test]
 async fn event_buffer_is_bounded_and_sequence_survives_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[("JOB_EVENT_BUFFER_SIZE", "100")]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[("JOB_EVENT_BUFFER_SIZE", "100")]);
     let reducer = json!({"type": "max", "field": "shard"});
     let body = sharded(1000, &reducer);
     let id = server.client.submit("/api/jobs/run-js", &body).await;
@@ -226,7 +226,7 @@ async fn event_buffer_is_bounded_and_sequence_survives_kill() {
     assert_eq!(before["firstSeq"], done + 2 - 100);
     assert_eq!(before["droppedBeforeSeq"], done + 1 - 100);
     server.kill();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     let after = page(&server.client, &id, &format!("?after={}", done + 1)).await;
     assert!(
         after["nextSeq"].as_u64() > Some(done + 1),
@@ -241,7 +241,7 @@ async fn event_buffer_is_bounded_and_sequence_survives_kill() {
     assert_eq!(kinds(&ended), ["job_cancelled"]);
     assert_eq!(ended["events"][0]["reason"], "stopped_by_client");
     server.kill();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     let stored = page(&server.client, &id, "").await;
     assert_eq!(kinds(&stored), ["job_started", "job_cancelled"]);
 }
@@ -253,9 +253,9 @@ async fn single_jobs_have_no_events() {
         .client
         .submit("/api/jobs", &json!({"a": 1, "b": 1}))
         .await;
-    let refused = server.client.get(&format!("/api/jobs/{id}/events")).await;
+    let rejected = server.client.get(&format!("/api/jobs/{id}/events")).await;
     assert_eq!(
-        refused.error(400),
+        rejected.error(400),
         "Live events are only available for sharded jobs."
     );
     assert_eq!(

@@ -20,7 +20,7 @@ const SHARDS: u64 = 20_000;
 /// The size of a job that only proves that other jobs still run.
 const FEW_SHARDS: u64 = 100;
 /// The number of rejected submissions to wait for while checking that nothing is acknowledged.
-const REFUSALS: usize = 2;
+const REJECTIONS: usize = 2;
 
 fn sharded() -> Value {
     json!({
@@ -75,27 +75,27 @@ impl Working {
 }
 
 /// Submits jobs until one is rejected, and returns the error message.
-async fn refusal(server: &Process) -> String {
+async fn rejection(server: &Process) -> String {
     loop {
-        let answer = server
+        let response = server
             .client
             .post("/api/jobs", &json!({"a": 1, "b": 1}))
             .await;
-        if answer.status != 201 {
-            return answer.error(503);
+        if response.status != 201 {
+            return response.error(503);
         }
     }
 }
 
 /// Asserts that a job survives an outage. `fail` starts the outage, and returns the function that ends it.
 async fn assert_survives<H: FnOnce()>(
-    folder: &Path,
+    directory: &Path,
     log: &Path,
     text: &str,
     fail: impl FnOnce() -> H,
 ) {
     let logged = || std::fs::read_to_string(log).unwrap();
-    let server = Process::start_with_log(folder, &[], File::create(log).unwrap());
+    let server = Process::start_with_log(directory, &[], File::create(log).unwrap());
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let working = Working::at(&server, 16).await;
     working.more_than(0).await;
@@ -120,20 +120,20 @@ async fn assert_survives<H: FnOnce()>(
         .await;
     working.task.abort();
     server.kill();
-    assert_ends_exactly(folder, &job, durable).await;
+    assert_ends_exactly(directory, &job, durable).await;
 }
 
 /// Asserts that submissions are rejected with the reason `text`, and that no result is acknowledged meanwhile. Returns
 /// the number acknowledged before.
 async fn assert_stands_still(server: &Process, working: &Working, text: &str) -> u32 {
-    let error = refusal(server).await;
+    let error = rejection(server).await;
     assert_eq!(
         error,
         format!("The server cannot use its database: {text}.")
     );
     let durable = working.durable();
-    for _ in 0..REFUSALS {
-        refusal(server).await;
+    for _ in 0..REJECTIONS {
+        rejection(server).await;
     }
     assert_eq!(
         working.durable(),
@@ -144,8 +144,8 @@ async fn assert_stands_still(server: &Process, working: &Working, text: &str) ->
 }
 
 /// Asserts that a restarted server has all acknowledged results, and finishes the job with the exact sum.
-async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
-    let server = Process::start(folder, &[("RECLAIM_SEC", "0")]);
+async fn assert_ends_exactly(directory: &Path, job: &str, durable: u32) {
+    let server = Process::start(directory, &[("RECLAIM_SEC", "0")]);
     let state = server.client.job_without_result(job).await;
     let known = state["task"]["shards"]["completed"].as_u64().unwrap();
     assert!(
@@ -164,10 +164,10 @@ async fn assert_ends_exactly(folder: &Path, job: &str, durable: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_database_stops_acknowledgements_and_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
-    let database = folder.path().join("data/cluster.db");
-    assert_survives(folder.path(), &log, "the database is locked", || {
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
+    let database = directory.path().join("data/cluster.db");
+    assert_survives(directory.path(), &log, "the database is locked", || {
         let other = rusqlite::Connection::open(database).unwrap();
         other.busy_timeout(Duration::from_secs(30)).unwrap();
         other.execute_batch("BEGIN IMMEDIATE").unwrap();
@@ -179,12 +179,12 @@ async fn locked_database_stops_acknowledgements_and_loses_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_commits_delay_submissions_without_rejecting_them() {
     const SLOW: Duration = Duration::from_millis(700);
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let working = Working::at(&server, 16).await;
     working.more_than(0).await;
-    let other = rusqlite::Connection::open(folder.path().join("data/cluster.db")).unwrap();
+    let other = rusqlite::Connection::open(directory.path().join("data/cluster.db")).unwrap();
     other.busy_timeout(Duration::from_secs(30)).unwrap();
     for _ in 0..3 {
         other.execute_batch("BEGIN IMMEDIATE").unwrap();
@@ -207,30 +207,30 @@ async fn slow_commits_delay_submissions_without_rejecting_them() {
 
 #[tokio::test]
 async fn damaged_database_prevents_startup_until_restored() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let copy = folder.path().join("copy.db");
+    let copy = directory.path().join("copy.db");
     let copy = copy.to_str().unwrap();
     assert!(
-        run_to_end(folder.path(), &[], &["backup", copy])
+        run_to_end(directory.path(), &[], &["backup", copy])
             .status
             .success()
     );
     server.kill();
-    let database = folder.path().join("data/cluster.db");
-    let _ = std::fs::remove_file(folder.path().join("data/cluster.db-wal"));
+    let database = directory.path().join("data/cluster.db");
+    let _ = std::fs::remove_file(directory.path().join("data/cluster.db-wal"));
     let mut bytes = std::fs::read(&database).unwrap();
     bytes[4096..].fill(0x5a);
     std::fs::write(&database, &bytes).unwrap();
 
-    let output = run_to_end(folder.path(), &[], &[]);
-    let said = String::from_utf8(output.stderr).unwrap();
+    let output = run_to_end(directory.path(), &[], &[]);
+    let printed = String::from_utf8(output.stderr).unwrap();
     assert!(
-        !output.status.success() && said.contains("damaged"),
-        "{said}"
+        !output.status.success() && printed.contains("damaged"),
+        "{printed}"
     );
-    assert!(said.contains("restore"), "{said}");
+    assert!(printed.contains("restore"), "{printed}");
     let left = std::fs::read(&database).unwrap();
     assert!(
         left[4096..].iter().all(|byte| *byte == 0x5a),
@@ -238,11 +238,11 @@ async fn damaged_database_prevents_startup_until_restored() {
     );
 
     assert!(
-        run_to_end(folder.path(), &[], &["restore", copy])
+        run_to_end(directory.path(), &[], &["restore", copy])
             .status
             .success()
     );
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     server.client.job(&job).await;
 }
 
@@ -255,13 +255,13 @@ async fn unready(server: &Process) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn moved_database_stops_acknowledgements_until_moved_back() {
     for name in ["cluster.db", "cluster.db-wal", "lock"] {
-        let folder = tempfile::tempdir().unwrap();
-        let log = folder.path().join("log");
+        let directory = tempfile::tempdir().unwrap();
+        let log = directory.path().join("log");
         let (there, away) = (
-            folder.path().join("data").join(name),
-            folder.path().join("away"),
+            directory.path().join("data").join(name),
+            directory.path().join("away"),
         );
-        assert_survives(folder.path(), &log, MOVED, || {
+        assert_survives(directory.path(), &log, MOVED, || {
             std::fs::rename(&there, &away).unwrap();
             move || std::fs::rename(away, there).unwrap()
         })
@@ -271,34 +271,34 @@ async fn moved_database_stops_acknowledgements_until_moved_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_database_file_stops_writes() {
-    let folder = tempfile::tempdir().unwrap();
-    let copy = folder.path().join("copy.db");
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let copy = directory.path().join("copy.db");
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let backup = ["backup", copy.to_str().unwrap()];
-    assert!(run_to_end(folder.path(), &[], &backup).status.success());
-    std::fs::rename(&copy, folder.path().join("data/cluster.db")).unwrap();
-    let told = format!("The server cannot use its database: {MOVED}.");
-    assert_eq!(unready(&server).await, told);
-    assert_eq!(refusal(&server).await, told);
+    assert!(run_to_end(directory.path(), &[], &backup).status.success());
+    std::fs::rename(&copy, directory.path().join("data/cluster.db")).unwrap();
+    let message = format!("The server cannot use its database: {MOVED}.");
+    assert_eq!(unready(&server).await, message);
+    assert_eq!(rejection(&server).await, message);
     let state = server.client.job_without_result(&job).await;
     assert_ne!(state["status"], "failed", "what can be read is read");
 }
 
 #[tokio::test]
 async fn deleted_wal_loses_no_acknowledged_job() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let mut jobs = Vec::new();
     for _ in 0..10 {
         jobs.push(server.client.submit("/api/jobs/run-js", &sharded()).await);
     }
-    std::fs::remove_file(folder.path().join("data/cluster.db-wal")).unwrap();
-    let told = format!("The server cannot use its database: {MOVED}.");
-    assert_eq!(refusal(&server).await, told);
-    assert_eq!(unready(&server).await, told);
+    std::fs::remove_file(directory.path().join("data/cluster.db-wal")).unwrap();
+    let message = format!("The server cannot use its database: {MOVED}.");
+    assert_eq!(rejection(&server).await, message);
+    assert_eq!(unready(&server).await, message);
     server.kill();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     for job in jobs {
         server.client.job_without_result(&job).await;
     }
@@ -306,36 +306,36 @@ async fn deleted_wal_loses_no_acknowledged_job() {
 
 #[tokio::test]
 async fn deleted_database_stops_writes_and_prevents_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let server = Process::start(directory.path(), &[]);
     server.client.submit("/api/jobs/run-js", &sharded()).await;
     for name in ["cluster.db", "cluster.db-wal", "cluster.db-shm"] {
         std::fs::remove_file(data.join(name)).unwrap();
     }
-    let told = format!("The server cannot use its database: {MOVED}.");
-    assert_eq!(refusal(&server).await, told);
+    let message = format!("The server cannot use its database: {MOVED}.");
+    assert_eq!(rejection(&server).await, message);
     server.kill();
     for _ in 0..2 {
-        let output = run_to_end(folder.path(), &[], &[]);
-        let said = String::from_utf8(output.stderr).unwrap();
+        let output = run_to_end(directory.path(), &[], &[]);
+        let printed = String::from_utf8(output.stderr).unwrap();
         assert!(
-            !output.status.success() && said.contains("is missing"),
-            "{said}"
+            !output.status.success() && printed.contains("is missing"),
+            "{printed}"
         );
         assert!(!data.join("cluster.db").exists());
     }
     std::fs::remove_file(data.join("lock")).unwrap();
-    Process::start(folder.path(), &[]);
+    Process::start(directory.path(), &[]);
 }
 
 #[tokio::test]
 async fn database_overwritten_with_garbage_stops_writes() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
-    let server = Process::start_with_log(folder.path(), &[], File::create(&log).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
+    let server = Process::start_with_log(directory.path(), &[], File::create(&log).unwrap());
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let database = folder.path().join("data/cluster.db");
+    let database = directory.path().join("data/cluster.db");
     let mut file = std::fs::OpenOptions::new()
         .write(true)
         .open(&database)
@@ -343,26 +343,26 @@ async fn database_overwritten_with_garbage_stops_writes() {
     let bytes = file.metadata().unwrap().len();
     file.write_all(&vec![0x5a; usize::try_from(bytes).unwrap()])
         .unwrap();
-    let told = "The server cannot use its database: the database is damaged.";
-    assert_eq!(unready(&server).await, told);
+    let message = "The server cannot use its database: the database is damaged.";
+    assert_eq!(unready(&server).await, message);
     for _ in 0..3 {
-        let answer = server
+        let response = server
             .client
             .post("/api/jobs", &json!({"a": 1, "b": 1}))
             .await;
-        assert_eq!(answer.error(503), told);
+        assert_eq!(response.error(503), message);
     }
     assert_eq!(server.client.get("/healthz").await.status, 200, "it lives");
     server.client.job_without_result(&job).await;
-    let said = std::fs::read_to_string(&log).unwrap();
+    let printed = std::fs::read_to_string(&log).unwrap();
     let line = "cannot write to the database: the database is damaged";
-    assert_eq!(said.matches(line).count(), 1, "{said}");
-    assert!(said.contains("cluster-server restore FILE"), "{said}");
+    assert_eq!(printed.matches(line).count(), 1, "{printed}");
+    assert!(printed.contains("cluster-server restore FILE"), "{printed}");
 }
 
 /// Adds a trigger that rejects a job's updates that match the SQL condition `which`, like a violated constraint.
-fn refuse(folder: &Path, job: &str, which: &str) -> rusqlite::Connection {
-    let database = rusqlite::Connection::open(folder.join("data/cluster.db")).unwrap();
+fn reject_updates(directory: &Path, job: &str, which: &str) -> rusqlite::Connection {
+    let database = rusqlite::Connection::open(directory.join("data/cluster.db")).unwrap();
     database.busy_timeout(Duration::from_secs(30)).unwrap();
     let id = job.replace('-', "");
     let trigger = format!(
@@ -404,12 +404,12 @@ fn has_ended(state: &Value) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn job_with_rejected_writes_fails_while_others_continue() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let working = Working::at(&server, 16).await;
     working.more_than(0).await;
-    let _database = refuse(folder.path(), &job, "new.outcome IS NULL");
+    let _database = reject_updates(directory.path(), &job, "new.outcome IS NULL");
     let state = until(&server, &working, &job, has_ended).await;
     assert_eq!(state["status"], "failed");
     assert_eq!(
@@ -426,12 +426,12 @@ async fn job_with_rejected_writes_fails_while_others_continue() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn job_waits_until_its_failure_can_be_stored() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let working = Working::at(&server, 16).await;
     working.more_than(0).await;
-    let database = refuse(folder.path(), &job, "true");
+    let database = reject_updates(directory.path(), &job, "true");
     let is_stuck = |state: &Value| {
         let waits_for = state["waiting"].as_str();
         waits_for.is_some_and(|it| it.starts_with("the server's database"))
@@ -457,11 +457,11 @@ mod root {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_full_disk_stops_acknowledgements_and_loses_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         let disk = SmallDisk::mount(&data, "size=16m,mode=700").unwrap();
-        let log = folder.path().join("log");
-        assert_survives(folder.path(), &log, "the disk is full", || {
+        let log = directory.path().join("log");
+        assert_survives(directory.path(), &log, "the disk is full", || {
             let filler = disk.fill().unwrap();
             move || std::fs::remove_file(filler).unwrap()
         })
@@ -472,11 +472,11 @@ mod root {
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs root, and a kernel built with CONFIG_TMPFS_QUOTA"]
     async fn exhausted_disk_quota_is_reported_as_full_disk() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         let quota = "size=64m,mode=700,usrquota,usrquota_block_hardlimit=16m";
         let _disk = SmallDisk::mount(&data, quota).unwrap();
-        let program = folder.path().join("server");
+        let program = directory.path().join("server");
         let start = format!(
             "#!/bin/sh\nexec setpriv --bounding-set=-sys_resource {} \"$@\"\n",
             env!("CARGO_BIN_EXE_cluster-server")
@@ -484,10 +484,10 @@ mod root {
         std::fs::write(&program, start).unwrap();
         let executable = std::os::unix::fs::PermissionsExt::from_mode(0o700);
         std::fs::set_permissions(&program, executable).unwrap();
-        let server = Process::start_program(&program, folder.path(), &[]);
+        let server = Process::start_program(&program, directory.path(), &[]);
         let filler = data.join("filler");
         std::fs::write(&filler, vec![7; 17 << 20]).unwrap();
-        let error = refusal(&server).await;
+        let error = rejection(&server).await;
         assert_eq!(
             error,
             "The server cannot use its database: the disk is full."
@@ -502,14 +502,16 @@ mod root {
 
     #[test]
     fn read_only_data_directory_prevents_startup() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();
-        let output = run_to_end(folder.path(), &[], &[]);
+        let output = run_to_end(directory.path(), &[], &[]);
         assert!(!output.status.success() && output.stdout.is_empty());
-        let said = String::from_utf8(output.stderr).unwrap();
-        let line = said.lines().find(|it| it.starts_with("cluster-server: "));
-        let line = line.expect(&said);
+        let printed = String::from_utf8(output.stderr).unwrap();
+        let line = printed
+            .lines()
+            .find(|it| it.starts_with("cluster-server: "));
+        let line = line.expect(&printed);
         assert!(line.contains("cannot use the data directory"), "{line}");
         assert!(line.contains("Read-only file system"), "{line}");
     }

@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::support::server::KEY;
-use crate::support::{Answer, Client, Process, TestServer, run_to_end};
+use crate::support::{Client, Process, Response, TestServer, run_to_end};
 
 const TEXT: &[u8] = b"0123456789";
 
@@ -19,7 +19,7 @@ fn path_of(bytes: &[u8]) -> String {
     format!("/api/files/{}", Digest32::of(bytes))
 }
 
-async fn put(client: &Client, path: &str, bytes: &[u8]) -> Answer {
+async fn put(client: &Client, path: &str, bytes: &[u8]) -> Response {
     client.send("PUT", path, &[], bytes.to_vec()).await
 }
 
@@ -30,8 +30,8 @@ fn packed(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Counts the files in a directory, recursively.
-fn files_in(folder: &Path) -> usize {
-    let entries = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap());
+fn files_in(directory: &Path) -> usize {
+    let entries = std::fs::read_dir(directory).unwrap().map(|it| it.unwrap());
     let count = |entry: std::fs::DirEntry| match entry.file_type().unwrap().is_dir() {
         true => files_in(&entry.path()),
         false => 1,
@@ -74,7 +74,10 @@ async fn files_are_deduplicated_and_support_range_requests() {
     assert_eq!(client.delete(&path).await.status, 204);
     assert_eq!(client.get(&path).await.error(404), "File not found.");
     assert_eq!(client.delete(&path).await.error(404), "File not found.");
-    assert_eq!(files_in(&server.folder.path().join("cluster.db-files")), 0);
+    assert_eq!(
+        files_in(&server.directory.path().join("cluster.db-files")),
+        0
+    );
 }
 
 #[tokio::test]
@@ -117,12 +120,15 @@ async fn rejected_uploads_leave_no_files() {
         ("br", TEXT.to_vec(), 415),
     ] {
         let headers = [("content-encoding", encoding)];
-        let answer = client.send("POST", "/api/files", &headers, body).await;
-        answer.error(status);
+        let response = client.send("POST", "/api/files", &headers, body).await;
+        response.error(status);
     }
     let no_hash = client.get("/api/files/readme.txt").await.error(400);
     assert!(no_hash.contains("SHA-256"), "{no_hash}");
-    assert_eq!(files_in(&server.folder.path().join("cluster.db-files")), 0);
+    assert_eq!(
+        files_in(&server.directory.path().join("cluster.db-files")),
+        0
+    );
 
     // Files uploaded within the last hour are not evicted.
     for text in [b"1", b"2", b"3", b"4"] {
@@ -135,10 +141,10 @@ async fn rejected_uploads_leave_no_files() {
 
 #[tokio::test]
 async fn kill_keeps_stored_files_and_discards_partial_uploads() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     assert_eq!(put(&server.client, &path_of(TEXT), TEXT).await.status, 201);
-    let stored = folder.path().join("data/cluster.db-files");
+    let stored = directory.path().join("data/cluster.db-files");
     let authority = server.url.strip_prefix("http://").unwrap();
     let mut socket = TcpStream::connect(authority).await.unwrap();
     let head = format!(
@@ -152,7 +158,7 @@ async fn kill_keeps_stored_files_and_discards_partial_uploads() {
     server.kill();
     assert_eq!(files_in(&stored), 2);
 
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     assert_eq!(files_in(&stored), 1);
     assert_eq!(
         server.client.get(&path_of(TEXT)).await.text.as_bytes(),
@@ -162,28 +168,28 @@ async fn kill_keeps_stored_files_and_discards_partial_uploads() {
 
 #[tokio::test]
 async fn backup_and_restore_include_files_and_datasets() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("copy.db");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("copy.db");
     let file = file.to_str().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     put(&server.client, &path_of(TEXT), TEXT).await;
     let dataset = server
         .client
         .send("POST", "/api/datasets?format=lines", &[], b"a\nb".to_vec());
     let dataset = dataset.await.json()["dataset"].as_str().unwrap().to_owned();
-    let said = |args: &[&str]| {
-        let output = run_to_end(folder.path(), &[], args);
+    let stdout_of = |args: &[&str]| {
+        let output = run_to_end(directory.path(), &[], args);
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    let told = said(&["backup", file]);
-    assert!(told.contains("copy.db-files: 2."), "{told}");
+    let printed = stdout_of(&["backup", file]);
+    assert!(printed.contains("copy.db-files: 2."), "{printed}");
     assert_eq!(server.client.delete(&path_of(TEXT)).await.status, 204);
     put(&server.client, &path_of(b"later"), b"later").await;
     server.kill();
 
-    let told = said(&["restore", file]);
-    let server = Process::start(folder.path(), &[]);
+    let printed = stdout_of(&["restore", file]);
+    let server = Process::start(directory.path(), &[]);
     let client = &server.client;
     assert_eq!(client.get(&path_of(TEXT)).await.text.as_bytes(), TEXT);
     let items = client.get(&format!("/api/datasets/{dataset}/items")).await;
@@ -192,8 +198,8 @@ async fn backup_and_restore_include_files_and_datasets() {
     server.kill();
 
     // The replaced database is a valid backup too.
-    let replaced = told.split("kept as ").nth(1).unwrap();
-    said(&["restore", replaced.trim_end().trim_end_matches('.')]);
-    let server = Process::start(folder.path(), &[]);
+    let replaced = printed.split("kept as ").nth(1).unwrap();
+    stdout_of(&["restore", replaced.trim_end().trim_end_matches('.')]);
+    let server = Process::start(directory.path(), &[]);
     assert_eq!(server.client.get(&path_of(b"later")).await.text, "later");
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use shared::ids::Digest32;
 
-use crate::support::{Answer, Assigned, TestServer, Worker, returned};
+use crate::support::{Assigned, Response, TestServer, Worker, returned};
 
 const PATH: &str = "/api/calls";
 /// Holds two of the tests' files, but not three.
@@ -13,7 +13,7 @@ fn file(number: u8) -> Vec<u8> {
     vec![number; 4 << 20]
 }
 
-async fn upload(server: &TestServer, token: &str, job: &str, shard: u8) -> Answer {
+async fn upload(server: &TestServer, token: &str, job: &str, shard: u8) -> Response {
     let path = format!("/api/content/results/{job}?shard={shard}");
     let client = server.client.without_key();
     client
@@ -36,7 +36,7 @@ async fn calls(
     server: &TestServer,
     worker: &mut Worker,
     query: &str,
-) -> (String, Assigned, tokio::task::JoinHandle<Answer>) {
+) -> (String, Assigned, tokio::task::JoinHandle<Response>) {
     let (client, path) = (server.client.clone(), format!("{PATH}{query}"));
     let body = json!({"job": {"code": "return item", "items": [0, 1, 2]}});
     let response = tokio::spawn(async move { client.post(&path, &body).await });
@@ -45,7 +45,7 @@ async fn calls(
     (assigned.leaf.jobs[0].job.to_string(), assigned, response)
 }
 
-fn first_line(response: &Answer) -> Value {
+fn first_line(response: &Response) -> Value {
     serde_json::from_str(response.text.lines().next().unwrap()).unwrap()
 }
 

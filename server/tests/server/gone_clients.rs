@@ -19,7 +19,7 @@ const LAST_PAUSE: Duration = Duration::from_secs(1);
 /// `is_stored` shows that the server had started to handle it.
 async fn ask_and_go(server: &TestServer, request: &str, is_stored: impl Fn(&Connection) -> bool) {
     let authority = server.url.strip_prefix("http://").unwrap();
-    let database = Connection::open(server.folder.path().join("cluster.db")).unwrap();
+    let database = Connection::open(server.directory.path().join("cluster.db")).unwrap();
     database.busy_timeout(Duration::from_secs(30)).unwrap();
     let mut pause = FIRST_PAUSE;
     while pause < LAST_PAUSE {

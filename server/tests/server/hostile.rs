@@ -151,7 +151,7 @@ async fn invalid_frames_close_only_their_own_socket() {
         ),
     ] {
         let mut joined = Worker::join(&server.url, &invite).await;
-        joined.say(&message).await;
+        joined.send_message(&message).await;
         assert_eq!(joined.bye().await, ByeReason::ProtocolViolation, "{what}");
     }
     assert_works(&server, &mut neighbour).await;
@@ -165,7 +165,7 @@ async fn unsupported_protocol_version_is_rejected() {
         version: ProtocolVersion(1),
         ..Offer::invited(&server.client.invite().await).hello()
     };
-    worker.say(&ToServer::Hello(Box::new(hello))).await;
+    worker.send_message(&ToServer::Hello(Box::new(hello))).await;
     assert_eq!(worker.bye().await, ByeReason::UnsupportedVersion);
 }
 
@@ -174,8 +174,8 @@ async fn worker_sending_too_many_tickets_is_disconnected() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let tickets = ToServer::Tickets(vec![nonsense_ticket(); MAX_TICKETS_PER_FRAME]);
-    worker.say(&tickets).await;
-    worker.say(&tickets).await;
+    worker.send_message(&tickets).await;
+    worker.send_message(&tickets).await;
     assert_eq!(worker.bye().await, ByeReason::ProtocolViolation);
 }
 
@@ -191,7 +191,7 @@ async fn results_for_another_workers_attempts_are_rejected() {
     let assigned = owner.assigned().await;
     let mut thief = Worker::join(&server.url, &invite).await;
     thief
-        .say(&ToServer::Tickets(vec![
+        .send_message(&ToServer::Tickets(vec![
             nonsense_ticket(),
             assigned.ticket.clone(),
         ]))
@@ -252,7 +252,7 @@ async fn socket_over_message_rate_limit_is_closed() {
     )
     .await;
     for _ in 0..5 {
-        worker.say(&ToServer::Credit { limit: 1 }).await;
+        worker.send_message(&ToServer::Credit { limit: 1 }).await;
     }
     assert_eq!(
         worker.bye().await,
@@ -276,16 +276,16 @@ async fn unauthenticated_sockets_are_limited_per_address() {
         Worker::connect(&server.url).await,
         Worker::connect(&server.url).await,
     ];
-    let refused = open(&server.url, &[]).await;
-    let Err(tokio_tungstenite::tungstenite::Error::Http(answer)) = refused else {
-        panic!("not refused: {refused:?}");
+    let rejected = open(&server.url, &[]).await;
+    let Err(tokio_tungstenite::tungstenite::Error::Http(response)) = rejected else {
+        panic!("not refused: {rejected:?}");
     };
-    assert_eq!(answer.status(), 429);
+    assert_eq!(response.status(), 429);
     let offer = Offer::invited(&server.client.invite().await);
     let mut joined = Vec::new();
     for mut worker in silent {
         let hello = ToServer::Hello(Box::new(offer.hello()));
-        worker.say(&hello).await;
+        worker.send_message(&hello).await;
         assert!(matches!(worker.next().await, ToWorker::Welcome(_)));
         joined.push(worker);
     }
@@ -347,7 +347,7 @@ async fn result_with_out_of_range_attempt_index_is_rejected() {
     }];
     let nonce = attempt.nonce;
     worker
-        .say(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
+        .send_message(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
         .await;
     let disposed = worker.disposed().await;
     assert_eq!(disposed[0].disposition, Disposition::Refused);

@@ -16,7 +16,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use testkit::{ServerProcess, ServerSetup};
 
 use crate::support::KEY;
-use crate::support::raw::RawAnswer;
+use crate::support::raw::RawResponse;
 
 const DOMAIN: &str = "grid.test";
 const LIMIT: Duration = Duration::from_secs(60);
@@ -80,12 +80,12 @@ fn tls(server: &ServerProcess, domain: &'static str, root: &str) -> io::Result<T
 }
 
 /// Sends a request with the API key and no body. `headers` are complete lines.
-fn ask(mut socket: impl Read + Write, request: &str, host: &str, headers: &str) -> RawAnswer {
+fn ask(mut socket: impl Read + Write, request: &str, host: &str, headers: &str) -> RawResponse {
     let head = format!(
         "{request} HTTP/1.1\r\nhost: {host}\r\nx-client-token: {KEY}\r\n{headers}connection: close\r\n\r\n"
     );
     socket.write_all(head.as_bytes()).unwrap();
     let mut response = String::new();
     socket.read_to_string(&mut response).unwrap();
-    RawAnswer::parse(&response).unwrap()
+    RawResponse::parse(&response).unwrap()
 }

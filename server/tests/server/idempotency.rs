@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 use shared::ids::Digest32;
 
-use crate::support::{Answer, Client, TestServer};
+use crate::support::{Client, Response, TestServer};
 
-async fn post(client: &Client, path: &str, key: &str, body: &[u8]) -> Answer {
+async fn post(client: &Client, path: &str, key: &str, body: &[u8]) -> Response {
     let headers = [
         ("content-type", "application/json"),
         ("idempotency-key", key),
@@ -40,14 +40,14 @@ async fn repeated_submission_creates_no_second_job() {
     ];
     let mut first = Vec::new();
     for (path, body) in submissions {
-        let answer = post(&server.client, path, "one", body.as_bytes()).await;
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        assert_eq!(answer.header("idempotent-replayed"), None);
-        first.push(answer);
+        let response = post(&server.client, path, "one", body.as_bytes()).await;
+        assert_eq!(response.status, 201, "{}", response.text);
+        assert_eq!(response.header("idempotent-replayed"), None);
+        first.push(response);
     }
-    let folder = server.stop().await;
+    let directory = server.stop().await;
 
-    let server = TestServer::on(folder, &[]).await;
+    let server = TestServer::on(directory, &[]).await;
     let client = &server.client;
     for ((path, body), first) in submissions.into_iter().zip(&first) {
         let again = post(client, path, "one", body.as_bytes()).await;
@@ -105,7 +105,7 @@ async fn repeated_upload_replays_the_first_response() {
     }
 }
 
-fn id(answer: &Answer) -> String {
-    let body: Value = answer.json();
+fn id(response: &Response) -> String {
+    let body: Value = response.json();
     body["dataset"].as_str().unwrap().to_owned()
 }

@@ -77,11 +77,11 @@ async fn a_single_job_is_queued_again_when_its_worker_leaves() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let body = json!({"code": "return 1"});
-    let answer = server.client.post("/api/jobs/run-js", &body).await.json();
-    assert_eq!(answer["status"], "running", "a worker was free");
-    let id = answer["jobId"].as_str().unwrap();
+    let response = server.client.post("/api/jobs/run-js", &body).await.json();
+    assert_eq!(response["status"], "running", "a worker was free");
+    let id = response["jobId"].as_str().unwrap();
     worker.assigned().await;
-    worker.say(&ToServer::Leave).await;
+    worker.send_message(&ToServer::Leave).await;
     assert_eq!(worker.bye().await, ByeReason::Replaced);
     let state = server.client.job(id).await;
     assert_eq!(
@@ -215,7 +215,7 @@ async fn billion_shard_submission_takes_little_disk_space() {
             .map(|entry| entry.unwrap().metadata().unwrap().len())
             .sum::<u64>()
     };
-    assert!(size(server.folder.path()) < 1_000_000);
+    assert!(size(server.directory.path()) < 1_000_000);
     let state = server.client.job(&id).await;
     assert_eq!(state["task"]["shards"]["total"], 1_000_000_000);
 }
@@ -244,10 +244,13 @@ async fn short_job_content_is_sent_once_and_long_content_is_fetched() {
     let path = format!("/api/content/{}", Digest32::of(code.as_bytes()));
     let bearer = format!("Bearer {}", worker.welcome().token);
     let anyone = server.client.without_key();
-    let answer = anyone.get_with(&path, &[("authorization", &bearer)]).await;
-    assert_eq!((answer.status, answer.text.as_str()), (200, code.as_str()));
+    let response = anyone.get_with(&path, &[("authorization", &bearer)]).await;
+    assert_eq!(
+        (response.status, response.text.as_str()),
+        (200, code.as_str())
+    );
     assert!(
-        answer
+        response
             .header("cache-control")
             .unwrap()
             .contains("immutable")
@@ -257,10 +260,10 @@ async fn short_job_content_is_sent_once_and_long_content_is_fetched() {
         "Unauthorized worker session."
     );
     let unknown = format!("/api/content/{}", Digest32::of(b"nothing"));
-    let answer = anyone
+    let response = anyone
         .get_with(&unknown, &[("authorization", &bearer)])
         .await;
-    assert_eq!(answer.error(404), "No running job has this content.");
+    assert_eq!(response.error(404), "No running job has this content.");
 }
 
 #[tokio::test]
@@ -271,10 +274,10 @@ async fn job_rejected_by_one_worker_goes_to_another() {
         .submit("/api/jobs", &json!({"a": 1, "b": 1}))
         .await;
     let mut first = server.worker().await;
-    let refused = first.assigned().await;
+    let rejected = first.assigned().await;
     first
-        .say(&ToServer::Refused(vec![Refused {
-            range: Some(refused.range()),
+        .send_message(&ToServer::Refused(vec![Refused {
+            range: Some(rejected.range()),
             reason: RefusalReason::JobRefused,
         }]))
         .await;
@@ -302,15 +305,15 @@ async fn results_are_committed_once_database_is_unlocked() {
         .await;
     let mut worker = server.worker().await;
     let assigned = worker.assigned().await;
-    let database = rusqlite::Connection::open(server.folder.path().join("cluster.db")).unwrap();
+    let database = rusqlite::Connection::open(server.directory.path().join("cluster.db")).unwrap();
     database.execute_batch("BEGIN IMMEDIATE").unwrap();
     worker.finish(&assigned, |_| returned("2")).await;
-    let refused = server
+    let rejected = server
         .client
         .post("/api/jobs", &json!({"a": 1, "b": 1}))
         .await;
     assert_eq!(
-        refused.status, 503,
+        rejected.status, 503,
         "the store has given up on a transaction meanwhile"
     );
     assert_eq!(
@@ -395,13 +398,13 @@ async fn sharded_job_is_downgraded_with_too_few_slots() {
 #[tokio::test]
 async fn job_above_soft_shard_cap_is_accepted_with_a_note() {
     let server = TestServer::start().await;
-    let answer = server
+    let response = server
         .client
         .post("/api/jobs/run-js", &sharded(1000))
         .await
         .json();
-    assert_eq!(answer["executionModel"], "sharded");
-    let note = answer["note"].as_str().unwrap();
+    assert_eq!(response["executionModel"], "sharded");
+    let note = response["note"].as_str().unwrap();
     assert!(
         note.contains("1000 shards exceed the soft cap of 400"),
         "{note}"
@@ -448,7 +451,7 @@ async fn large_collected_results_are_returned_in_shard_order() {
             nonce: assigned.leaf.nonce,
             rows: (0..assigned.attempts()).rev().map(row).collect(),
         };
-        worker.say(&ToServer::Results(vec![batch])).await;
+        worker.send_message(&ToServer::Results(vec![batch])).await;
         worker.all_disposed(assigned.attempts()).await;
         state = server.client.job(&id).await;
     }
@@ -493,7 +496,7 @@ async fn job_exceeding_collect_limit_fails_with_reason() {
             nonce: assigned.leaf.nonce,
             rows: vec![row],
         };
-        worker.say(&ToServer::Results(vec![batch])).await;
+        worker.send_message(&ToServer::Results(vec![batch])).await;
     }
     worker.all_disposed(4).await;
     let state = server.client.job(&id).await;

@@ -10,13 +10,13 @@ use crate::support::{Client, TestServer};
 
 /// Creates a named key, and returns a client that uses it.
 pub(crate) async fn holder(server: &TestServer, name: &str, role: &str) -> Client {
-    let wish = json!({"name": name, "role": role});
-    let made = server.client.post("/api/keys", &wish).await;
+    let request = json!({"name": name, "role": role});
+    let made = server.client.post("/api/keys", &request).await;
     assert_eq!(made.status, 201, "{}", made.text);
     let made = made.json();
     assert_eq!(
         (&made["name"], &made["role"]),
-        (&wish["name"], &wish["role"])
+        (&request["name"], &request["role"])
     );
     Client::new(&server.url, made["key"].as_str().unwrap())
 }
@@ -45,14 +45,14 @@ async fn read_keys_change_nothing_and_submit_keys_only_their_own_jobs() {
     let listed = reader.get("/api/jobs").await.json();
     assert_eq!(listed["jobs"][1]["key"], "Ada", "the newest first");
 
-    let refused = reader.post("/api/jobs/run-js", &script()).await.error(403);
-    assert!(refused.contains("read-only"), "{refused}");
+    let rejected = reader.post("/api/jobs/run-js", &script()).await.error(403);
+    assert!(rejected.contains("read-only"), "{rejected}");
     let file = reader.send("POST", "/api/files", &[], b"1".to_vec()).await;
     file.error(403);
     let cancel = format!("/api/jobs/{job}/cancel");
     reader.post(&cancel, &json!({})).await.error(403);
-    let refused = ben.post(&cancel, &json!({})).await.error(403);
-    assert!(refused.contains("Another key"), "{refused}");
+    let rejected = ben.post(&cancel, &json!({})).await.error(403);
+    assert!(rejected.contains("Another key"), "{rejected}");
 
     // `stop-all` stops only the caller's own jobs.
     let stopped = ben.post("/api/jobs/stop-all", &json!({})).await.json();
@@ -76,9 +76,9 @@ async fn named_key_survives_restart_and_works_until_removed() {
     let check = server.client.get("/api/auth/check").await.json();
     assert_eq!(check, json!({"ok": true}));
     let key = admin.clone();
-    let folder = server.stop().await;
+    let directory = server.stop().await;
 
-    let server = TestServer::on(folder, &[]).await;
+    let server = TestServer::on(directory, &[]).await;
     let admin = key.at(&server.url);
     let keys = admin.get("/api/keys").await.json();
     assert_eq!(keys["keys"].as_array().map(Vec::len), Some(1));

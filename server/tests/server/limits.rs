@@ -9,12 +9,12 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::support::server::KEY;
-use crate::support::{Answer, Client, TestServer};
+use crate::support::{Client, Response, TestServer};
 
 const CHECK: &str = "/api/auth/check";
 
 /// Sends a request as a proxy would for a client at `forwarded_for`.
-async fn check_from(client: &Client, forwarded_for: &str) -> Answer {
+async fn check_from(client: &Client, forwarded_for: &str) -> Response {
     let headers = [("x-forwarded-for", forwarded_for)];
     client.get_with(CHECK, &headers).await
 }
@@ -23,13 +23,13 @@ async fn check_from(client: &Client, forwarded_for: &str) -> Answer {
 async fn connection_route_reports_peer_and_forwarded_headers() {
     let server = TestServer::with(&[("TRUST_PROXY", "127.0.0.1"), ("BASE_PATH", "/grid")]).await;
     let path = "/api/connection";
-    let refused = server.client.without_key().get(path).await;
-    assert_eq!(refused.error(401), "Unauthorized client token.");
+    let rejected = server.client.without_key().get(path).await;
+    assert_eq!(rejected.error(401), "Unauthorized client token.");
 
-    let told = server.client.get(path).await.json();
+    let reported = server.client.get(path).await.json();
     let url = server.url.clone();
     assert_eq!(
-        told,
+        reported,
         json!({
             "peer": "127.0.0.1", "client": "127.0.0.1", "trustProxy": "networks",
             "isPeerTrusted": true, "url": url, "forwarded": {},
@@ -42,9 +42,9 @@ async fn connection_route_reports_peer_and_forwarded_headers() {
         ("via", "1.1 one"),
         ("via", "1.1 two"),
     ];
-    let told = server.client.get_with(path, &headers).await.json();
+    let reported = server.client.get_with(path, &headers).await.json();
     assert_eq!(
-        told,
+        reported,
         json!({
             "peer": "127.0.0.1", "client": "192.0.2.1", "trustProxy": "networks",
             "isPeerTrusted": true, "url": "https://grid.example/grid",
@@ -60,12 +60,12 @@ async fn connection_route_reports_peer_and_forwarded_headers() {
 async fn connection_stream_sends_begin_and_end_events() {
     let server = TestServer::start().await;
     let path = "/api/connection/stream";
-    let refused = server.client.without_key().get(path).await;
-    assert_eq!(refused.error(401), "Unauthorized client token.");
-    let told = server.client.get(path).await;
-    assert_eq!(told.header("content-type"), Some("text/event-stream"));
+    let rejected = server.client.without_key().get(path).await;
+    assert_eq!(rejected.error(401), "Unauthorized client token.");
+    let reported = server.client.get(path).await;
+    assert_eq!(reported.header("content-type"), Some("text/event-stream"));
     assert_eq!(
-        told.text,
+        reported.text,
         "event: begin\ndata: {}\n\nevent: end\ndata: {}\n\n"
     );
 }
@@ -79,24 +79,24 @@ async fn rate_limit_sends_headers_and_429_per_address() {
     ];
     let server = TestServer::with(&settings).await;
     for remaining in ["2", "1", "0"] {
-        let answer = check_from(&server.client, "192.0.2.1").await;
-        assert_eq!(answer.status, 200);
-        assert_eq!(answer.header("ratelimit-limit"), Some("3"));
-        assert_eq!(answer.header("ratelimit-remaining"), Some(remaining));
-        assert_eq!(answer.header("ratelimit-policy"), Some("3;w=91"));
-        let reset: u64 = answer.header("ratelimit-reset").unwrap().parse().unwrap();
+        let response = check_from(&server.client, "192.0.2.1").await;
+        assert_eq!(response.status, 200);
+        assert_eq!(response.header("ratelimit-limit"), Some("3"));
+        assert_eq!(response.header("ratelimit-remaining"), Some(remaining));
+        assert_eq!(response.header("ratelimit-policy"), Some("3;w=91"));
+        let reset: u64 = response.header("ratelimit-reset").unwrap().parse().unwrap();
         assert!((1..=91).contains(&reset), "{reset}");
-        assert_eq!(answer.header("retry-after"), None);
+        assert_eq!(response.header("retry-after"), None);
     }
-    let refused = check_from(&server.client, "192.0.2.1").await;
-    assert_eq!(refused.error(429), "Too many requests. Slow down.");
-    assert_eq!(refused.header("ratelimit-remaining"), Some("0"));
+    let rejected = check_from(&server.client, "192.0.2.1").await;
+    assert_eq!(rejected.error(429), "Too many requests. Slow down.");
+    assert_eq!(rejected.header("ratelimit-remaining"), Some("0"));
     assert_eq!(
-        refused.header("retry-after"),
-        refused.header("ratelimit-reset")
+        rejected.header("retry-after"),
+        rejected.header("ratelimit-reset")
     );
     for name in ["content-security-policy", "x-content-type-options"] {
-        assert!(refused.header(name).is_some(), "{name}");
+        assert!(rejected.header(name).is_some(), "{name}");
     }
     let others = [("192.0.2.2", 200), ("2001:db8:0:1::1", 200)];
     for (address, status) in others {
@@ -104,8 +104,8 @@ async fn rate_limit_sends_headers_and_429_per_address() {
     }
     for (host, status) in [("2", 200), ("3", 200), ("4", 429)] {
         let address = format!("2001:db8:0:1::{host}");
-        let answer = check_from(&server.client, &address).await;
-        assert_eq!(answer.status, status, "one /64 is one address: {address}");
+        let response = check_from(&server.client, &address).await;
+        assert_eq!(response.status, status, "one /64 is one address: {address}");
     }
 }
 
@@ -115,17 +115,17 @@ async fn rate_limit_counts_only_api_paths() {
     let server = TestServer::with(&settings).await;
     let from = [("x-forwarded-for", "192.0.2.1")];
     for path in ["/health", "/", "/client", "/j/abcd", "/apis"] {
-        let answer = server.client.get_with(path, &from).await;
-        assert_eq!(answer.header("ratelimit-limit"), None, "{path}");
+        let response = server.client.get_with(path, &from).await;
+        assert_eq!(response.header("ratelimit-limit"), None, "{path}");
     }
     for (path, remaining) in [
         ("/api/public-config", "3"),
         ("/API/Workers/", "2"),
         ("/api/no-such-route", "1"),
     ] {
-        let answer = server.client.get_with(path, &from).await;
+        let response = server.client.get_with(path, &from).await;
         assert_eq!(
-            answer.header("ratelimit-remaining"),
+            response.header("ratelimit-remaining"),
             Some(remaining),
             "{path}"
         );
@@ -144,9 +144,9 @@ async fn loopback_rate_limit_exemption_cannot_be_spoofed() {
     let settings = [("TRUST_PROXY", "127.0.0.1"), ("API_RATE_LIMIT_MAX", "2")];
     let server = TestServer::with(&settings).await;
     for _ in 0..5 {
-        let answer = server.client.get(CHECK).await;
-        assert_eq!(answer.status, 200);
-        assert_eq!(answer.header("ratelimit-remaining"), Some("2"));
+        let response = server.client.get(CHECK).await;
+        assert_eq!(response.status, 200);
+        assert_eq!(response.header("ratelimit-remaining"), Some("2"));
     }
     // The proxy appends the address that it saw; the client can forge all earlier ones.
     let spoofed = |number: u8| match number % 4 {
@@ -163,8 +163,8 @@ async fn loopback_rate_limit_exemption_cannot_be_spoofed() {
             ("forwarded", "for=203.0.113.7"),
             ("x-real-ip", "127.0.0.1"),
         ];
-        let answer = server.client.get_with(CHECK, &headers).await;
-        succeeded += u32::from(answer.status == 200);
+        let response = server.client.get_with(CHECK, &headers).await;
+        succeeded += u32::from(response.status == 200);
     }
     assert_eq!(succeeded, 2, "0 of 40 after the two that it has");
 }
@@ -178,12 +178,12 @@ async fn forwarded_headers_from_untrusted_peers_are_ignored() {
         ("x-forwarded-proto", "https"),
         ("x-forwarded-host", "evil.example"),
     ];
-    let answer = server
+    let response = server
         .client
         .send("POST", "/api/invites/worker", &headers, b"{}".to_vec())
         .await;
-    assert_eq!(answer.header("strict-transport-security"), None);
-    let url = answer.json()["inviteUrl"].as_str().unwrap().to_owned();
+    assert_eq!(response.header("strict-transport-security"), None);
+    let url = response.json()["inviteUrl"].as_str().unwrap().to_owned();
     assert!(url.starts_with(&server.url), "{url}");
 }
 
@@ -192,18 +192,18 @@ async fn repeated_wrong_keys_lock_out_the_address() {
     let server = TestServer::with(&[("TRUST_PROXY", "1")]).await;
     let stranger = Client::new(&server.url, "not the key");
     for _ in 0..30 {
-        let answer = check_from(&stranger, "192.0.2.1").await;
-        assert_eq!(answer.error(401), "Unauthorized client token.");
+        let response = check_from(&stranger, "192.0.2.1").await;
+        assert_eq!(response.error(401), "Unauthorized client token.");
     }
     for client in [&stranger, &server.client] {
-        let answer = check_from(client, "192.0.2.1").await;
-        assert_eq!(answer.error(429), "Too many requests. Slow down.");
-        let pause: u64 = answer.header("retry-after").unwrap().parse().unwrap();
+        let response = check_from(client, "192.0.2.1").await;
+        assert_eq!(response.error(429), "Too many requests. Slow down.");
+        let pause: u64 = response.header("retry-after").unwrap().parse().unwrap();
         assert!((1..=60).contains(&pause), "{pause}");
     }
     let keyless = server.client.without_key();
-    let answer = check_from(&keyless, "192.0.2.1").await;
-    assert_eq!(answer.status, 401, "nothing is tried without a key");
+    let response = check_from(&keyless, "192.0.2.1").await;
+    assert_eq!(response.status, 401, "nothing is tried without a key");
     assert_eq!(check_from(&server.client, "192.0.2.2").await.status, 200);
     for _ in 0..31 {
         assert_eq!(stranger.get(CHECK).await.status, 401, "loopback is exempt");
@@ -235,10 +235,10 @@ async fn invite_link_guesses_are_rate_limited() {
     }
     assert_eq!(follow(&good, "192.0.2.1").await, 429);
     let person = [("x-forwarded-for", "192.0.2.1"), ("accept", "text/html")];
-    let told = server.client.get_with(&good, &person).await;
-    assert_eq!(told.status, 429);
-    assert!(told.header("retry-after").is_some());
-    assert_eq!(told.text, "data-refusal=\"too_many_links\"");
+    let reported = server.client.get_with(&good, &person).await;
+    assert_eq!(reported.status, 429);
+    assert!(reported.header("retry-after").is_some());
+    assert_eq!(reported.text, "data-refusal=\"too_many_links\"");
     assert_eq!(follow(&good, "192.0.2.2").await, 302);
 }
 
@@ -247,8 +247,8 @@ async fn concurrent_invite_link_guesses_get_the_same_limit() {
     let server = TestServer::with(&[("TRUST_PROXY", "1")]).await;
     let headers = [("x-forwarded-for", "192.0.2.1")];
     let guess = |_| server.client.get_with("/j/0000", &headers);
-    let answers = stream::iter(0..240).map(guess).buffer_unordered(60);
-    let statuses: Vec<_> = answers.map(|answer| answer.status).collect().await;
+    let responses = stream::iter(0..240).map(guess).buffer_unordered(60);
+    let statuses: Vec<_> = responses.map(|response| response.status).collect().await;
     let looked_at = statuses.iter().filter(|status| **status == 404);
     assert_eq!(looked_at.count(), 120, "{statuses:?}");
 }
@@ -263,13 +263,16 @@ async fn stalled_request_body_gets_408() {
          content-type: application/json\r\ncontent-length: 20\r\n\r\n{{\"a\":"
     );
     socket.write_all(head.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    let closed = timeout(Duration::from_secs(15), socket.read_to_string(&mut answer));
+    let mut response = String::new();
+    let closed = timeout(
+        Duration::from_secs(15),
+        socket.read_to_string(&mut response),
+    );
     closed.await.expect("it is given up in time").unwrap();
-    assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
+    assert!(response.starts_with("HTTP/1.1 408 "), "{response}");
     assert!(
-        answer.contains("\"error\":\"The request body arrived too slowly.\""),
-        "{answer}"
+        response.contains("\"error\":\"The request body arrived too slowly.\""),
+        "{response}"
     );
 }
 
@@ -278,8 +281,11 @@ async fn health_probes_respond_with_and_without_base_path() {
     let server = TestServer::with(&[("BASE_PATH", "/grid")]).await;
     let root = Client::new(server.url.strip_suffix("/grid").unwrap(), KEY);
     for path in ["/healthz", "/readyz", "/grid/healthz", "/grid/readyz"] {
-        let answer = root.without_key().get(path).await;
-        assert_eq!((answer.status, &answer.json()["ok"]), (200, &json!(true)));
+        let response = root.without_key().get(path).await;
+        assert_eq!(
+            (response.status, &response.json()["ok"]),
+            (200, &json!(true))
+        );
     }
 }
 

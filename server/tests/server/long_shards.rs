@@ -7,7 +7,7 @@ use shared::ids::AttemptId;
 use shared::limits::MAX_CHECKPOINT_BYTES;
 use shared::wire::{ResultDetails, ShardResult, ShardUpdate, ToServer};
 
-use crate::support::{Answer, Assigned, Offer, TestServer, Worker, returned};
+use crate::support::{Assigned, Offer, Response, TestServer, Worker, returned};
 
 const SETTINGS: &[(&str, &str)] = &[("RECLAIM_SEC", "0")];
 
@@ -20,7 +20,7 @@ async fn start(job: Value) -> (TestServer, Worker, String, Assigned) {
 }
 
 /// Uploads a checkpoint of shard 0, or downloads it if `data` is empty.
-async fn checkpoint(server: &TestServer, worker: &Worker, job: &str, data: &[u8]) -> Answer {
+async fn checkpoint(server: &TestServer, worker: &Worker, job: &str, data: &[u8]) -> Response {
     let path = format!("/api/content/checkpoints/{job}/0");
     let headers = [
         ("x-worker-token", &*worker.welcome().token),
@@ -98,7 +98,7 @@ async fn checked_job_hides_checkpoints_from_other_devices() {
         start(json!({"code": "return 1", "redundancy": "quorum"})).await;
     assert_eq!(checkpoint(&server, &liar, &id, b"forged").await.status, 201);
     assert_eq!(checkpoint(&server, &liar, &id, b"").await.text, "forged");
-    liar.say(&ToServer::Leave).await;
+    liar.send_message(&ToServer::Leave).await;
     let other_device = Offer {
         secret: 2,
         ..Offer::invited(&server.client.invite().await)
@@ -122,7 +122,7 @@ async fn running_shard_reports_progress_and_logs_without_duplicates() {
         printed: 1,
         lines: lines(&["[log] one"]),
     };
-    worker.say(&ToServer::Update(update)).await;
+    worker.send_message(&ToServer::Update(update)).await;
     eventually(async || server.client.job(&id).await["progress"] == 0.25).await;
     let first = "{\"seq\":1,\"shard\":0,\"line\":\"[log] one\"}\n";
     assert_eq!(server.client.get(&path).await.text, first);

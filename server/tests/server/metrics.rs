@@ -26,9 +26,9 @@ fn sorted(mut names: Vec<&str>) -> Vec<&str> {
 /// Polls until `is_wanted` accepts the metrics, which the server caches for 250 ms.
 async fn seen(client: &Client, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
     loop {
-        let answer = client.get(path).await;
-        assert_eq!(answer.status, 200, "{}", answer.text);
-        let metrics = answer.json();
+        let response = client.get(path).await;
+        assert_eq!(response.status, 200, "{}", response.text);
+        let metrics = response.json();
         if is_wanted(&metrics) {
             return metrics;
         }
@@ -149,7 +149,7 @@ async fn worker_statistics_remain_after_it_leaves() {
     let add = client.submit("/api/jobs", &json!({"a": 2, "b": 40})).await;
     work_off(&mut worker, client, &add).await;
     let name = worker.welcome().worker.to_string();
-    worker.say(&ToServer::Leave).await;
+    worker.send_message(&ToServer::Leave).await;
     let metrics = seen(client, CLUSTER, |it| {
         it["workers"]["workers"][0]["state"] == "offline"
     })
@@ -259,8 +259,8 @@ async fn metrics_include_jobs_from_before_restart() {
         .post(&format!("/api/jobs/{open}/pause"), &json!({}))
         .await;
     assert_eq!(before.status, 200);
-    let folder = server.stop().await;
-    let server = TestServer::on(folder, &[]).await;
+    let directory = server.stop().await;
+    let server = TestServer::on(directory, &[]).await;
     let metrics = server.client.get(CLUSTER).await.json();
     let runtime = &metrics["runtime"];
     let listed: Vec<_> = runtime["jobs"].as_array().unwrap().iter().collect();
@@ -319,18 +319,18 @@ async fn invite_holder_sees_worker_metrics_without_capabilities() {
 async fn worker_metrics_require_newest_invite_or_valid_session() {
     let server = TestServer::start().await;
     let guest = server.client.without_key();
-    let refused = async |query: &str| {
-        let answer = guest.get(&format!("/api/worker/metrics{query}")).await;
-        answer.error(401)
+    let rejected = async |query: &str| {
+        let response = guest.get(&format!("/api/worker/metrics{query}")).await;
+        response.error(401)
     };
     let why = |reason: &str| format!("Unauthorized worker invite: {reason}");
-    assert_eq!(refused("").await, why("invalid_token_format"));
+    assert_eq!(rejected("").await, why("invalid_token_format"));
     assert_eq!(
-        refused("?invite=nonsense").await,
+        rejected("?invite=nonsense").await,
         why("invalid_token_format")
     );
     let forged = "?invite=v1.eyJhIjoxfQ.AAAAAAAAAAAAAAAA";
-    assert_eq!(refused(forged).await, why("invalid_signature"));
+    assert_eq!(rejected(forged).await, why("invalid_signature"));
     let old = server.client.invite().await;
     assert_eq!(
         guest
@@ -340,7 +340,10 @@ async fn worker_metrics_require_newest_invite_or_valid_session() {
         200
     );
     server.client.invite().await;
-    assert_eq!(refused(&format!("?invite={old}")).await, why("stale_token"));
+    assert_eq!(
+        rejected(&format!("?invite={old}")).await,
+        why("stale_token")
+    );
     let newest = server.client.invite().await;
     let shown = async |invite: &str| {
         let bearer = format!("Bearer {invite}");
@@ -356,9 +359,9 @@ async fn worker_metrics_require_newest_invite_or_valid_session() {
     let entry = async |bearer: &str| {
         let bearer = format!("Bearer {bearer}");
         let headers = [("authorization", bearer.as_str())];
-        let answer = guest.get_with("/api/worker/entry", &headers).await;
-        assert_eq!(answer.status, 200, "whatever it says");
-        answer.json()["refusal"].clone()
+        let response = guest.get_with("/api/worker/entry", &headers).await;
+        assert_eq!(response.status, 200, "whatever it says");
+        response.json()["refusal"].clone()
     };
     assert_eq!(entry(&newest).await, serde_json::Value::Null);
     assert_eq!(entry(&old).await, "stale_token");
@@ -367,12 +370,12 @@ async fn worker_metrics_require_newest_invite_or_valid_session() {
         ("authorization", "Bearer s1.x.y"),
         ("authorization", "Bearer x"),
     ] {
-        let answer = guest.get_with("/api/worker/metrics", &[headers]).await;
-        assert_eq!(answer.error(401), "Unauthorized worker session.");
+        let response = guest.get_with("/api/worker/metrics", &[headers]).await;
+        assert_eq!(response.error(401), "Unauthorized worker session.");
     }
 }
 
-const INSTRUMENTS: &str = "/metrics/prometheus";
+const PROMETHEUS: &str = "/metrics/prometheus";
 const TOKEN: &str = "a token for monitoring";
 
 /// Returns the value of the OpenMetrics sample `name`, if there is one.
@@ -392,25 +395,28 @@ async fn prometheus_metrics_count_jobs_shards_and_requests() {
     work_off(&mut worker, client, &id).await;
     assert_eq!(client.get("/api/jobs/no-such-job").await.status, 404);
     assert_eq!(client.get("/no/such/page").await.status, 404);
-    let refusal = shared::wire::Refused {
+    let rejection = shared::wire::Refused {
         range: None,
         reason: shared::wire::RefusalReason::BadSignature,
     };
-    worker.say(&ToServer::Refused(vec![refusal])).await;
+    worker
+        .send_message(&ToServer::Refused(vec![rejection]))
+        .await;
     let text = loop {
-        let answer = anyone.get(INSTRUMENTS).await;
-        assert_eq!(answer.status, 200, "{}", answer.text);
-        let refused = sample(
-            &answer.text,
+        let response = anyone.get(PROMETHEUS).await;
+        assert_eq!(response.status, 200, "{}", response.text);
+        let rejected = sample(
+            &response.text,
             "cluster_refusals_total{reason=\"bad_signature\"}",
         );
-        if refused == Some(1.0) && sample(&answer.text, "cluster_jobs{state=\"done\"}") == Some(1.0)
+        if rejected == Some(1.0)
+            && sample(&response.text, "cluster_jobs{state=\"done\"}") == Some(1.0)
         {
             assert_eq!(
-                answer.header("content-type"),
+                response.header("content-type"),
                 Some("application/openmetrics-text; version=1.0.0; charset=utf-8")
             );
-            break answer.text;
+            break response.text;
         }
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     };
@@ -457,42 +463,42 @@ async fn prometheus_metrics_count_jobs_shards_and_requests() {
 #[tokio::test]
 async fn prometheus_counts_socket_closes_by_reason() {
     let server = TestServer::start().await;
-    Worker::refused(&server.url, &Offer::invited("nonsense")).await;
-    let answer = server.client.get(INSTRUMENTS).await;
+    Worker::rejected(&server.url, &Offer::invited("nonsense")).await;
+    let response = server.client.get(PROMETHEUS).await;
     let name = "cluster_socket_closes_total{reason=\"unauthorized\"}";
-    assert_eq!(sample(&answer.text, name), Some(1.0), "{}", answer.text);
+    assert_eq!(sample(&response.text, name), Some(1.0), "{}", response.text);
 }
 
 #[tokio::test]
 async fn prometheus_metrics_require_loopback_or_token() {
-    let refusal = "Unauthorized metrics token; the operator sets it as METRICS_TOKEN.";
+    let rejection = "Unauthorized metrics token; the operator sets it as METRICS_TOKEN.";
     let server = TestServer::start().await;
     for header in ["x-forwarded-for", "forwarded", "via"] {
-        let answer = server
+        let response = server
             .client
-            .get_with(INSTRUMENTS, &[(header, "127.0.0.1")])
+            .get_with(PROMETHEUS, &[(header, "127.0.0.1")])
             .await;
-        assert_eq!(answer.error(401), refusal, "{header}");
+        assert_eq!(response.error(401), rejection, "{header}");
     }
     let rebound = [("host", "evil.example")];
-    let answer = server.client.get_with(INSTRUMENTS, &rebound).await;
-    assert_eq!(answer.error(401), refusal, "a host of another name");
+    let response = server.client.get_with(PROMETHEUS, &rebound).await;
+    assert_eq!(response.error(401), rejection, "a host of another name");
     let settings = [
         ("METRICS_TOKEN", TOKEN),
         ("METRICS_PATH", "/Watch/It/"),
         ("BASE_PATH", "/grid"),
     ];
     let server = TestServer::with(&settings).await;
-    assert_eq!(server.client.get(INSTRUMENTS).await.status, 404);
+    assert_eq!(server.client.get(PROMETHEUS).await.status, 404);
     let bearer = format!("Bearer {TOKEN}");
     for path in ["/watch/it", "/WATCH/it/"] {
         let anyone = server.client.without_key();
         assert_eq!(
             server.client.get(path).await.error(401),
-            refusal,
+            rejection,
             "the client key is another"
         );
-        assert_eq!(anyone.get(path).await.error(401), refusal);
+        assert_eq!(anyone.get(path).await.error(401), rejection);
         let forwarded = [
             ("authorization", bearer.as_str()),
             ("x-forwarded-for", "10.0.0.1"),

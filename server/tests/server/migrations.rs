@@ -57,22 +57,22 @@ async fn compute(worker: &mut Worker) {
 }
 
 /// Starts the server binary in `SCHEMA_PROGRAM`, or else the current one.
-fn start(folder: &tempfile::TempDir) -> Process {
+fn start(directory: &tempfile::TempDir) -> Process {
     let program = std::env::var_os("SCHEMA_PROGRAM");
     match program {
-        Some(program) => Process::start_program(program.as_ref(), folder.path(), &[]),
-        None => Process::start(folder.path(), &[]),
+        Some(program) => Process::start_program(program.as_ref(), directory.path(), &[]),
+        None => Process::start(directory.path(), &[]),
     }
 }
 
 #[tokio::test]
 #[ignore = "writes the fixture of the schema of this program, or of that of SCHEMA_PROGRAM"]
 async fn write_fixture() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = start(&folder);
+    let directory = tempfile::tempdir().unwrap();
+    let server = start(&directory);
     let client = &server.client;
     let invite = client.invite().await;
-    let mut said = Map::new();
+    let mut expected = Map::new();
     let mut jobs = Vec::new();
     let mut worker = Worker::join(&server.url, &invite).await;
     let collect = sharded(&json!({"type": "collect"}));
@@ -89,11 +89,11 @@ async fn write_fixture() {
     ];
     for (path, body) in ended {
         // Early versions do not support every reducer.
-        let answer = client.post(path, &body).await;
-        if answer.status != 201 {
+        let response = client.post(path, &body).await;
+        if response.status != 201 {
             continue;
         }
-        let job = answer.json()["jobId"].as_str().unwrap().to_owned();
+        let job = response.json()["jobId"].as_str().unwrap().to_owned();
         while !["done", "failed"].contains(&client.job(&job).await["status"].as_str().unwrap()) {
             compute(&mut worker).await;
         }
@@ -113,14 +113,14 @@ async fn write_fixture() {
     jobs.extend([running, paused, cancelled]);
     for job in jobs {
         let state = essence(&client.job(&job).await);
-        said.insert(job, state);
+        expected.insert(job, state);
     }
     server.kill();
-    let database = Connection::open(folder.path().join("data/cluster.db")).unwrap();
+    let database = Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let version = version(&database);
     std::fs::write(fixture(version, "sql"), dump(&database)).unwrap();
-    let said = serde_json::to_string_pretty(&said).unwrap();
-    std::fs::write(fixture(version, "json"), format!("{said}\n")).unwrap();
+    let expected = serde_json::to_string_pretty(&expected).unwrap();
+    std::fs::write(fixture(version, "json"), format!("{expected}\n")).unwrap();
 }
 
 /// Dumps a database as SQL statements.
@@ -158,34 +158,38 @@ fn dump(database: &Connection) -> String {
 
 /// Returns the current schema version.
 fn newest() -> usize {
-    let folder = tempfile::tempdir().unwrap();
-    Process::start(folder.path(), &[]).kill();
-    version(&Connection::open(folder.path().join("data/cluster.db")).unwrap())
+    let directory = tempfile::tempdir().unwrap();
+    Process::start(directory.path(), &[]).kill();
+    version(&Connection::open(directory.path().join("data/cluster.db")).unwrap())
 }
 
 #[tokio::test]
 async fn every_earlier_schema_migrates_without_data_loss() {
     let newest = newest();
     for version in 1..newest {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         std::fs::create_dir(&data).unwrap();
         let sql = std::fs::read_to_string(fixture(version, "sql"))
             .unwrap_or_else(|error| panic!("no fixture of schema {version}: {error}"));
         let database = Connection::open(data.join("cluster.db")).unwrap();
         database.execute_batch(&sql).unwrap();
         drop(database);
-        let said = std::fs::read_to_string(fixture(version, "json")).unwrap();
-        let said: Map<String, Value> = serde_json::from_str(&said).unwrap();
-        assert_opened(&folder, version, &said).await;
+        let expected = std::fs::read_to_string(fixture(version, "json")).unwrap();
+        let expected: Map<String, Value> = serde_json::from_str(&expected).unwrap();
+        assert_opened(&directory, version, &expected).await;
     }
 }
 
-async fn assert_opened(folder: &tempfile::TempDir, version: usize, said: &Map<String, Value>) {
-    let server = Process::start(folder.path(), &[("RECLAIM_SEC", "0")]);
+async fn assert_opened(
+    directory: &tempfile::TempDir,
+    version: usize,
+    expected: &Map<String, Value>,
+) {
+    let server = Process::start(directory.path(), &[("RECLAIM_SEC", "0")]);
     let client = &server.client;
     let is_open = |state: &Value| state["status"] == "queued" || state["status"] == "running";
-    for (job, state) in said {
+    for (job, state) in expected {
         let now = essence(&client.job(job).await);
         if is_open(state) {
             assert_eq!(
@@ -213,7 +217,7 @@ async fn assert_opened(folder: &tempfile::TempDir, version: usize, said: &Map<St
 
     // Unfinished jobs run to completion.
     let mut worker = Worker::join(&server.url, &invite).await;
-    for (job, _) in said.iter().filter(|(_, state)| is_open(state)) {
+    for (job, _) in expected.iter().filter(|(_, state)| is_open(state)) {
         let _ = client
             .post(&format!("/api/jobs/{job}/resume"), &json!({}))
             .await;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use shared::wire::{AttemptRange, ByeReason, Credential, Disposition, Stage, ToServer, ToWorker};
 use tempfile::TempDir;
 
-use crate::support::{Answer, Client, Offer, Process, TestServer, Worker, held};
+use crate::support::{Client, Offer, Process, Response, TestServer, Worker, held};
 
 /// The setting that keeps older invites valid after a newer one is created.
 const EVERY_INVITE: (&str, &str) = ("WORKER_INVITE_REQUIRE_LATEST", "false");
@@ -38,8 +38,8 @@ fn back(number: u8, worker: &Worker, resume: bool) -> Offer {
     }
 }
 
-async fn invite(client: &Client, wish: &Value) -> String {
-    let made = client.post("/api/invites/worker", wish).await;
+async fn invite(client: &Client, request: &Value) -> String {
+    let made = client.post("/api/invites/worker", request).await;
     assert_eq!(made.status, 201, "{}", made.text);
     made.json()["inviteToken"].as_str().unwrap().to_owned()
 }
@@ -53,18 +53,18 @@ async fn newest_jti(client: &Client) -> String {
     listed(client).await[0]["jti"].as_str().unwrap().to_owned()
 }
 
-async fn order(client: &Client, number: u8, order: &str) -> Answer {
-    let path = format!("/api/workers/device-{number}/{order}");
+async fn admin_action(client: &Client, number: u8, admin_action: &str) -> Response {
+    let path = format!("/api/workers/device-{number}/{admin_action}");
     client.post(&path, &json!({})).await
 }
 
-async fn ordered(client: &Client, number: u8, what: &str) -> String {
-    let answer = order(client, number, what).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let answer = answer.json();
-    assert_eq!(answer["ok"], true);
-    assert_eq!(answer["workerId"], format!("device-{number}"));
-    answer["state"].as_str().unwrap().to_owned()
+async fn applied_action(client: &Client, number: u8, what: &str) -> String {
+    let response = admin_action(client, number, what).await;
+    assert_eq!(response.status, 200, "{}", response.text);
+    let response = response.json();
+    assert_eq!(response["ok"], true);
+    assert_eq!(response["workerId"], format!("device-{number}"));
+    response["state"].as_str().unwrap().to_owned()
 }
 
 fn sharded(shards: u64) -> Value {
@@ -80,13 +80,13 @@ async fn connected(client: &Client) -> u64 {
     list["count"].as_u64().unwrap()
 }
 
-fn database(folder: &TempDir) -> Connection {
-    Connection::open(folder.path().join("cluster.db")).unwrap()
+fn database(directory: &TempDir) -> Connection {
+    Connection::open(directory.path().join("cluster.db")).unwrap()
 }
 
 /// Returns the stored worker ids.
 fn names(server: &TestServer) -> Vec<String> {
-    let database = database(&server.folder);
+    let database = database(&server.directory);
     let mut statement = database
         .prepare("SELECT id FROM workers ORDER BY id")
         .unwrap();
@@ -95,7 +95,7 @@ fn names(server: &TestServer) -> Vec<String> {
 }
 
 /// Waits for the server's `Bye`, asserts that it suggests no reconnect, and returns its reason.
-async fn last_word(worker: &mut Worker) -> ByeReason {
+async fn bye_reason(worker: &mut Worker) -> ByeReason {
     loop {
         if let ToWorker::Bye {
             reason,
@@ -118,18 +118,18 @@ async fn entry(client: &Client, number: u8, invite: &str) -> Value {
     let bearer = format!("Bearer {invite}");
     let path = format!("/api/worker/entry?worker=device-{number}");
     let headers = [("authorization", bearer.as_str())];
-    let answer = client.without_key().get_with(&path, &headers).await;
-    answer.json()["refusal"].clone()
+    let response = client.without_key().get_with(&path, &headers).await;
+    response.json()["refusal"].clone()
 }
 
 #[tokio::test]
 async fn invite_use_limit_counts_each_worker_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
-    let wish = json!({"maxUses": 2});
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
+    let request = json!({"maxUses": 2});
     let made = server
         .client
-        .post("/api/invites/worker", &wish)
+        .post("/api/invites/worker", &request)
         .await
         .json();
     assert_eq!(made["maxUses"], 2);
@@ -139,16 +139,19 @@ async fn invite_use_limit_counts_each_worker_once() {
         assert_eq!(worker.welcome().worker.as_str(), format!("device-{number}"));
         worker.vanish().await;
     }
-    let third = Worker::refused(&server.url, &device(3, token)).await;
+    let third = Worker::rejected(&server.url, &device(3, token)).await;
     assert_eq!(third, unauthorized("used_up_token"));
-    for (number, refusal) in [(2, json!(null)), (3, json!("used_up_token"))] {
-        let told = entry(&server.client, number, token).await;
-        assert_eq!(told, refusal, "device-{number} is told before it joins");
+    for (number, rejection) in [(2, json!(null)), (3, json!("used_up_token"))] {
+        let message = entry(&server.client, number, token).await;
+        assert_eq!(
+            message, rejection,
+            "device-{number} is told before it joins"
+        );
     }
     assert_eq!(listed(&server.client).await[0]["uses"], 2);
     server.kill();
-    let server = Process::start(folder.path(), &[]);
-    let third = Worker::refused(&server.url, &device(3, token)).await;
+    let server = Process::start(directory.path(), &[]);
+    let third = Worker::rejected(&server.url, &device(3, token)).await;
     assert_eq!(third, unauthorized("used_up_token"));
     Worker::offer(&server.url, &device(2, token)).await;
 }
@@ -164,7 +167,7 @@ async fn second_tab_uses_the_invite_but_reload_does_not() {
     let names = [&first, &by_invite, &by_token].map(|it| &it.welcome().worker);
     assert!(names[0] != names[1] && names[0] != names[2] && names[1] != names[2]);
     assert_eq!(connected(&server.client).await, 3);
-    let fourth = Worker::refused(&server.url, &device(1, &token)).await;
+    let fourth = Worker::rejected(&server.url, &device(1, &token)).await;
     assert_eq!(fourth, unauthorized("used_up_token"));
     first.vanish().await;
     Worker::offer(&server.url, &reload).await;
@@ -183,7 +186,7 @@ async fn session_token_cannot_bypass_invite_use_limit() {
         assert_eq!(another.welcome().worker.as_str(), "device-1");
         assert!(!sessions.contains(&another.session()));
         sessions.push(another.session());
-        assert_eq!(last_word(&mut worker).await, ByeReason::Replaced);
+        assert_eq!(bye_reason(&mut worker).await, ByeReason::Replaced);
         assert_eq!(connected(&server.client).await, 1);
         worker = another;
     }
@@ -191,8 +194,8 @@ async fn session_token_cannot_bypass_invite_use_limit() {
         secret: 9,
         ..reload
     };
-    let refused = Worker::refused(&server.url, &foreign).await;
-    assert_eq!(refused, ByeReason::ForeignWorkerId);
+    let rejected = Worker::rejected(&server.url, &foreign).await;
+    assert_eq!(rejected, ByeReason::ForeignWorkerId);
     assert_eq!(connected(&server.client).await, 1);
     assert_eq!(listed(&server.client).await[0]["uses"], 1);
 }
@@ -208,11 +211,11 @@ async fn rejected_hello_reserves_no_worker_id() {
             secret: number + 1,
             ..device(number, &token)
         };
-        let refused = Worker::refused(&server.url, &offer).await;
-        assert_eq!(refused, unauthorized("used_up_token"));
+        let rejected = Worker::rejected(&server.url, &offer).await;
+        assert_eq!(rejected, unauthorized("used_up_token"));
     }
-    let refused = Worker::refused(&server.url, &device(1, &token)).await;
-    assert_eq!(refused, unauthorized("used_up_token"));
+    let rejected = Worker::rejected(&server.url, &device(1, &token)).await;
+    assert_eq!(rejected, unauthorized("used_up_token"));
     assert_eq!(names(&server), ["device-1"]);
 }
 
@@ -222,10 +225,10 @@ async fn limited_invite_missing_from_database_counts_as_used_up() {
     let token = invite(&server.client, &json!({"maxUses": 2})).await;
     assert_eq!(entry(&server.client, 1, &token).await, json!(null));
     let lost = "DELETE FROM invites";
-    database(&server.folder).execute_batch(lost).unwrap();
+    database(&server.directory).execute_batch(lost).unwrap();
     assert_eq!(entry(&server.client, 1, &token).await, "used_up_token");
-    let refused = Worker::refused(&server.url, &device(1, &token)).await;
-    assert_eq!(refused, unauthorized("used_up_token"));
+    let rejected = Worker::rejected(&server.url, &device(1, &token)).await;
+    assert_eq!(rejected, unauthorized("used_up_token"));
 }
 
 #[tokio::test]
@@ -233,17 +236,17 @@ async fn connected_worker_survives_id_eviction_and_can_be_banned() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     drop(Worker::offer(&server.url, &device(1, &token)).await);
-    let folder = server.stop().await;
+    let directory = server.stop().await;
     // Fill the table with workers that were all seen more recently than this one.
     let many = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
                 INSERT INTO workers (id, secret_digest, first_seen_ms, last_seen_ms) \
                 SELECT printf('other-%06d', i), randomblob(32), i, 9000000000000 FROM n";
-    database(&folder).execute_batch(many).unwrap();
-    let server = TestServer::on(folder, &[]).await;
+    database(&directory).execute_batch(many).unwrap();
+    let server = TestServer::on(directory, &[]).await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
     let long_ago = "UPDATE workers SET last_seen_ms = 0 WHERE id = 'device-1'";
-    database(&server.folder).execute_batch(long_ago).unwrap();
+    database(&server.directory).execute_batch(long_ago).unwrap();
     for number in [2, 3] {
         Worker::offer(&server.url, &device(number, &token)).await;
     }
@@ -253,8 +256,8 @@ async fn connected_worker_survives_id_eviction_and_can_be_banned() {
     };
     let stranger = Worker::offer(&server.url, &stranger).await;
     assert_ne!(stranger.welcome().worker, worker.welcome().worker);
-    assert_eq!(ordered(&server.client, 1, "ban").await, "banned");
-    assert_eq!(last_word(&mut worker).await, ByeReason::Banned);
+    assert_eq!(applied_action(&server.client, 1, "ban").await, "banned");
+    assert_eq!(bye_reason(&mut worker).await, ByeReason::Banned);
 }
 
 #[tokio::test]
@@ -266,8 +269,8 @@ async fn invites_are_listed_newest_first_and_without_their_tokens() {
     let second = server.client.post("/api/invites/worker", &json!({})).await;
     let second = second.json();
     assert_eq!(second.get("maxUses"), None, "old clients see what they saw");
-    let answer = server.client.get("/api/invites").await;
-    assert!(!answer.text.contains("v1."), "{}", answer.text);
+    let response = server.client.get("/api/invites").await;
+    assert!(!response.text.contains("v1."), "{}", response.text);
     let [newest, oldest] = listed(&server.client).await.try_into().unwrap();
     for (row, name, value) in [
         (&newest, "latest", json!(true)),
@@ -290,10 +293,10 @@ async fn invites_are_listed_newest_first_and_without_their_tokens() {
 #[tokio::test]
 async fn concurrent_only_if_none_requests_create_one_invite() {
     let server = TestServer::start().await;
-    let wish = json!({"onlyIfNone": true});
-    let made = || server.client.post("/api/invites/worker", &wish);
+    let request = json!({"onlyIfNone": true});
+    let made = || server.client.post("/api/invites/worker", &request);
     let (one, other, third) = tokio::join!(made(), made(), made());
-    let mut statuses = [one, other, third].map(|answer| answer.status);
+    let mut statuses = [one, other, third].map(|response| response.status);
     statuses.sort_unstable();
     assert_eq!(statuses, [201, 204, 204]);
     let [first] = listed(&server.client).await.try_into().unwrap();
@@ -312,7 +315,7 @@ async fn invite_list_shows_each_invites_state() {
         invite(client, &json!({})).await;
         let expired = "UPDATE invites SET expires_sec = 5 WHERE serial = \
                        (SELECT serial FROM invites ORDER BY serial LIMIT 1 OFFSET 1)";
-        database(&server.folder).execute_batch(expired).unwrap();
+        database(&server.directory).execute_batch(expired).unwrap();
         let token = invite(client, &json!({"maxUses": 1})).await;
         let states = async || -> Vec<_> {
             let rows = listed(client).await;
@@ -332,19 +335,19 @@ async fn invite_list_shows_each_invites_state() {
 async fn invalid_max_uses_gets_400() {
     let server = TestServer::start().await;
     for wrong in [json!(0), json!(10_001), json!(1.5), json!("2"), json!(true)] {
-        let answer = server
+        let response = server
             .client
             .post("/api/invites/worker", &json!({"maxUses": wrong}))
             .await;
         let text = "maxUses must be an integer from 1 to 10000.";
-        assert_eq!(answer.error(400), text);
+        assert_eq!(response.error(400), text);
     }
 }
 
 #[tokio::test]
 async fn revoking_an_invite_disconnects_and_blocks_its_workers() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[EVERY_INVITE]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[EVERY_INVITE]);
     let leaked = invite(&server.client, &json!({})).await;
     let jti = newest_jti(&server.client).await;
     let mut guests = Vec::new();
@@ -356,24 +359,24 @@ async fn revoking_an_invite_disconnects_and_blocks_its_workers() {
     let mut other = Worker::offer(&server.url, &device(3, &good)).await;
 
     let path = format!("/api/invites/{jti}");
-    let answer = server.client.delete(&path).await;
+    let response = server.client.delete(&path).await;
     let expected = json!({"ok": true, "jti": jti, "disconnected": 2});
-    assert_eq!(answer.json(), expected);
+    assert_eq!(response.json(), expected);
     for guest in &mut guests {
-        assert_eq!(last_word(guest).await, unauthorized("revoked_token"));
+        assert_eq!(bye_reason(guest).await, unauthorized("revoked_token"));
     }
     let again = server.client.delete(&path).await.json();
     assert_eq!(again["disconnected"], 0, "it can be said twice");
-    let refused = Worker::refused(&server.url, &device(4, &leaked)).await;
-    assert_eq!(refused, unauthorized("revoked_token"));
+    let rejected = Worker::rejected(&server.url, &device(4, &leaked)).await;
+    assert_eq!(rejected, unauthorized("revoked_token"));
     for offer in &returns {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::SessionUnknown);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown);
     }
     let metrics = format!("/api/worker/metrics?invite={leaked}");
-    let answer = server.client.without_key().get(&metrics).await;
+    let response = server.client.without_key().get(&metrics).await;
     let text = "Unauthorized worker invite: revoked_token";
-    assert_eq!(answer.error(401), text);
+    assert_eq!(response.error(401), text);
     server
         .client
         .submit("/api/jobs", &json!({"a": 1, "b": 2}))
@@ -381,12 +384,12 @@ async fn revoking_an_invite_disconnects_and_blocks_its_workers() {
     other.assigned().await;
 
     server.kill();
-    let server = Process::start(folder.path(), &[EVERY_INVITE]);
-    let refused = Worker::refused(&server.url, &device(4, &leaked)).await;
-    assert_eq!(refused, unauthorized("revoked_token"));
+    let server = Process::start(directory.path(), &[EVERY_INVITE]);
+    let rejected = Worker::rejected(&server.url, &device(4, &leaked)).await;
+    assert_eq!(rejected, unauthorized("revoked_token"));
     for offer in &returns {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::SessionUnknown);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown);
     }
     assert_eq!(listed(&server.client).await[1]["revoked"], true);
     Worker::offer(&server.url, &back(3, &other, true)).await;
@@ -395,23 +398,23 @@ async fn revoking_an_invite_disconnects_and_blocks_its_workers() {
 #[tokio::test]
 async fn admin_actions_on_unknown_targets_get_404() {
     let server = TestServer::start().await;
-    let answer = server.client.delete("/api/invites/5f0c").await;
-    assert_eq!(answer.error(404), "Invite not found.");
+    let response = server.client.delete("/api/invites/5f0c").await;
+    assert_eq!(response.error(404), "Invite not found.");
     for what in ["drain", "disconnect", "ban", "unban"] {
-        let answer = order(&server.client, 9, what).await;
-        assert_eq!(answer.error(404), "Worker not found.");
-        let answer = server
+        let response = admin_action(&server.client, 9, what).await;
+        assert_eq!(response.error(404), "Worker not found.");
+        let response = server
             .client
             .post(&format!("/api/workers/no%20name/{what}"), &json!({}))
             .await;
-        assert_eq!(answer.error(404), "Worker not found.");
+        assert_eq!(response.error(404), "Worker not found.");
     }
 }
 
 #[tokio::test]
 async fn disconnected_worker_releases_shards_and_may_rejoin() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
     server
@@ -421,33 +424,36 @@ async fn disconnected_worker_releases_shards_and_may_rejoin() {
     let lost = worker.assigned().await;
     let mut other = Worker::offer(&server.url, &device(2, &token)).await;
 
-    let state = ordered(&server.client, 1, "disconnect").await;
+    let state = applied_action(&server.client, 1, "disconnect").await;
     assert_eq!(state, "disconnected");
-    assert_eq!(last_word(&mut worker).await, ended());
+    assert_eq!(bye_reason(&mut worker).await, ended());
     let again = other.assigned().await;
     assert_eq!(again.leaf.jobs[0].job, lost.leaf.jobs[0].job);
     let returns = [true, false].map(|resume| back(1, &worker, resume));
     for offer in &returns {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::SessionUnknown);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown);
     }
-    for (number, worker, refusal) in [
+    for (number, worker, rejection) in [
         (1, &worker, json!("unknown_session")),
         (2, &other, json!(null)),
         (1, &other, json!("unknown_session")),
     ] {
-        let told = entry(&server.client, number, &worker.welcome().token).await;
-        assert_eq!(told, refusal, "device-{number} is told before it joins");
+        let message = entry(&server.client, number, &worker.welcome().token).await;
+        assert_eq!(
+            message, rejection,
+            "device-{number} is told before it joins"
+        );
     }
     let fresh = Worker::offer(&server.url, &device(1, &token)).await;
     assert_eq!(fresh.welcome().worker, worker.welcome().worker);
     assert_ne!(fresh.session(), worker.session());
 
     server.kill();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     for offer in &returns {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::SessionUnknown);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown);
     }
     Worker::offer(&server.url, &back(1, &fresh, true)).await;
 }
@@ -459,9 +465,9 @@ async fn session_ended_while_offline_cannot_resume() {
     let worker = Worker::offer(&server.url, &device(1, &token)).await;
     let resumed = back(1, &worker, true);
     worker.vanish().await;
-    ordered(&server.client, 1, "disconnect").await;
-    let refused = Worker::refused(&server.url, &resumed).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    applied_action(&server.client, 1, "disconnect").await;
+    let rejected = Worker::rejected(&server.url, &resumed).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
 }
 
 #[tokio::test]
@@ -469,16 +475,16 @@ async fn departed_worker_can_be_banned_but_not_drained() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
-    ordered(&server.client, 1, "disconnect").await;
-    assert_eq!(last_word(&mut worker).await, ended());
+    applied_action(&server.client, 1, "disconnect").await;
+    assert_eq!(bye_reason(&mut worker).await, ended());
     for what in ["drain", "disconnect"] {
-        let answer = order(&server.client, 1, what).await.error(404);
+        let response = admin_action(&server.client, 1, what).await.error(404);
         assert!(
-            answer.ends_with("Ban it to keep it from joining."),
-            "{answer}"
+            response.ends_with("Ban it to keep it from joining."),
+            "{response}"
         );
     }
-    assert_eq!(ordered(&server.client, 1, "ban").await, "banned");
+    assert_eq!(applied_action(&server.client, 1, "ban").await, "banned");
 }
 
 #[tokio::test]
@@ -492,22 +498,22 @@ async fn token_of_ended_session_gets_401() {
         client.get("/api/worker/metrics").await.status
     };
     assert_eq!(metrics().await, 200);
-    ordered(&server.client, 1, "disconnect").await;
+    applied_action(&server.client, 1, "disconnect").await;
     assert_eq!(metrics().await, 401);
 }
 
 #[tokio::test]
 async fn ban_covers_all_tabs_and_survives_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
     let mut tab = Worker::offer(&server.url, &device(1, &token)).await;
     let mut other = Worker::offer(&server.url, &device(2, &token)).await;
 
-    assert_eq!(ordered(&server.client, 1, "ban").await, "banned");
-    assert_eq!(last_word(&mut worker).await, ByeReason::Banned);
-    assert_eq!(last_word(&mut tab).await, ByeReason::Banned);
+    assert_eq!(applied_action(&server.client, 1, "ban").await, "banned");
+    assert_eq!(bye_reason(&mut worker).await, ByeReason::Banned);
+    assert_eq!(bye_reason(&mut tab).await, ByeReason::Banned);
     server
         .client
         .submit("/api/jobs", &json!({"a": 1, "b": 2}))
@@ -523,19 +529,19 @@ async fn ban_covers_all_tabs_and_survives_restart() {
         },
     ];
     for offer in &tries {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::Banned);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::Banned);
     }
 
     server.kill();
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     for offer in &tries {
-        let refused = Worker::refused(&server.url, offer).await;
-        assert_eq!(refused, ByeReason::Banned);
+        let rejected = Worker::rejected(&server.url, offer).await;
+        assert_eq!(rejected, ByeReason::Banned);
     }
-    assert_eq!(ordered(&server.client, 1, "unban").await, "allowed");
+    assert_eq!(applied_action(&server.client, 1, "unban").await, "allowed");
     Worker::offer(&server.url, &device(1, &token)).await;
-    assert_eq!(ordered(&server.client, 1, "unban").await, "allowed");
+    assert_eq!(applied_action(&server.client, 1, "unban").await, "allowed");
 }
 
 #[tokio::test]
@@ -548,7 +554,7 @@ async fn draining_worker_finishes_running_shards_and_releases_queued_ones() {
     let slots = device(1, "").slots;
     assert!(assigned.attempts() > slots.into(), "more than it runs");
 
-    assert_eq!(ordered(&server.client, 1, "drain").await, "draining");
+    assert_eq!(applied_action(&server.client, 1, "drain").await, "draining");
     let queued = assigned.attempts() - u32::from(slots);
     let mut revoked = 0;
     while revoked < queued {
@@ -557,7 +563,7 @@ async fn draining_worker_finishes_running_shards_and_releases_queued_ones() {
         }
     }
     assert_eq!(revoked, queued);
-    worker.say(&ToServer::Credit { limit: 4096 }).await;
+    worker.send_message(&ToServer::Credit { limit: 4096 }).await;
     let mut other = Worker::offer(&server.url, &device(2, &token)).await;
     other.assigned().await;
 
@@ -565,26 +571,26 @@ async fn draining_worker_finishes_running_shards_and_releases_queued_ones() {
     worker.compute_first(&assigned, slots.into()).await;
     let disposed = worker.all_disposed(slots.into()).await;
     assert_eq!(disposed.get(&Disposition::Durable), Some(&slots.into()));
-    assert_eq!(last_word(&mut worker).await, ended());
+    assert_eq!(bye_reason(&mut worker).await, ended());
     let completed = server.client.job(&id).await["task"]["shards"]["completed"].clone();
     assert_eq!(completed, shards.len());
-    let refused = Worker::refused(&server.url, &back(1, &worker, true)).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    let rejected = Worker::rejected(&server.url, &back(1, &worker, true)).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
     Worker::offer(&server.url, &device(1, &token)).await;
 }
 
 #[tokio::test]
 async fn worker_drain_survives_server_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let token = server.client.invite().await;
     let id = server.client.submit("/api/jobs/run-js", &sharded(16)).await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
     let assigned = worker.assigned().await;
-    ordered(&server.client, 1, "drain").await;
+    applied_action(&server.client, 1, "drain").await;
 
     server.kill();
-    let server = Process::start(folder.path(), &[("RECLAIM_SEC", "0")]);
+    let server = Process::start(directory.path(), &[("RECLAIM_SEC", "0")]);
     let mut running = held(&assigned, Stage::Running);
     running.range.count = 1;
     let resumed = Offer {
@@ -593,17 +599,17 @@ async fn worker_drain_survives_server_kill() {
     };
     let mut worker = Worker::offer(&server.url, &resumed).await;
     let tickets = vec![assigned.ticket.clone()];
-    worker.say(&ToServer::Tickets(tickets)).await;
+    worker.send_message(&ToServer::Tickets(tickets)).await;
     worker.compute_first(&assigned, 1).await;
     assert_eq!(worker.disposed().await[0].disposition, Disposition::Durable);
-    assert_eq!(last_word(&mut worker).await, ended());
+    assert_eq!(bye_reason(&mut worker).await, ended());
     let completed = server.client.job(&id).await["task"]["shards"]["completed"].clone();
     assert_eq!(completed, 1, "nothing else was handed out to it");
 
     server.kill();
-    let server = Process::start(folder.path(), &[]);
-    let refused = Worker::refused(&server.url, &back(1, &worker, true)).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    let server = Process::start(directory.path(), &[]);
+    let rejected = Worker::rejected(&server.url, &back(1, &worker, true)).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
 }
 
 #[tokio::test]
@@ -615,9 +621,9 @@ async fn draining_worker_may_resume_but_not_reload() {
     let assigned = worker.assigned().await;
     let (resumed, reloaded) = (back(1, &worker, true), back(1, &worker, false));
     worker.vanish().await;
-    ordered(&server.client, 1, "drain").await;
-    let refused = Worker::refused(&server.url, &reloaded).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    applied_action(&server.client, 1, "drain").await;
+    let rejected = Worker::rejected(&server.url, &reloaded).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
     let resumed = Offer {
         held: vec![held(&assigned, Stage::Running)],
         ..resumed
@@ -625,7 +631,7 @@ async fn draining_worker_may_resume_but_not_reload() {
     let mut worker = Worker::offer(&server.url, &resumed).await;
     worker.compute(&assigned).await;
     worker.all_disposed(assigned.attempts()).await;
-    assert_eq!(last_word(&mut worker).await, ended());
+    assert_eq!(bye_reason(&mut worker).await, ended());
 }
 
 #[tokio::test]
@@ -633,8 +639,8 @@ async fn draining_an_idle_worker_disconnects_it_immediately() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
-    ordered(&server.client, 1, "drain").await;
-    assert_eq!(last_word(&mut worker).await, ended());
+    applied_action(&server.client, 1, "drain").await;
+    assert_eq!(bye_reason(&mut worker).await, ended());
     assert_eq!(server.client.get("/api/workers").await.json()["count"], 0);
 }
 
@@ -644,14 +650,14 @@ async fn invite_missing_from_database_can_still_be_revoked() {
     let token = server.client.invite().await;
     let jti = newest_jti(&server.client).await;
     let mut worker = Worker::offer(&server.url, &device(1, &token)).await;
-    let database = rusqlite::Connection::open(server.folder.path().join("cluster.db")).unwrap();
+    let database = rusqlite::Connection::open(server.directory.path().join("cluster.db")).unwrap();
     database.execute("DELETE FROM invites", ()).unwrap();
     let path = format!("/api/invites/{jti}");
-    let answer = server.client.delete(&path).await.json();
-    assert_eq!(answer, json!({"ok": true, "jti": jti, "disconnected": 1}));
-    assert_eq!(last_word(&mut worker).await, unauthorized("revoked_token"));
-    let refused = Worker::refused(&server.url, &device(2, &token)).await;
-    assert_eq!(refused, unauthorized("revoked_token"));
+    let response = server.client.delete(&path).await.json();
+    assert_eq!(response, json!({"ok": true, "jti": jti, "disconnected": 1}));
+    assert_eq!(bye_reason(&mut worker).await, unauthorized("revoked_token"));
+    let rejected = Worker::rejected(&server.url, &device(2, &token)).await;
+    assert_eq!(rejected, unauthorized("revoked_token"));
 }
 
 #[tokio::test]
@@ -664,7 +670,7 @@ async fn worker_list_flags_draining_workers() {
     let sum = json!({"code": "return 1"});
     server.client.submit("/api/jobs/run-js", &sum).await;
     let _held = worker.assigned().await;
-    ordered(&server.client, 1, "drain").await;
+    applied_action(&server.client, 1, "drain").await;
     assert_eq!(row().await["draining"], true);
 }
 
@@ -678,9 +684,9 @@ async fn worker_ids_in_paths_are_case_sensitive() {
     };
     let mut worker = Worker::offer(&server.url, &offer).await;
     let path = "/API/Workers/Device.A_1/Disconnect/";
-    let answer = server.client.post(path, &json!({})).await.json();
-    assert_eq!(answer["workerId"], "Device.A_1");
-    assert_eq!(last_word(&mut worker).await, ended());
+    let response = server.client.post(path, &json!({})).await.json();
+    assert_eq!(response["workerId"], "Device.A_1");
+    assert_eq!(bye_reason(&mut worker).await, ended());
     let other = server
         .client
         .post("/api/workers/device.a_1/ban", &json!({}))
@@ -697,7 +703,7 @@ async fn admin_actions_require_an_api_key() {
     assert_eq!(stranger.get("/api/invites").await.status, 401);
     assert_eq!(stranger.delete("/api/invites/5f0c").await.status, 401);
     for what in ["drain", "disconnect", "ban", "unban"] {
-        assert_eq!(order(&stranger, 1, what).await.status, 401);
+        assert_eq!(admin_action(&stranger, 1, what).await.status, 401);
     }
     assert_eq!(server.client.get("/api/workers").await.json()["count"], 1);
 }

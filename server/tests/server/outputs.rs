@@ -156,9 +156,9 @@ async fn zip_export_gives_each_output_a_safe_unique_name() {
     assert_eq!(files("&limit=2").await.0, ["a.svg", "a.jpg.json"]);
 
     for (name, problem) in [("..%2Fx", "without '..'"), ("%7Bzip%7D", "no such column")] {
-        let refused = client
+        let rejected = client
             .get(&format!("{results}?format=zip&name={name}"))
             .await;
-        assert!(refused.error(400).contains(problem), "{}", refused.text);
+        assert!(rejected.error(400).contains(problem), "{}", rejected.text);
     }
 }

@@ -9,7 +9,7 @@ use shared::ids::Digest32;
 use tempfile::TempDir;
 use testkit::PackageMirror;
 
-use crate::support::{Answer, TestServer, run_to_end};
+use crate::support::{Response, TestServer, run_to_end};
 
 fn wheel(name: &str, version: &str) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
@@ -55,14 +55,14 @@ async fn server_on(data: TempDir, mirror: &PackageMirror) -> TestServer {
     TestServer::on(data, &settings).await
 }
 
-async fn run(server: &TestServer, package: &str) -> Answer {
+async fn run(server: &TestServer, package: &str) -> Response {
     let job = json!({"language": "python", "code": "1", "packages": [package]});
     server.client.post("/api/jobs/run", &job).await
 }
 
 async fn accepts(server: &TestServer, package: &str) {
-    let answer = run(server, package).await;
-    assert!(answer.json()["jobId"].is_string(), "{}", answer.text);
+    let response = run(server, package).await;
+    assert!(response.json()["jobId"].is_string(), "{}", response.text);
 }
 
 async fn has_file(server: &TestServer, bytes: &[u8]) -> bool {
@@ -91,8 +91,8 @@ async fn a_wheel_is_downloaded_once_and_kept() {
         accepts(&server, "base>=1")
     );
     assert!(has_file(&server, &wheel("base", "1")).await);
-    let refusal = run(&server, "unused==2").await.error(400);
-    assert!(refusal.contains("would get version 1"), "{refusal}");
+    let rejection = run(&server, "unused==2").await.error(400);
+    assert!(rejection.contains("would get version 1"), "{rejection}");
 
     // Another server, with an empty blob store, reuses the downloaded wheels.
     let other = TempDir::new().unwrap();
@@ -109,21 +109,21 @@ async fn a_failed_download_is_explained_and_not_kept() {
     let mirror = mirror(files.path(), &[("a", &[])]);
     let elsewhere = PackageMirror::of(files.path()).unwrap();
     let server = server_on(TempDir::new().unwrap(), &mirror).await;
-    let refuses = async |words: &str| {
-        let refusal = run(&server, "a").await.error(400);
-        assert!(refusal.contains(words), "{refusal}");
+    let rejects = async |words: &str| {
+        let rejection = run(&server, "a").await.error(400);
+        assert!(rejection.contains(words), "{rejection}");
     };
     let [path, moved, redirect] =
         ["a.whl", "b.whl", "a.whl.redirect"].map(|it| files.path().join(it));
     fs::rename(&path, moved).unwrap();
-    refuses("HTTP status 404").await;
+    rejects("HTTP status 404").await;
     fs::write(&path, wheel("a", "2")).unwrap();
-    refuses("but the lock file has").await;
+    rejects("but the lock file has").await;
     fs::write(&redirect, format!("{}b.whl", elsewhere.url())).unwrap();
-    refuses("redirects to another host").await;
+    rejects("redirects to another host").await;
     assert!(elsewhere.requests().is_empty());
     fs::write(&redirect, "/a.whl").unwrap();
-    refuses("redirects more than 5 times").await;
+    rejects("redirects more than 5 times").await;
     fs::write(&redirect, "/b.whl").unwrap();
     accepts(&server, "a").await;
 }
@@ -151,14 +151,14 @@ async fn operators_newest_wheel_overrides_the_mirror() {
 
 #[test]
 fn missing_package_lock_file_prevents_startup() {
-    let folder = TempDir::new().unwrap();
-    let mirror = PackageMirror::of(folder.path()).unwrap();
+    let directory = TempDir::new().unwrap();
+    let mirror = PackageMirror::of(directory.path()).unwrap();
     let url = mirror.url();
     let settings = [
         ("PYTHON_PACKAGES_URL", &*url),
         ("PYTHON_PACKAGES_LOCK", "gone.json"),
     ];
-    let output = run_to_end(folder.path(), &settings, &[]);
+    let output = run_to_end(directory.path(), &settings, &[]);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success());
     assert!(

@@ -19,16 +19,16 @@ fn lines(bytes: &[u8]) -> Vec<String> {
 }
 
 /// Asserts that the server failed to start, and returns its single error line.
-fn refusal(output: &Output) -> String {
+fn rejection(output: &Output) -> String {
     assert!(!output.status.success());
     assert!(output.stdout.is_empty());
     let lines = lines(&output.stderr);
-    let faults: Vec<_> = lines
+    let errors: Vec<_> = lines
         .iter()
         .filter(|line| line.starts_with("cluster-server: "))
         .collect();
-    assert_eq!(faults.len(), 1, "{lines:?}");
-    faults[0].clone()
+    assert_eq!(errors.len(), 1, "{lines:?}");
+    errors[0].clone()
 }
 
 #[test]
@@ -50,8 +50,8 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
 
 #[test]
 fn gen_secrets_output_starts_a_production_server() {
-    let folder = tempfile::tempdir().unwrap();
-    let output = run_to_end(folder.path(), &[], &["gen-secrets"]);
+    let directory = tempfile::tempdir().unwrap();
+    let output = run_to_end(directory.path(), &[], &["gen-secrets"]);
     assert!(output.status.success());
     let secrets = lines(&output.stdout);
     let names: Vec<_> = secrets
@@ -71,10 +71,10 @@ fn gen_secrets_output_starts_a_production_server() {
     let key = secrets[0].split_once('=').unwrap().1;
     let words = secrets[1].split_once('=').unwrap().1;
     assert_eq!(shared::mnemonic::to_words(key).unwrap(), words);
-    std::fs::write(folder.path().join(".env"), output.stdout).unwrap();
-    let server = Process::start(folder.path(), &[("NODE_ENV", "production")]);
+    std::fs::write(directory.path().join(".env"), output.stdout).unwrap();
+    let server = Process::start(directory.path(), &[("NODE_ENV", "production")]);
     assert!(
-        !folder.path().join("data/secrets.env").exists(),
+        !directory.path().join("data/secrets.env").exists(),
         "nothing had to be made"
     );
     drop(server);
@@ -82,9 +82,9 @@ fn gen_secrets_output_starts_a_production_server() {
 
 #[tokio::test]
 async fn terminal_banner_shows_dashboard_key_and_first_invite() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let everywhere = [("HOST", "0.0.0.0"), ("LOG_LEVEL", "warn")];
-    let mut shown = shown_on_terminal(folder.path(), &everywhere);
+    let mut shown = shown_on_terminal(directory.path(), &everywhere);
     shown.retain(|line| !line.ends_with("/client, from other devices"));
     let value = |label: &str| {
         let line = shown.iter().find_map(|line| line.strip_prefix(label));
@@ -103,11 +103,11 @@ async fn terminal_banner_shows_dashboard_key_and_first_invite() {
     let qr = shared::qr::terminal(&invite).unwrap();
     assert_eq!(shown[5..].join("\n"), qr, "the link as a QR code");
 
-    let mut again = shown_on_terminal(folder.path(), &everywhere);
+    let mut again = shown_on_terminal(directory.path(), &everywhere);
     again.retain(|line| !line.ends_with("/client, from other devices"));
     assert!(!again.contains(&format!("Invite:      {invite}")));
     assert_eq!(again.len(), 5, "no invite that would replace the first");
-    let server = Process::start(folder.path(), &[]);
+    let server = Process::start(directory.path(), &[]);
     let code = invite.rsplit_once('/').unwrap().1;
     let followed = server.client.get(&format!("/j/{code}")).await;
     assert_eq!(followed.status, 302);
@@ -116,8 +116,8 @@ async fn terminal_banner_shows_dashboard_key_and_first_invite() {
 #[tokio::test]
 async fn invite_created_on_loopback_includes_lan_links() {
     let made_at = async |host: &str| {
-        let folder = tempfile::tempdir().unwrap();
-        let server = Process::start(folder.path(), &[("HOST", host)]);
+        let directory = tempfile::tempdir().unwrap();
+        let server = Process::start(directory.path(), &[("HOST", host)]);
         let port = server.url.rsplit_once(':').unwrap().1;
         let client = Client::new(&format!("http://127.0.0.1:{port}"), KEY);
         let invite = client.post("/api/invites/worker", &json!({})).await.json();
@@ -153,8 +153,8 @@ fn has_network() -> bool {
 
 #[test]
 fn production_without_secrets_does_not_start() {
-    let folder = tempfile::tempdir().unwrap();
-    let output = run_to_end(folder.path(), &[("NODE_ENV", "production")], &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let output = run_to_end(directory.path(), &[("NODE_ENV", "production")], &[]);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success());
     for name in [
@@ -164,40 +164,40 @@ fn production_without_secrets_does_not_start() {
     ] {
         assert!(stderr.contains(&format!("{name} is not set")), "{stderr}");
     }
-    assert!(!folder.path().join("data").exists());
+    assert!(!directory.path().join("data").exists());
 }
 
 /// Also proves that two servers cannot share a data directory.
 #[test]
 fn startup_failures_print_one_actionable_line() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let line = refusal(&run_to_end(folder.path(), &[("PORT", &port)], &[]));
+    let line = rejection(&run_to_end(directory.path(), &[("PORT", &port)], &[]));
     assert!(
         line.contains(&format!("cannot listen on 127.0.0.1:{port}")),
         "{line}"
     );
     assert!(line.contains("set PORT to a free port"), "{line}");
 
-    let file = folder.path().join("file");
+    let file = directory.path().join("file");
     std::fs::write(&file, "").unwrap();
-    let line = refusal(&run_to_end(
-        folder.path(),
+    let line = rejection(&run_to_end(
+        directory.path(),
         &[("DATA_DIR", file.to_str().unwrap())],
         &[],
     ));
     assert!(line.contains("cannot use"), "{line}");
 
-    let line = refusal(&run_to_end(
-        folder.path(),
+    let line = rejection(&run_to_end(
+        directory.path(),
         &[],
         &["--env-file", "missing.env"],
     ));
     assert!(line.contains("missing.env"), "{line}");
 
-    let _running = Process::start(folder.path(), &[]);
-    let line = refusal(&run_to_end(folder.path(), &[], &[]));
+    let _running = Process::start(directory.path(), &[]);
+    let line = rejection(&run_to_end(directory.path(), &[], &[]));
     assert!(
         line.contains("another server uses the data directory"),
         "{line}"
@@ -206,19 +206,19 @@ fn startup_failures_print_one_actionable_line() {
 
 #[test]
 fn unknown_argument_is_rejected() {
-    let folder = tempfile::tempdir().unwrap();
-    let output = run_to_end(folder.path(), &[], &["--prot", "8080"]);
+    let directory = tempfile::tempdir().unwrap();
+    let output = run_to_end(directory.path(), &[], &["--prot", "8080"]);
     assert!(!output.status.success());
-    let help = run_to_end(folder.path(), &[], &["--help"]);
+    let help = run_to_end(directory.path(), &[], &["--help"]);
     assert!(help.status.success() && !help.stdout.is_empty());
 }
 
 #[test]
 fn health_command_reports_through_its_exit_code() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let port = server.url.rsplit(':').next().unwrap().to_owned();
-    let health = || run_to_end(folder.path(), &[("PORT", &port)], &["health"]);
+    let health = || run_to_end(directory.path(), &[("PORT", &port)], &["health"]);
     assert!(health().status.success());
     drop(server);
     let output = health();
@@ -229,9 +229,9 @@ fn health_command_reports_through_its_exit_code() {
 
 #[tokio::test]
 async fn sigterm_and_sigint_exit_cleanly_and_keep_jobs() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for signal in ["TERM", "INT"] {
-        let server = Process::start(folder.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
+        let server = Process::start(directory.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
         let id = server
             .client
             .submit("/api/jobs", &json!({"a": 1, "b": 1}))
@@ -245,7 +245,7 @@ async fn sigterm_and_sigint_exit_cleanly_and_keep_jobs() {
         worker.bye().await;
         let ended = tokio::task::spawn_blocking(|| server.wait()).await.unwrap();
         assert!(ended.success(), "{signal}: {ended}");
-        let server = Process::start(folder.path(), &[]);
+        let server = Process::start(directory.path(), &[]);
         assert_ne!(server.client.job(&id).await["status"], "done");
         drop(server);
     }
@@ -253,22 +253,22 @@ async fn sigterm_and_sigint_exit_cleanly_and_keep_jobs() {
 
 #[test]
 fn invalid_setting_output_contains_no_secret() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let secret = "hunter2hunter2hunter2";
     let values = [
         ("WORKER_INVITE_SECRET", secret),
         ("LOG_LEVEL", "trace"),
         ("PORT", "70000"),
     ];
-    let output = run_to_end(folder.path(), &values, &[]);
-    let said = [output.stdout, output.stderr].concat();
-    assert!(!String::from_utf8(said).unwrap().contains(secret));
+    let output = run_to_end(directory.path(), &values, &[]);
+    let printed = [output.stdout, output.stderr].concat();
+    assert!(!String::from_utf8(printed).unwrap().contains(secret));
 }
 
 #[test]
 fn systemd_receives_ready_watchdog_and_stopping_notifications() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("notify");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
     let next = || {
         let mut text = [0; 256];
@@ -280,10 +280,10 @@ fn systemd_receives_ready_watchdog_and_stopping_notifications() {
         ("WATCHDOG_USEC", "300000"),
         ("SHUTDOWN_GRACE_SEC", "300"),
     ];
-    let server = Process::start(folder.path(), &unit);
-    let mut told = vec![next(), next(), next()];
-    told.sort_unstable();
-    assert_eq!(told, ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
+    let server = Process::start(directory.path(), &unit);
+    let mut received = vec![next(), next(), next()];
+    received.sort_unstable();
+    assert_eq!(received, ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
     server.signal(Signal::TERM);
     let last = std::iter::repeat_with(next).find(|it| it.starts_with("STOPPING=1"));
     // The unit file allows only 30 s for stopping, so the server must ask for more.

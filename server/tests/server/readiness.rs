@@ -5,14 +5,14 @@ use std::path::Path;
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use serde_json::json;
 
-use crate::support::{Answer, Process};
+use crate::support::{Process, Response};
 
 /// Polls `/readyz` until it responds with `status`.
-async fn ready(server: &Process, status: u16) -> Answer {
+async fn ready(server: &Process, status: u16) -> Response {
     for _ in 0..100 {
-        let answer = server.client.without_key().get("/readyz").await;
-        if answer.status == status {
-            return answer;
+        let response = server.client.without_key().get("/readyz").await;
+        if response.status == status {
+            return response;
         }
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
@@ -21,12 +21,12 @@ async fn ready(server: &Process, status: u16) -> Answer {
 
 /// Asserts that `/readyz` reports a write outage and its end. `fail` starts the outage, and returns the function that
 /// ends it.
-async fn assert_tells(folder: &Path, text: &str, fail: impl FnOnce(&Process) -> Heal) {
-    let server = Process::start(folder, &[]);
+async fn assert_reports_outage(directory: &Path, text: &str, fail: impl FnOnce(&Process) -> Heal) {
+    let server = Process::start(directory, &[]);
     ready(&server, 200).await;
     let heal = fail(&server);
-    let refused = ready(&server, 503).await;
-    let error = refused.error(503);
+    let rejected = ready(&server, 503).await;
+    let error = rejected.error(503);
     assert_eq!(
         error,
         format!("The server cannot use its database: {text}.")
@@ -44,8 +44,8 @@ type Heal = Box<dyn FnOnce()>;
 /// The server reports a database that cannot grow (`RLIMIT_FSIZE`), and recovers by itself.
 #[tokio::test]
 async fn readyz_fails_while_disk_is_unwritable() {
-    let folder = tempfile::tempdir().unwrap();
-    assert_tells(folder.path(), "the disk cannot be used", |server| {
+    let directory = tempfile::tempdir().unwrap();
+    assert_reports_outage(directory.path(), "the disk cannot be used", |server| {
         let pid = Pid::from_raw(i32::try_from(server.id()).unwrap());
         let none = Rlimit {
             current: Some(1),
@@ -61,9 +61,9 @@ async fn readyz_fails_while_disk_is_unwritable() {
 
 #[tokio::test]
 async fn readyz_fails_while_database_is_locked() {
-    let folder = tempfile::tempdir().unwrap();
-    assert_tells(folder.path(), "the database is locked", |_| {
-        let path = folder.path().join("data/cluster.db");
+    let directory = tempfile::tempdir().unwrap();
+    assert_reports_outage(directory.path(), "the database is locked", |_| {
+        let path = directory.path().join("data/cluster.db");
         let other = rusqlite::Connection::open(path).unwrap();
         other.execute_batch("BEGIN IMMEDIATE").unwrap();
         Box::new(move || other.execute_batch("ROLLBACK").unwrap())

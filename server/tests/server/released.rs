@@ -19,9 +19,9 @@ async fn invites_of_released_versions_still_work() {
         let mut environment = clock.environment().to_vec();
         environment.push(("FAKETIME_DONT_FAKE_MONOTONIC", "1"));
         let (server, client) = release.start(&environment);
-        let said = release.must_be_found();
-        assert_invites(&client, &said).await;
-        assert_newest_lets_in(&server, &client, &said).await;
+        let expected = release.must_be_found();
+        assert_invites(&client, &expected).await;
+        assert_newest_lets_in(&server, &client, &expected).await;
     }
 }
 
@@ -36,12 +36,12 @@ fn clock(release: &Release) -> FakeClock {
     let sql = "SELECT running_ms FROM own_times";
     let killed_ms: u64 = database.query_row(sql, (), |row| row.get(0)).unwrap();
     let killed = SystemTime::UNIX_EPOCH + Duration::from_millis(killed_ms);
-    let clock = FakeClock::new(release.folder.path());
+    let clock = FakeClock::new(release.directory.path());
     clock.set(&format!("-{}", killed.elapsed().unwrap().as_secs()));
     clock
 }
 
-async fn assert_invites(client: &Client, said: &Value) {
+async fn assert_invites(client: &Client, expected: &Value) {
     let listed = client.get("/api/invites").await.json();
     let listed = listed["invites"].as_array().unwrap();
     let rows: Vec<_> = listed
@@ -52,8 +52,8 @@ async fn assert_invites(client: &Client, said: &Value) {
             })
         })
         .collect();
-    assert_eq!(json!(rows), said["inviteList"]);
-    for invite in said["invites"].as_array().unwrap() {
+    assert_eq!(json!(rows), expected["inviteList"]);
+    for invite in expected["invites"].as_array().unwrap() {
         let row = listed
             .iter()
             .find(|row| row["shortCode"] == invite["shortCode"]);
@@ -70,15 +70,15 @@ async fn assert_invites(client: &Client, said: &Value) {
 
 /// Returns the invite token that a short link redirects to.
 async fn token(client: &Client, link: &str) -> String {
-    let answer = client.get(link).await;
-    assert_eq!(answer.status, 302, "{link}: {}", answer.text);
-    let place = answer.header("location").unwrap();
-    place.strip_prefix("/worker?invite=").unwrap().to_owned()
+    let response = client.get(link).await;
+    assert_eq!(response.status, 302, "{link}: {}", response.text);
+    let location = response.header("location").unwrap();
+    location.strip_prefix("/worker?invite=").unwrap().to_owned()
 }
 
 /// Asserts that the newest invite, signed with the release's secrets, still admits a worker.
-async fn assert_newest_lets_in(server: &Process, client: &Client, said: &Value) {
-    let newest = said["invites"].as_array().unwrap().last().unwrap();
+async fn assert_newest_lets_in(server: &Process, client: &Client, expected: &Value) {
+    let newest = expected["invites"].as_array().unwrap().last().unwrap();
     let link = format!("/j/{}", newest["shortCode"].as_str().unwrap());
     let invite = token(client, &link).await;
     Worker::offer(&server.url, &Offer::invited(&invite)).await;

@@ -19,16 +19,16 @@ fn sharded() -> serde_json::Value {
 }
 
 /// Kills the server, and starts another on the same data directory.
-fn again(process: Process, folder: &tempfile::TempDir, reclaim_sec: &str) -> Process {
+fn again(process: Process, directory: &tempfile::TempDir, reclaim_sec: &str) -> Process {
     process.kill();
-    Process::start(folder.path(), &[("RECLAIM_SEC", reclaim_sec)])
+    Process::start(directory.path(), &[("RECLAIM_SEC", reclaim_sec)])
 }
 
 /// An accepted job and its acknowledged results survive `kill -9`.
 #[tokio::test]
 async fn results_with_tickets_count_once_after_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let mut worker = Worker::join(&server.url, &server.client.invite().await).await;
     let stored = worker.assigned().await;
@@ -40,7 +40,7 @@ async fn results_with_tickets_count_once_after_kill() {
     let welcome = worker.vanish().await;
 
     // The worker acts as if it had missed the acknowledgement of its first results, and sends them again.
-    let server = again(server, &folder, "1");
+    let server = again(server, &directory, "1");
     let state = server.client.job(&id).await;
     assert_eq!(state["status"], "running");
     assert_eq!(state["task"]["shards"]["completed"], before);
@@ -61,7 +61,7 @@ async fn results_with_tickets_count_once_after_kill() {
         "the new process knows none of them"
     );
     let tickets = vec![stored.ticket.clone(), running.ticket.clone()];
-    worker.say(&ToServer::Tickets(tickets)).await;
+    worker.send_message(&ToServer::Tickets(tickets)).await;
     worker.compute(&stored).await;
     worker.compute(&running).await;
     let disposed = worker
@@ -95,8 +95,8 @@ async fn results_with_tickets_count_once_after_kill() {
 
 #[tokio::test]
 async fn job_reports_waiting_for_reclaim_after_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let id = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let invite = server.client.invite().await;
     let mut worker = Worker::join(&server.url, &invite).await;
@@ -104,7 +104,7 @@ async fn job_reports_waiting_for_reclaim_after_restart() {
     assert_eq!(server.client.job(&id).await.get("waiting"), None);
     let welcome = worker.vanish().await;
 
-    let server = again(server, &folder, "300");
+    let server = again(server, &directory, "300");
     assert_eq!(server.client.job(&id).await["waiting"], "no worker");
     let stranger = Offer {
         worker: "worker-stranger".into(),
@@ -119,13 +119,13 @@ async fn job_reports_waiting_for_reclaim_after_restart() {
     };
     let mut worker = Worker::offer(&server.url, &resumed).await;
     worker
-        .say(&ToServer::Tickets(vec![running.ticket.clone()]))
+        .send_message(&ToServer::Tickets(vec![running.ticket.clone()]))
         .await;
     while server.client.job(&id).await.get("waiting").is_some() {}
     worker.compute(&running).await;
     worker.all_disposed(running.attempts()).await;
 
-    let server = again(server, &folder, "0");
+    let server = again(server, &directory, "0");
     let _worker = Worker::offer(&server.url, &Offer::with_token(&welcome, true)).await;
     let state = server.client.job(&id).await;
     assert_eq!(state.get("waiting"), None, "nothing is withheld: {state}");
@@ -133,8 +133,8 @@ async fn job_reports_waiting_for_reclaim_after_restart() {
 
 #[tokio::test]
 async fn results_without_tickets_are_rejected_after_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     server
         .client
         .submit("/api/jobs", &json!({"a": 1, "b": 1}))
@@ -142,7 +142,7 @@ async fn results_without_tickets_are_rejected_after_kill() {
     let mut worker = Worker::join(&server.url, &server.client.invite().await).await;
     let assigned = worker.assigned().await;
     let welcome = worker.vanish().await;
-    let server = again(server, &folder, "300");
+    let server = again(server, &directory, "300");
     let resumed = Offer {
         held: vec![held(&assigned, Stage::Finished)],
         ..Offer::with_token(&welcome, true)
@@ -154,8 +154,8 @@ async fn results_without_tickets_are_rejected_after_kill() {
 
 #[tokio::test]
 async fn finished_jobs_invites_and_worker_ids_survive_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let id = server
         .client
         .submit("/api/jobs", &json!({"a": 20, "b": 22}))
@@ -168,7 +168,7 @@ async fn finished_jobs_invites_and_worker_ids_survive_kill() {
     let before = server.client.job(&id).await;
     let kid = server.client.get("/api/public-config").await.json();
 
-    let server = again(server, &folder, "300");
+    let server = again(server, &directory, "300");
     assert_eq!(server.client.job(&id).await, before);
     assert_eq!(server.client.get("/api/public-config").await.json(), kid);
     let thief = Offer {

@@ -9,8 +9,8 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 
 #[tokio::test]
 async fn job_past_retention_gets_404_like_an_unknown_job() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
     let mut worker = Worker::join(&server.url, &server.client.invite().await).await;
     let mut jobs = Vec::new();
     for a in 0..3 {
@@ -25,7 +25,7 @@ async fn job_past_retention_gets_404_like_an_unknown_job() {
         .submit("/api/jobs", &json!({"a": 1, "b": 1}))
         .await;
     server.kill();
-    let connection = Connection::open(folder.path().join("data/cluster.db")).unwrap();
+    let connection = Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let age = |job: &str, ms: u64| {
         let id = job.replace('-', "");
         let sql = "UPDATE job_states SET ended_ms = ended_ms - ?1 WHERE hex(job) = upper(?2)";
@@ -35,7 +35,7 @@ async fn job_past_retention_gets_404_like_an_unknown_job() {
     age(&jobs[1], 29 * DAY_MS);
     age(&open, 31 * DAY_MS);
 
-    let server = Process::start(folder.path(), &[("RESULT_RETENTION_DAYS", "30")]);
+    let server = Process::start(directory.path(), &[("RESULT_RETENTION_DAYS", "30")]);
     let path = format!("/api/jobs/{}", jobs[0]);
     while server.client.get(&path).await.status == 200 {}
     let unknown = server

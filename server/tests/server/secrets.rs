@@ -26,8 +26,8 @@ fn sharded(code: &str) -> Value {
 }
 
 /// Lists the files in a directory, recursively.
-pub(crate) fn files(folder: &Path) -> Vec<std::path::PathBuf> {
-    let entries = std::fs::read_dir(folder).unwrap();
+pub(crate) fn files(directory: &Path) -> Vec<std::path::PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap();
     let paths = entries.map(|entry| entry.unwrap().path());
     let nested = paths.map(|path| {
         if path.is_dir() {
@@ -40,10 +40,10 @@ pub(crate) fn files(folder: &Path) -> Vec<std::path::PathBuf> {
 }
 
 /// Requests every GET route in the OpenAPI description, except streams. Returns each path with its response body.
-async fn answers(client: &Client, job: &str) -> Vec<(String, String)> {
+async fn responses(client: &Client, job: &str) -> Vec<(String, String)> {
     let description = client.get("/api/openapi.json").await.json();
     let paths = description["paths"].as_object().unwrap();
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for (path, _) in paths
         .iter()
         .filter(|(_, methods)| methods["get"].is_object())
@@ -54,38 +54,38 @@ async fn answers(client: &Client, job: &str) -> Vec<(String, String)> {
         }
         for query in ["", "?format=csv", "?format=ndjson"] {
             let path = format!("{path}{query}");
-            let answer = client.get_with(&path, &[("accept", "*/*")]).await;
-            answers.push((path, answer.text));
+            let response = client.get_with(&path, &[("accept", "*/*")]).await;
+            responses.push((path, response.text));
         }
     }
-    assert!(answers.len() > 40, "{answers:?}");
-    answers
+    assert!(responses.len() > 40, "{responses:?}");
+    responses
 }
 
 #[tokio::test]
 async fn files_backups_and_unprivileged_responses_contain_no_secrets() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
     let values = [
         ("WORKER_INVITE_SECRET", INVITE_SECRET),
         ("METRICS_TOKEN", METRICS_TOKEN),
         ("LOG_LEVEL", "trace"),
     ];
     let written = File::create(&log).unwrap();
-    let server = Process::start_with_log(folder.path(), &values, written);
+    let server = Process::start_with_log(directory.path(), &values, written);
     let client = &server.client;
     let mut secrets = Secrets::default();
     secrets.add("CLIENT_API_KEY", crate::support::server::KEY);
     secrets.add("WORKER_INVITE_SECRET", INVITE_SECRET);
     secrets.add("METRICS_TOKEN", METRICS_TOKEN);
     // The server saves the secrets that it generates in this file.
-    let kept = folder.path().join("data/secrets.env");
+    let kept = directory.path().join("data/secrets.env");
     secrets.add_lines(&std::fs::read_to_string(&kept).unwrap());
 
     let mut lesser = Vec::new();
     for role in ["read", "submit"] {
-        let wish = json!({"name": role, "role": role});
-        let made = client.post("/api/keys", &wish).await.json();
+        let request = json!({"name": role, "role": role});
+        let made = client.post("/api/keys", &request).await.json();
         let key = made["key"].as_str().unwrap();
         secrets.add(role, key);
         lesser.push(Client::new(&server.url, key));
@@ -108,15 +108,19 @@ async fn files_backups_and_unprivileged_responses_contain_no_secrets() {
     assert_eq!(made.status, 201, "{}", made.text);
 
     for client in [&lesser[0], &lesser[1], &client.without_key()] {
-        for (path, answer) in answers(client, &job).await {
-            assert_eq!(secrets.find(&answer), None, "{path}: {answer}");
-            assert!(!answer.contains(&invite), "{path}");
+        for (path, response) in responses(client, &job).await {
+            assert_eq!(secrets.find(&response), None, "{path}: {response}");
+            assert!(!response.contains(&invite), "{path}");
         }
     }
-    let copy = folder.path().join("copy.db");
-    let copied = run_to_end(folder.path(), &values, &["backup", copy.to_str().unwrap()]);
+    let copy = directory.path().join("copy.db");
+    let copied = run_to_end(
+        directory.path(),
+        &values,
+        &["backup", copy.to_str().unwrap()],
+    );
     assert!(copied.status.success(), "{copied:?}");
-    let files = files(folder.path());
+    let files = files(directory.path());
     assert!(files.contains(&copy) && files.contains(&log));
     for file in files.iter().filter(|file| **file != kept) {
         let held = secrets.find_in_bytes(&std::fs::read(file).unwrap());
@@ -126,7 +130,7 @@ async fn files_backups_and_unprivileged_responses_contain_no_secrets() {
 
 #[test]
 fn database_connection_errors_omit_the_password() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let port = TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()
@@ -141,23 +145,23 @@ fn database_connection_errors_omit_the_password() {
         format!("{url}?sslmode=x"),
     ] {
         let values = [("DATABASE_URL", &*url), ("LOG_LEVEL", "trace")];
-        let output = run_to_end(folder.path(), &values, &[]);
+        let output = run_to_end(directory.path(), &values, &[]);
         assert!(!output.status.success());
-        let said = [output.stdout, output.stderr].concat();
+        let printed = [output.stdout, output.stderr].concat();
         assert_eq!(
-            secrets.find_in_bytes(&said),
+            secrets.find_in_bytes(&printed),
             None,
             "{}",
-            String::from_utf8_lossy(&said)
+            String::from_utf8_lossy(&printed)
         );
     }
 }
 
 #[tokio::test]
 async fn invite_secret_rotates_without_losing_sessions() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let other = "another secret, which nobody has seen";
-    let server = Process::start(folder.path(), &[("WORKER_INVITE_SECRET", INVITE_SECRET)]);
+    let server = Process::start(directory.path(), &[("WORKER_INVITE_SECRET", INVITE_SECRET)]);
     let job = server
         .client
         .submit("/api/jobs/run-js", &sharded("return 1"))
@@ -172,7 +176,7 @@ async fn invite_secret_rotates_without_losing_sessions() {
         ("WORKER_INVITE_SECRET", other),
         ("WORKER_INVITE_SECRET_PREVIOUS", INVITE_SECRET),
     ];
-    let server = Process::start(folder.path(), &both);
+    let server = Process::start(directory.path(), &both);
     let resumed = Offer {
         held: vec![held(&running, Stage::Running)],
         ..Offer::with_token(&before, true)
@@ -190,7 +194,7 @@ async fn invite_secret_rotates_without_losing_sessions() {
     let renewed = worker.vanish().await;
     server.kill();
 
-    let server = Process::start(folder.path(), &both[..1]);
+    let server = Process::start(directory.path(), &both[..1]);
     let resumed = Offer::with_token(&renewed, true);
     let worker = Worker::offer(&server.url, &resumed).await;
     assert_eq!(
@@ -198,9 +202,9 @@ async fn invite_secret_rotates_without_losing_sessions() {
         before.session,
         "its token was signed anew"
     );
-    let refused = Worker::refused(&server.url, &newcomer).await;
+    let rejected = Worker::rejected(&server.url, &newcomer).await;
     assert_eq!(
-        refused,
+        rejected,
         shared::wire::ByeReason::Unauthorized("invalid_signature".into())
     );
 }

@@ -11,15 +11,15 @@ use crate::support::{Offer, TestServer, Worker, held, returned};
 #[tokio::test]
 async fn invalid_or_stale_invite_is_rejected_with_a_reason() {
     let server = TestServer::start().await;
-    let no_invite = Worker::refused(&server.url, &Offer::invited("v1.x.y")).await;
+    let no_invite = Worker::rejected(&server.url, &Offer::invited("v1.x.y")).await;
     assert_eq!(
         no_invite,
         ByeReason::Unauthorized("invalid_token_format".into())
     );
     let stale = server.client.invite().await;
     let newest = server.client.invite().await;
-    let refused = Worker::refused(&server.url, &Offer::invited(&stale)).await;
-    assert_eq!(refused, ByeReason::Unauthorized("stale_token".into()));
+    let rejected = Worker::rejected(&server.url, &Offer::invited(&stale)).await;
+    assert_eq!(rejected, ByeReason::Unauthorized("stale_token".into()));
     let worker = Worker::join(&server.url, &newest).await;
     let limits = worker.welcome().limits;
     assert_eq!(limits.max_result_bytes, 1_048_576);
@@ -85,14 +85,14 @@ async fn session_token_outlives_invite_and_is_bound_to_its_worker() {
         worker: "worker-other".into(),
         ..Offer::with_token(&welcome, false)
     };
-    let refused = Worker::refused(&server.url, &other_name).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    let rejected = Worker::rejected(&server.url, &other_name).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
     let other_secret = Offer {
         secret: 9,
         ..Offer::with_token(&welcome, true)
     };
-    let refused = Worker::refused(&server.url, &other_secret).await;
-    assert_eq!(refused, ByeReason::ForeignWorkerId);
+    let rejected = Worker::rejected(&server.url, &other_secret).await;
+    assert_eq!(rejected, ByeReason::ForeignWorkerId);
     let forged = Offer {
         credential: Credential::Session {
             token: "s1.AAAA.AAAA".into(),
@@ -100,8 +100,8 @@ async fn session_token_outlives_invite_and_is_bound_to_its_worker() {
         },
         ..Offer::with_token(&welcome, true)
     };
-    let refused = Worker::refused(&server.url, &forged).await;
-    assert_eq!(refused, ByeReason::SessionUnknown);
+    let rejected = Worker::rejected(&server.url, &forged).await;
+    assert_eq!(rejected, ByeReason::SessionUnknown);
 }
 
 #[tokio::test]
@@ -183,7 +183,7 @@ async fn leaving_worker_releases_its_shards() {
     let invite = server.client.invite().await;
     let mut leaving = Worker::join(&server.url, &invite).await;
     leaving.assigned().await;
-    leaving.say(&ToServer::Leave).await;
+    leaving.send_message(&ToServer::Leave).await;
     let mut staying = Worker::join(&server.url, &invite).await;
     staying.assigned().await;
 }
@@ -193,7 +193,7 @@ async fn signed_time_echoes_the_challenge() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
     let challenge = Nonce::from_bytes([9; 16]);
-    worker.say(&ToServer::Sync { challenge }).await;
+    worker.send_message(&ToServer::Sync { challenge }).await;
     let signed = loop {
         if let ToWorker::Time(signed) = worker.next().await {
             break signed;

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::keys::holder;
 use crate::support::server::KEY;
-use crate::support::{Answer, Client, TestServer};
+use crate::support::{Client, Response, TestServer};
 
 /// A quota for 16 short files, which take a block each.
 const SMALL_DISK: [(&str, &str); 1] = [("STORAGE_MAX_BYTES", "64kb")];
@@ -19,11 +19,11 @@ const SMALL_DISK: [(&str, &str); 1] = [("STORAGE_MAX_BYTES", "64kb")];
 const EVENTS: &str = "text/event-stream";
 
 async fn open_streams(server: &TestServer, job: &str) -> Vec<TcpStream> {
-    open_until_refused(server, 1025, |_| format!("/api/jobs/{job}/stream"), EVENTS).await
+    open_until_rejected(server, 1025, |_| format!("/api/jobs/{job}/stream"), EVENTS).await
 }
 
 /// Opens up to `most` requests with `CLIENT_API_KEY` until one is rejected, reading only the status of each.
-async fn open_until_refused(
+async fn open_until_rejected(
     server: &TestServer,
     most: usize,
     path: impl Fn(usize) -> String,
@@ -50,16 +50,16 @@ async fn open_until_refused(
     open
 }
 
-async fn send(client: &Client, text: &str) -> Answer {
+async fn send(client: &Client, text: &str) -> Response {
     client.send("POST", "/api/files", &[], text.into()).await
 }
 
 /// Uploads files until one is rejected. Returns the number stored and the error message.
 async fn fill(client: &Client, name: &str) -> (usize, String) {
     for count in 0..100 {
-        let answer = send(client, &format!("{name} {count}")).await;
-        if answer.status != 201 {
-            return (count, answer.error(507));
+        let response = send(client, &format!("{name} {count}")).await;
+        if response.status != 201 {
+            return (count, response.error(507));
         }
     }
     panic!("the disk takes any number");
@@ -74,9 +74,9 @@ async fn one_key_cannot_take_all_streams() {
     let job = server.client.submit("/api/jobs/run-js", &script).await;
     let open = open_streams(&server, &job).await;
     assert_eq!(open.len(), 896);
-    let refused = server.client.get("/api/connection/stream").await;
-    assert!(refused.error(503).contains("streams of this key"));
-    assert!(refused.header("retry-after").is_some());
+    let rejected = server.client.get("/api/connection/stream").await;
+    assert!(rejected.error(503).contains("streams of this key"));
+    assert!(rejected.header("retry-after").is_some());
     assert_eq!(reader.get("/api/connection/stream").await.status, 200);
 
     assert_eq!(server.client.delete("/api/keys/reader").await.status, 204);
@@ -97,15 +97,15 @@ async fn one_key_cannot_take_all_job_capacity_across_restarts() {
     });
     let submit_all = async || {
         for _ in 0..4000 {
-            let answer = ada.post(PATH, &wide).await;
-            if answer.status != 201 {
-                return answer.error(503);
+            let response = ada.post(PATH, &wide).await;
+            if response.status != 201 {
+                return response.error(503);
             }
         }
         panic!("there is room for any number");
     };
-    for refusal in join_all((0..16).map(|_| submit_all())).await {
-        assert!(refusal.contains("jobs for this key"), "{refusal}");
+    for rejection in join_all((0..16).map(|_| submit_all())).await {
+        assert!(rejection.contains("jobs for this key"), "{rejection}");
     }
     server.client.submit(PATH, &wide).await;
 
@@ -121,9 +121,9 @@ async fn one_key_cannot_take_all_job_capacity_across_restarts() {
 async fn one_key_cannot_take_all_file_quota_across_restarts() {
     let server = TestServer::with(&SMALL_DISK).await;
     let ada = holder(&server, "ada", "submit").await;
-    let (count, refusal) = fill(&ada, "ada").await;
+    let (count, rejection) = fill(&ada, "ada").await;
     assert_eq!(count, 14);
-    assert!(refusal.contains("of this key"), "{refusal}");
+    assert!(rejection.contains("of this key"), "{rejection}");
 
     let server = TestServer::on(server.stop().await, &SMALL_DISK).await;
     let ada = ada.at(&server.url);
@@ -162,9 +162,9 @@ async fn datasets_count_towards_key_quota_until_deleted() {
 async fn read_only_keys_reserve_no_storage_quota() {
     let server = TestServer::with(&SMALL_DISK).await;
     holder(&server, "reader", "read").await;
-    let (count, refusal) = fill(&server.client, "first").await;
+    let (count, rejection) = fill(&server.client, "first").await;
     assert_eq!(count, 16);
-    assert!(refusal.contains("in total"), "{refusal}");
+    assert!(rejection.contains("in total"), "{rejection}");
 }
 
 #[tokio::test]
@@ -174,16 +174,16 @@ async fn key_over_storage_quota_cannot_submit_until_it_deletes_jobs() {
     let ada = holder(&server, "ada", "submit").await;
     let long = json!({"code": format!("return 1 // {}", "x".repeat(30_000))});
     let mut jobs = Vec::new();
-    let refused = loop {
-        let answer = ada.post(PATH, &long).await;
-        if answer.status != 201 {
-            break answer.error(507);
+    let rejected = loop {
+        let response = ada.post(PATH, &long).await;
+        if response.status != 201 {
+            break response.error(507);
         }
-        jobs.push(answer.json()["jobId"].as_str().unwrap().to_owned());
+        jobs.push(response.json()["jobId"].as_str().unwrap().to_owned());
         assert!(jobs.len() < 400, "there is room for any number");
         sleep(Duration::from_millis(20)).await;
     };
-    assert!(refused.contains("jobs of this key"), "{refused}");
+    assert!(rejected.contains("jobs of this key"), "{rejected}");
     server.client.submit(PATH, &long).await;
 
     ada.post("/api/jobs/stop-all", &json!({})).await;
@@ -211,10 +211,10 @@ async fn slow_reader_cannot_take_all_response_memory() {
         let id = made.json()["dataset"].as_str().unwrap().to_owned();
         paths.push(format!("/api/datasets/{id}/items"));
     }
-    let waiting = open_until_refused(&server, 100, |_| paths[0].clone(), "*/*").await;
+    let waiting = open_until_rejected(&server, 100, |_| paths[0].clone(), "*/*").await;
     assert_eq!(waiting.len(), 58, "seven eighths of 256 MiB");
-    let refused = server.client.get(&paths[0]).await.error(503);
-    assert!(refused.contains("large responses"), "{refused}");
+    let rejected = server.client.get(&paths[0]).await.error(503);
+    assert!(rejected.contains("large responses"), "{rejected}");
     assert_eq!(ada.get(&paths[1]).await.status, 200);
 }
 
@@ -222,8 +222,8 @@ async fn slow_reader_cannot_take_all_response_memory() {
 async fn metrics_streams_allow_at_most_32_distinct_limits() {
     let server = TestServer::start().await;
     let path = |limit| format!("/api/metrics/cluster?limit={limit}");
-    let different = open_until_refused(&server, 40, path, EVENTS).await;
+    let different = open_until_rejected(&server, 40, path, EVENTS).await;
     assert_eq!(different.len(), 32);
-    let same = open_until_refused(&server, 40, |_| path(1), EVENTS).await;
+    let same = open_until_rejected(&server, 40, |_| path(1), EVENTS).await;
     assert_eq!(same.len(), 40);
 }

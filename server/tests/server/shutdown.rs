@@ -30,9 +30,9 @@ async fn half_submitted(server: &Process) -> TcpStream {
         BODY.len()
     );
     socket.write_all(head.as_bytes()).await.unwrap();
-    let mut answer = [0; 256];
-    let length = socket.read(&mut answer).await.unwrap();
-    assert!(answer[..length].starts_with(b"HTTP/1.1 100 "));
+    let mut response = [0; 256];
+    let length = socket.read(&mut response).await.unwrap();
+    assert!(response[..length].starts_with(b"HTTP/1.1 100 "));
     socket.write_all(&BODY.as_bytes()[..5]).await.unwrap();
     socket
 }
@@ -50,8 +50,8 @@ async fn ended(server: Process) -> std::process::ExitStatus {
 
 #[tokio::test]
 async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &LONG_GRACE);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &LONG_GRACE);
     let client = &server.client;
     let job = json!({"code": "return 1"});
     let id = client.submit("/api/jobs/run-js", &job).await;
@@ -71,30 +71,30 @@ async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     assert_eq!(idle.read(&mut [0; 16]).await.unwrap(), 0);
     closed_to_newcomers(&server).await;
     request.write_all(&BODY.as_bytes()[5..]).await.unwrap();
-    let mut answer = String::new();
-    request.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 201 "), "{answer}");
+    let mut response = String::new();
+    request.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 201 "), "{response}");
     let ended = ended(server).await;
     assert_eq!(ended.code(), Some(0));
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
 
-    let (_, body) = answer.split_once("\r\n\r\n").unwrap();
+    let (_, body) = response.split_once("\r\n\r\n").unwrap();
     let created: serde_json::Value = serde_json::from_str(body).unwrap();
-    let again = Process::start(folder.path(), &[]);
+    let again = Process::start(directory.path(), &[]);
     let stored = again.client.job(created["jobId"].as_str().unwrap()).await;
     assert_eq!(stored["task"]["b"], 40, "what was answered is stored");
 }
 
 #[tokio::test]
 async fn shutdown_aborts_requests_after_the_grace_period() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Process::start(folder.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
     let mut request = half_submitted(&server).await;
     let began = Instant::now();
     server.signal(Signal::INT);
-    let mut answer = Vec::new();
-    let _ = request.read_to_end(&mut answer).await;
-    assert_eq!(answer, b"");
+    let mut response = Vec::new();
+    let _ = request.read_to_end(&mut response).await;
+    assert_eq!(response, b"");
     assert_eq!(ended(server).await.code(), Some(0));
     assert!(began.elapsed() >= Duration::from_secs(1));
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
@@ -102,9 +102,9 @@ async fn shutdown_aborts_requests_after_the_grace_period() {
 
 #[tokio::test]
 async fn second_signal_skips_the_grace_period() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for [first, second] in [[Signal::TERM, Signal::TERM], [Signal::INT, Signal::TERM]] {
-        let mut server = Process::start(folder.path(), &LONG_GRACE);
+        let mut server = Process::start(directory.path(), &LONG_GRACE);
         let _request = half_submitted(&server).await;
         let began = Instant::now();
         server.signal(first);

@@ -55,12 +55,12 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
 
 #[tokio::test]
 async fn suspended_server_does_not_expire_worker_leases() {
-    let folder = tempfile::tempdir().unwrap();
-    let clock = FakeClock::new(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let clock = FakeClock::new(directory.path());
     let mut values = clock.environment().to_vec();
     // The scripted workers respond to pings only while the test reads their sockets.
     values.push(("WS_HEARTBEAT_INTERVAL_MS", "86400000"));
-    let server = Process::start(folder.path(), &values);
+    let server = Process::start(directory.path(), &values);
     let invite = server.client.invite().await;
     let body = sharded(2 * SLOTS);
     let job = server.client.submit("/api/jobs/run-js", &body).await;
@@ -70,7 +70,7 @@ async fn suspended_server_does_not_expire_worker_leases() {
     let held_away = away.assigned().await;
     let mut idle = Worker::offer(&server.url, &device(3, &invite)).await;
     let list = vec![held(&running, Stage::Running)];
-    worker.say(&ToServer::Beat { held: list }).await;
+    worker.send_message(&ToServer::Beat { held: list }).await;
     let welcome = away.vanish().await;
     while server.client.get("/api/workers").await.json()["count"] != 2 {}
 

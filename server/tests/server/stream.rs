@@ -8,8 +8,8 @@ use crate::support::{TestServer, returned, value};
 
 /// Merges a `change` event into a job's status.
 fn apply(state: &mut Value, changes: Value) {
-    let members = state.as_object_mut().unwrap();
-    members.extend(changes.as_object().unwrap().clone());
+    let fields = state.as_object_mut().unwrap();
+    fields.extend(changes.as_object().unwrap().clone());
 }
 
 fn sharded(total: u64, reducer: &Value) -> Value {

@@ -94,7 +94,7 @@ fn add() -> Vec<Body> {
         r#"{"a":"x","a":1,"b":2}"#,
         r#"{"a":1e3,"b":-0}"#,
     ];
-    refused(&bad).into_iter().chain(accepted(&fine)).collect()
+    rejected(&bad).into_iter().chain(accepted(&fine)).collect()
 }
 
 fn invite() -> Vec<Body> {
@@ -124,11 +124,11 @@ fn invite() -> Vec<Body> {
         &long,
     ];
     let fine = ["{}", r#"{"ttlSec":9007199254740991,"other":1}"#];
-    refused(&bad).into_iter().chain(accepted(&fine)).collect()
+    rejected(&bad).into_iter().chain(accepted(&fine)).collect()
 }
 
 fn run_js() -> Vec<Body> {
-    let with = |members: &str| format!(r#"{{"code":"return 1",{members}}}"#);
+    let with = |extra: &str| format!(r#"{{"code":"return 1",{extra}}}"#);
     let sharded = |config: &str, more: &str| {
         with(&format!(
             r#""executionModel":"sharded","allowDowngrade":false,"shardConfig":{config}{more}"#
@@ -209,10 +209,10 @@ fn run_js() -> Vec<Body> {
         r#"{"code":7,"code":"return 1"}"#.to_owned(),
     ];
     let fine: Vec<_> = fine.iter().map(String::as_str).collect();
-    refused(&bad).into_iter().chain(accepted(&fine)).collect()
+    rejected(&bad).into_iter().chain(accepted(&fine)).collect()
 }
 
-fn refused(texts: &[&str]) -> Vec<Body> {
+fn rejected(texts: &[&str]) -> Vec<Body> {
     let bad = |text: &&str| body("a bad field", *text, 400);
     texts.iter().map(bad).collect()
 }

@@ -11,9 +11,9 @@ pub(crate) struct FakeClock {
 
 impl FakeClock {
     /// Creates a clock with offset zero, whose file is in `directory`.
-    pub(crate) fn new(folder: &Path) -> Self {
+    pub(crate) fn new(directory: &Path) -> Self {
         let clock = Self {
-            offset: folder.join("offset"),
+            offset: directory.join("offset"),
             library: library(),
         };
         clock.set("+0");
@@ -40,14 +40,14 @@ impl FakeClock {
 
 /// Finds `libfaketime`.
 fn library() -> PathBuf {
-    let places = ["/usr/lib", "/usr/local/lib"].map(Path::new);
-    let below = |place: &Path| std::fs::read_dir(place).into_iter().flatten().flatten();
-    let folders = places
+    let roots = ["/usr/lib", "/usr/local/lib"].map(Path::new);
+    let below = |root: &Path| std::fs::read_dir(root).into_iter().flatten().flatten();
+    let directories = roots
         .into_iter()
-        .flat_map(|place| below(place).map(|entry| entry.path()));
-    let mut candidates: Vec<_> = folders
-        .flat_map(|folder| [folder.join("faketime"), folder])
-        .map(|folder| folder.join("libfaketime.so.1"))
+        .flat_map(|root| below(root).map(|entry| entry.path()));
+    let mut candidates: Vec<_> = directories
+        .flat_map(|directory| [directory.join("faketime"), directory])
+        .map(|directory| directory.join("libfaketime.so.1"))
         .filter(|path| path.is_file())
         .collect();
     candidates.sort();

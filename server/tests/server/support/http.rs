@@ -15,7 +15,7 @@ pub(crate) struct Client {
 
 /// An HTTP response with its body as text.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) headers: ureq::http::HeaderMap,
     pub(crate) text: String,
@@ -46,7 +46,7 @@ impl Follower {
     }
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
     }
@@ -94,15 +94,15 @@ impl Client {
         }
     }
 
-    pub(crate) async fn get(&self, path: &str) -> Answer {
+    pub(crate) async fn get(&self, path: &str) -> Response {
         self.get_with(path, &[]).await
     }
 
-    pub(crate) async fn get_with(&self, path: &str, headers: &[(&str, &str)]) -> Answer {
+    pub(crate) async fn get_with(&self, path: &str, headers: &[(&str, &str)]) -> Response {
         self.send("GET", path, headers, Vec::new()).await
     }
 
-    pub(crate) async fn post(&self, path: &str, body: &Value) -> Answer {
+    pub(crate) async fn post(&self, path: &str, body: &Value) -> Response {
         let headers = [("content-type", "application/json")];
         self.send("POST", path, &headers, body.to_string().into_bytes())
             .await
@@ -123,7 +123,7 @@ impl Client {
         body.await.unwrap()
     }
 
-    pub(crate) async fn delete(&self, path: &str) -> Answer {
+    pub(crate) async fn delete(&self, path: &str) -> Response {
         self.send("DELETE", path, &[], Vec::new()).await
     }
 
@@ -133,7 +133,7 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: Vec<u8>,
-    ) -> Answer {
+    ) -> Response {
         let mut request = ureq::http::Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.base));
@@ -145,35 +145,35 @@ impl Client {
         }
         let request = request.body(body).unwrap();
         let agent = self.agent.clone();
-        let answer = tokio::task::spawn_blocking(move || {
-            let mut answer = agent.run(request).unwrap();
-            Answer {
-                status: answer.status().as_u16(),
-                headers: answer.headers().clone(),
-                text: answer.body_mut().read_to_string().unwrap(),
+        let response = tokio::task::spawn_blocking(move || {
+            let mut response = agent.run(request).unwrap();
+            Response {
+                status: response.status().as_u16(),
+                headers: response.headers().clone(),
+                text: response.body_mut().read_to_string().unwrap(),
             }
         });
-        answer.await.unwrap()
+        response.await.unwrap()
     }
 
     /// Submits a job that must be accepted, and returns its id.
     pub(crate) async fn submit(&self, path: &str, body: &Value) -> String {
-        let answer = self.post(path, body).await;
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        answer.json()["jobId"].as_str().expect("an id").to_owned()
+        let response = self.post(path, body).await;
+        assert_eq!(response.status, 201, "{}", response.text);
+        response.json()["jobId"].as_str().expect("an id").to_owned()
     }
 
     /// Returns a job's status.
     pub(crate) async fn job(&self, id: &str) -> Value {
-        let answer = self.get(&format!("/api/jobs/{id}")).await;
-        assert_eq!(answer.status, 200, "{}", answer.text);
-        answer.json()
+        let response = self.get(&format!("/api/jobs/{id}")).await;
+        assert_eq!(response.status, 200, "{}", response.text);
+        response.json()
     }
 
     pub(crate) async fn job_without_result(&self, id: &str) -> Value {
-        let answer = self.get(&format!("/api/jobs/{id}?result=none")).await;
-        assert_eq!(answer.status, 200, "{}", answer.text);
-        answer.json()
+        let response = self.get(&format!("/api/jobs/{id}?result=none")).await;
+        assert_eq!(response.status, 200, "{}", response.text);
+        response.json()
     }
 
     /// Opens a job's event stream, which starts with a snapshot.
@@ -186,9 +186,9 @@ impl Client {
         }
         let (sender, lines) = mpsc::unbounded_channel();
         let headers = tokio::task::spawn_blocking(move || {
-            let answer = request.call().unwrap();
-            let headers = answer.headers().clone();
-            let body = BufReader::new(answer.into_body().into_reader());
+            let response = request.call().unwrap();
+            let headers = response.headers().clone();
+            let body = BufReader::new(response.into_body().into_reader());
             std::thread::spawn(move || {
                 for line in body.lines().map_while(Result::ok) {
                     if sender.send(line).is_err() {
@@ -206,11 +206,11 @@ impl Client {
 
     /// Creates an invite, and returns its token.
     pub(crate) async fn invite(&self) -> String {
-        let answer = self
+        let response = self
             .post("/api/invites/worker", &serde_json::json!({}))
             .await;
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        answer.json()["inviteToken"]
+        assert_eq!(response.status, 201, "{}", response.text);
+        response.json()["inviteToken"]
             .as_str()
             .expect("a token")
             .to_owned()

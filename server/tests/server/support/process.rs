@@ -18,38 +18,38 @@ pub(crate) struct Process {
     pub(crate) url: String,
 }
 
-fn command(folder: &Path, values: &[(&str, &str)]) -> Command {
+fn command(directory: &Path, values: &[(&str, &str)]) -> Command {
     command_of(
         env!("CARGO_BIN_EXE_cluster-server").as_ref(),
-        folder,
+        directory,
         values,
     )
 }
 
-fn command_of(program: &Path, folder: &Path, values: &[(&str, &str)]) -> Command {
+fn command_of(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Command {
     let mut command = Command::new(program);
     command
         .env_clear()
-        .current_dir(folder)
+        .current_dir(directory)
         .envs([
             ("HOST", "127.0.0.1"),
             ("PORT", "0"),
             ("CLIENT_API_KEY", KEY),
             ("PYTHON_PACKAGES_URL", "off"),
         ])
-        .env("DATA_DIR", folder.join("data"))
+        .env("DATA_DIR", directory.join("data"))
         .envs(values.iter().copied())
         .stdin(Stdio::null());
     command
 }
 
 /// Runs the server binary until it exits by itself.
-pub(crate) fn run_to_end(folder: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
-    command(folder, values).args(args).output().unwrap()
+pub(crate) fn run_to_end(directory: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
+    command(directory, values).args(args).output().unwrap()
 }
 
 /// Starts the server on a pseudo-terminal, returns the lines before "Listening on", and kills it.
-pub(crate) fn shown_on_terminal(folder: &Path, values: &[(&str, &str)]) -> Vec<String> {
+pub(crate) fn shown_on_terminal(directory: &Path, values: &[(&str, &str)]) -> Vec<String> {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
     grantpt(&controller).unwrap();
@@ -59,7 +59,7 @@ pub(crate) fn shown_on_terminal(folder: &Path, values: &[(&str, &str)]) -> Vec<S
         .read(true)
         .write(true)
         .open(name.to_str().unwrap());
-    let mut child = command(folder, values)
+    let mut child = command(directory, values)
         .env_remove("CLIENT_API_KEY")
         .stdout(terminal.unwrap())
         .spawn()
@@ -79,18 +79,18 @@ pub(crate) fn shown_on_terminal(folder: &Path, values: &[(&str, &str)]) -> Vec<S
 
 impl Process {
     /// Starts the server in `directory`, and waits until it listens.
-    pub(crate) fn start(folder: &Path, values: &[(&str, &str)]) -> Self {
-        Self::run(command(folder, values))
+    pub(crate) fn start(directory: &Path, values: &[(&str, &str)]) -> Self {
+        Self::run(command(directory, values))
     }
 
     /// Starts another server binary, like [`Self::start`].
-    pub(crate) fn start_program(program: &Path, folder: &Path, values: &[(&str, &str)]) -> Self {
-        Self::run(command_of(program, folder, values))
+    pub(crate) fn start_program(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Self {
+        Self::run(command_of(program, directory, values))
     }
 
     /// Starts the server like [`Self::start`], with its log redirected to a file.
-    pub(crate) fn start_with_log(folder: &Path, values: &[(&str, &str)], log: File) -> Self {
-        let mut command = command(folder, values);
+    pub(crate) fn start_with_log(directory: &Path, values: &[(&str, &str)], log: File) -> Self {
+        let mut command = command(directory, values);
         command.stderr(log);
         Self::run(command)
     }

@@ -27,14 +27,14 @@ pub(crate) const SECURITY: [(&str, &str); 10] = [
 
 /// A response parsed from raw bytes.
 #[derive(Debug)]
-pub(crate) struct RawAnswer {
+pub(crate) struct RawResponse {
     pub(crate) status: u16,
     /// Names in lower case.
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: String,
 }
 
-impl RawAnswer {
+impl RawResponse {
     /// Parses the first response on a connection. Any later ones become part of the body.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (head, body) = text.split_once("\r\n\r\n")?;
@@ -86,14 +86,14 @@ pub(crate) async fn exchange(url: &str, bytes: &[u8]) -> String {
     let authority = authority.split('/').next().unwrap();
     let mut socket = TcpStream::connect(authority).await.unwrap();
     let _ = socket.write_all(bytes).await;
-    let mut answer = Vec::new();
-    let ended = timeout(LIMIT, socket.read_to_end(&mut answer)).await;
+    let mut response = Vec::new();
+    let ended = timeout(LIMIT, socket.read_to_end(&mut response)).await;
     ended.expect("the server ends the connection").unwrap();
-    String::from_utf8_lossy(&answer).into_owned()
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 /// Calls [`exchange`], and parses the single response.
-pub(crate) async fn answer(url: &str, bytes: &[u8]) -> RawAnswer {
+pub(crate) async fn send_raw(url: &str, bytes: &[u8]) -> RawResponse {
     let text = exchange(url, bytes).await;
-    RawAnswer::parse(&text).unwrap_or_else(|| panic!("no answer but {text:?}"))
+    RawResponse::parse(&text).unwrap_or_else(|| panic!("no answer but {text:?}"))
 }

@@ -17,7 +17,7 @@ pub(crate) const KEY: &str = "0123456789abcdef0123456789abcdef";
 pub(crate) struct TestServer {
     pub(crate) client: Client,
     pub(crate) url: String,
-    pub(crate) folder: TempDir,
+    pub(crate) directory: TempDir,
     stop: CancellationToken,
     running: JoinHandle<anyhow::Result<()>>,
 }
@@ -33,10 +33,10 @@ impl TestServer {
     }
 
     /// Starts a server on a data directory that may have been used before.
-    pub(crate) async fn on(folder: TempDir, values: &[(&str, &str)]) -> Self {
+    pub(crate) async fn on(directory: TempDir, values: &[(&str, &str)]) -> Self {
         let mut given = Given::default();
         let own = [
-            ("DATA_DIR", folder.path().to_str().unwrap()),
+            ("DATA_DIR", directory.path().to_str().unwrap()),
             ("CLIENT_API_KEY", KEY),
             ("SHUTDOWN_GRACE_SEC", "1"),
         ];
@@ -57,7 +57,7 @@ impl TestServer {
         Self {
             client: Client::new(&url, KEY),
             url,
-            folder,
+            directory,
             running: tokio::spawn(async move { server.run(stopped).await.map(|_| ()) }),
             stop,
         }
@@ -72,6 +72,6 @@ impl TestServer {
     pub(crate) async fn stop(self) -> TempDir {
         self.stop.cancel();
         self.running.await.unwrap().unwrap();
-        self.folder
+        self.directory
     }
 }

@@ -108,7 +108,7 @@ pub(crate) struct Worker {
     /// Set once the worker is admitted.
     pub(crate) welcome: Option<Welcome>,
     /// The server's signed time, and the instant at which it was received.
-    told: Option<(UnixMillis, Instant)>,
+    server_time: Option<(UnixMillis, Instant)>,
 }
 
 impl Worker {
@@ -120,7 +120,7 @@ impl Worker {
             keys,
             early: VecDeque::new(),
             welcome: None,
-            told: None,
+            server_time: None,
         }
     }
 
@@ -132,7 +132,9 @@ impl Worker {
     /// Sends this hello, which must be accepted.
     pub(crate) async fn offer(url: &str, offer: &Offer) -> Self {
         let mut worker = Self::connect(url).await;
-        worker.say(&ToServer::Hello(Box::new(offer.hello()))).await;
+        worker
+            .send_message(&ToServer::Hello(Box::new(offer.hello())))
+            .await;
         let ToWorker::Welcome(welcome) = worker.next().await else {
             panic!("welcome comes first");
         };
@@ -142,14 +144,16 @@ impl Worker {
         };
         let time = worker.prove(*signed).time().unwrap();
         assert_eq!(time.challenge, offer.hello().challenge);
-        worker.told = Some((time.now, Instant::now()));
+        worker.server_time = Some((time.now, Instant::now()));
         worker
     }
 
     /// Sends this hello, which must be rejected, and returns the reason.
-    pub(crate) async fn refused(url: &str, offer: &Offer) -> ByeReason {
+    pub(crate) async fn rejected(url: &str, offer: &Offer) -> ByeReason {
         let mut worker = Self::connect(url).await;
-        worker.say(&ToServer::Hello(Box::new(offer.hello()))).await;
+        worker
+            .send_message(&ToServer::Hello(Box::new(offer.hello())))
+            .await;
         worker.bye().await
     }
 
@@ -159,15 +163,15 @@ impl Worker {
 
     /// Returns the server's current time, extrapolated from the time received on joining.
     pub(crate) fn server_now(&self) -> UnixMillis {
-        let (told, heard) = self.told.expect("the worker was let in");
-        told.plus(u64::try_from(heard.elapsed().as_millis()).unwrap())
+        let (server_time, received_at) = self.server_time.expect("the worker was let in");
+        server_time.plus(u64::try_from(received_at.elapsed().as_millis()).unwrap())
     }
 
     pub(crate) fn session(&self) -> SessionId {
         self.welcome().session
     }
 
-    pub(crate) async fn say(&mut self, message: &ToServer) {
+    pub(crate) async fn send_message(&mut self, message: &ToServer) {
         self.send(Message::Binary(wire::encode(message).into()))
             .await;
     }
@@ -209,12 +213,12 @@ impl Worker {
 
     /// Returns the next message that `pick` accepts, and keeps the others for later.
     async fn next_of<T>(&mut self, pick: impl Fn(&ToWorker) -> Option<T>) -> T {
-        if let Some(place) = self
+        if let Some(index) = self
             .early
             .iter()
             .position(|message| pick(message).is_some())
         {
-            let message = self.early.remove(place).expect("it was just found");
+            let message = self.early.remove(index).expect("it was just found");
             return pick(&message).expect("it was just picked");
         }
         loop {
@@ -254,7 +258,7 @@ impl Worker {
     /// Requests the time, and returns the renewed session token that comes with it.
     pub(crate) async fn renewed(&mut self) -> String {
         let challenge = Nonce::from_bytes([9; 16]);
-        self.say(&ToServer::Sync { challenge }).await;
+        self.send_message(&ToServer::Sync { challenge }).await;
         self.next_of(|message| match message {
             ToWorker::Renewed(renewed) => Some(renewed.token.clone()),
             ToWorker::Welcome(_)
@@ -311,7 +315,7 @@ impl Worker {
                 result: result(AttemptId { nonce, index }),
             })
             .collect();
-        self.say(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
+        self.send_message(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
             .await;
     }
 
@@ -331,7 +335,7 @@ impl Worker {
             result: returned(&value(shard.0)),
         });
         let rows = rows.collect();
-        self.say(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
+        self.send_message(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
             .await;
     }
 
@@ -401,8 +405,8 @@ pub(crate) async fn open(
 }
 
 async fn keys(url: &str) -> KeyRing {
-    let answer = super::Client::new(url, "").get("/api/public-config").await;
-    let spki = answer.json()["jobSigningPublicKeySpkiB64"].clone();
+    let response = super::Client::new(url, "").get("/api/public-config").await;
+    let spki = response.json()["jobSigningPublicKeySpkiB64"].clone();
     KeyRing::new(VerifyingKey::from_spki_b64(spki.as_str().unwrap()).unwrap())
 }
 
