@@ -206,7 +206,7 @@ mod tests {
         assert!(clock.running().since(saved.running) < 60_000);
         assert!(
             clock.signing() >= wall,
-            "what is signed follows the wall clock"
+            "the signing clock follows the wall clock"
         );
     }
 

@@ -108,7 +108,7 @@ async fn online_backup_restores_and_its_job_completes() {
         &["backup", text(&file), "--force"],
     ] {
         while completed(&server.client, &job).await == before {
-            assert!(!working.is_finished(), "the worker was let down");
+            assert!(!working.is_finished(), "the worker has stopped");
         }
         before = completed(&server.client, &job).await;
         assert!(before < SHARDS, "it is still at work");
@@ -136,7 +136,7 @@ async fn online_backup_restores_and_its_job_completes() {
     let worker = Worker::offer(&server.url, &quick).await;
     let working = tokio::spawn(work(worker));
     while server.client.job_without_result(&job).await["status"] != "done" {
-        assert!(!working.is_finished(), "the worker was let down");
+        assert!(!working.is_finished(), "the worker has stopped");
     }
     working.abort();
     let state = server.client.job(&job).await;

@@ -106,7 +106,7 @@ impl Memory {
         };
         let envelope = worker.prove(assigned.ticket.clone());
         let fresh = envelope.check_fresh(worker.server_now(), &me, &mut self.0);
-        fresh.expect("what is signed is fresh");
+        fresh.expect("the assignment is fresh");
     }
 }
 

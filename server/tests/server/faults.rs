@@ -68,7 +68,7 @@ impl Working {
 
     async fn more_than(&self, count: u32) {
         while self.durable() <= count {
-            assert!(!self.task.is_finished(), "the worker was let down");
+            assert!(!self.task.is_finished(), "the worker has stopped");
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
@@ -154,7 +154,7 @@ async fn assert_ends_exactly(directory: &Path, job: &str, durable: u32) {
     );
     let working = Working::at(&server, 2000).await;
     while server.client.job_without_result(job).await["status"] != "done" {
-        assert!(!working.task.is_finished(), "the worker was let down");
+        assert!(!working.task.is_finished(), "the worker has stopped");
     }
     working.task.abort();
     let sum = SHARDS * (SHARDS - 1) / 2;
@@ -282,7 +282,7 @@ async fn replaced_database_file_stops_writes() {
     assert_eq!(unready(&server).await, message);
     assert_eq!(rejection(&server).await, message);
     let state = server.client.job_without_result(&job).await;
-    assert_ne!(state["status"], "failed", "what can be read is read");
+    assert_ne!(state["status"], "failed", "reads still work");
 }
 
 #[tokio::test]
@@ -352,7 +352,11 @@ async fn database_overwritten_with_garbage_stops_writes() {
             .await;
         assert_eq!(response.error(503), message);
     }
-    assert_eq!(server.client.get("/healthz").await.status, 200, "it lives");
+    assert_eq!(
+        server.client.get("/healthz").await.status,
+        200,
+        "still live"
+    );
     server.client.job_without_result(&job).await;
     let printed = std::fs::read_to_string(&log).unwrap();
     let line = "cannot write to the database: the database is damaged";
@@ -385,7 +389,10 @@ async fn until(
         if is_so(&state) {
             return state;
         }
-        assert!(!working.task.is_finished(), "let down: {state}");
+        assert!(
+            !working.task.is_finished(),
+            "the worker has stopped: {state}"
+        );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

@@ -26,7 +26,7 @@ async fn line(socket: &mut BufReader<TcpStream>, beginning: &str) -> String {
     loop {
         let mut line = String::new();
         let read = timeout(Duration::from_secs(30), socket.read_line(&mut line));
-        assert_ne!(read.await.expect("an answer").unwrap(), 0);
+        assert_ne!(read.await.expect("a response").unwrap(), 0);
         if let Some(rest) = line.strip_prefix(beginning) {
             return rest.trim_end().into();
         }

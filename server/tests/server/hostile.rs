@@ -321,7 +321,7 @@ async fn unauthenticated_sockets_buffering_too_much_are_closed() {
     }
     tokio::select! {
         biased;
-        _ = silent.next() => panic!("they may wait as long as who sends nothing"),
+        _ = silent.next() => panic!("the large senders outlasted the silent socket"),
         Some(()) = greedy.next() => {}
     }
     let mut neighbour = server.worker().await;

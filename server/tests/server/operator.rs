@@ -145,7 +145,7 @@ async fn invite_use_limit_counts_each_worker_once() {
         let message = entry(&server.client, number, token).await;
         assert_eq!(
             message, rejection,
-            "device-{number} is told before it joins"
+            "device-{number} learns the decision before it joins"
         );
     }
     assert_eq!(listed(&server.client).await[0]["uses"], 2);
@@ -268,7 +268,7 @@ async fn invites_are_listed_newest_first_and_without_their_tokens() {
     Worker::offer(&server.url, &device(1, &token)).await;
     let second = server.client.post("/api/invites/worker", &json!({})).await;
     let second = second.json();
-    assert_eq!(second.get("maxUses"), None, "old clients see what they saw");
+    assert_eq!(second.get("maxUses"), None, "the field is omitted if unset");
     let response = server.client.get("/api/invites").await;
     assert!(!response.text.contains("v1."), "{}", response.text);
     let [newest, oldest] = listed(&server.client).await.try_into().unwrap();
@@ -442,7 +442,7 @@ async fn disconnected_worker_releases_shards_and_may_rejoin() {
         let message = entry(&server.client, number, &worker.welcome().token).await;
         assert_eq!(
             message, rejection,
-            "device-{number} is told before it joins"
+            "device-{number} learns the decision before it joins"
         );
     }
     let fresh = Worker::offer(&server.url, &device(1, &token)).await;

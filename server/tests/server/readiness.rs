@@ -16,7 +16,7 @@ async fn ready(server: &Process, status: u16) -> Response {
         }
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
-    panic!("/readyz never answered {status}");
+    panic!("/readyz never returned {status}");
 }
 
 /// Asserts that `/readyz` reports a write outage and its end. `fail` starts the outage, and returns the function that
@@ -31,7 +31,11 @@ async fn assert_reports_outage(directory: &Path, text: &str, fail: impl FnOnce(&
         error,
         format!("The server cannot use its database: {text}.")
     );
-    assert_eq!(server.client.get("/healthz").await.status, 200, "it lives");
+    assert_eq!(
+        server.client.get("/healthz").await.status,
+        200,
+        "still live"
+    );
     let sum = json!({"a": 1, "b": 1});
     assert_eq!(server.client.post("/api/jobs", &sum).await.status, 503);
     heal();

@@ -200,7 +200,7 @@ async fn invite_secret_rotates_without_losing_sessions() {
     assert_eq!(
         worker.session(),
         before.session,
-        "its token was signed anew"
+        "its token was signed again"
     );
     let rejected = Worker::rejected(&server.url, &newcomer).await;
     assert_eq!(

@@ -82,7 +82,7 @@ async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     let created: serde_json::Value = serde_json::from_str(body).unwrap();
     let again = Process::start(directory.path(), &[]);
     let stored = again.client.job(created["jobId"].as_str().unwrap()).await;
-    assert_eq!(stored["task"]["b"], 40, "what was answered is stored");
+    assert_eq!(stored["task"]["b"], 40, "the accepted job is stored");
 }
 
 #[tokio::test]

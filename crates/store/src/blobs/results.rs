@@ -185,11 +185,7 @@ mod tests {
         assert_eq!(beyond(7_110, true), "ada");
         assert_eq!(beyond(7_110, false), "");
         results.add(job(3), &"ben".into(), 9_000, Some(Duration::ZERO));
-        assert_eq!(
-            beyond(7_110, true),
-            "ada",
-            "what has expired counts no more"
-        );
+        assert_eq!(beyond(7_110, true), "ada", "expired jobs are not counted");
         results.forget(job(2), "ada");
         assert_eq!(beyond(7_110, true), "");
     }

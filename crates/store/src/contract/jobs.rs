@@ -354,7 +354,7 @@ pub(crate) async fn queued_deltas_are_all_stored_in_order(location: &dyn StoreLo
         assert_eq!(
             seq,
             last_seq[usize::from(number)] + 1,
-            "answers keep their order"
+            "outcomes arrive in order"
         );
         last_seq[usize::from(number)] = seq;
     }
@@ -378,7 +378,7 @@ pub(crate) async fn nothing_is_stored_after_closing(location: &dyn StoreLocation
     assert_eq!(
         before,
         Ok(Sharing::default()),
-        "what came before is written"
+        "earlier writes are committed"
     );
     assert_eq!(
         store.insert_job(sharded_job(2)).await,

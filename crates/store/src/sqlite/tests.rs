@@ -155,7 +155,11 @@ async fn full_write_queue_fails_immediately_with_busy() {
     assert_eq!(store.check_writable().await, Err(StoreError::Busy));
     drop(waiting);
     let rejected = store.insert_job(sharded_job(1)).await;
-    assert_eq!(rejected, Err(StoreError::Busy), "who gives up still waits");
+    assert_eq!(
+        rejected,
+        Err(StoreError::Busy),
+        "abandoned writes stay queued"
+    );
     other.execute_batch("ROLLBACK").unwrap();
     persist(&*store, delta(job_id(1), 1, 0..=0))
         .await

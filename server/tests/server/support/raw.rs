@@ -95,5 +95,5 @@ pub(crate) async fn exchange(url: &str, bytes: &[u8]) -> String {
 /// Calls [`exchange`], and parses the single response.
 pub(crate) async fn send_raw(url: &str, bytes: &[u8]) -> RawResponse {
     let text = exchange(url, bytes).await;
-    RawResponse::parse(&text).unwrap_or_else(|| panic!("no answer but {text:?}"))
+    RawResponse::parse(&text).unwrap_or_else(|| panic!("not an HTTP response: {text:?}"))
 }

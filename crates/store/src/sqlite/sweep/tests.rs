@@ -109,7 +109,7 @@ async fn jobs_past_retention_are_deleted_with_all_rows() {
     assert_eq!(
         store.unfinished_jobs().await.unwrap().len(),
         1,
-        "what runs is never too old"
+        "unfinished jobs never expire"
     );
 }
 

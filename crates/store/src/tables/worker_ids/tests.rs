@@ -129,7 +129,7 @@ async fn ban_keeps_only_the_most_recent_worker_ids() {
     let profile = store.ban_worker(name(5)).await.unwrap().unwrap();
     let kept = usize::try_from(crate::admin_actions::MAX_BANNED_NAMES).unwrap();
     assert_eq!(profile.workers.len(), kept);
-    assert!(profile.workers.contains(&name(5)), "whoever was named");
+    assert!(profile.workers.contains(&name(5)), "the banned id is kept");
     assert!(profile.workers.contains(&name(MAX_WORKERS)));
     assert_eq!(full.count(), crate::admin_actions::MAX_BANNED_NAMES);
     assert_eq!(store.admin_actions().await.unwrap().banned.len(), kept);
