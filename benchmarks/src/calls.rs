@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use testkit::artifacts::{dask_folder, root, target_dir};
+use testkit::artifacts::{dask_directory, root, target_dir};
 
 use crate::browser::Cluster;
 use crate::report::{Figure, median};
@@ -54,7 +54,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
 fn measure(setting: &Setting, server: &str) -> Result<Times> {
     let client = root().join("clients/python");
     let python = setting.pick(
-        dask_folder(&target_dir()?).join("bin/python"),
+        dask_directory(&target_dir()?).join("bin/python"),
         "python3".into(),
     );
     let output = Command::new(&python)

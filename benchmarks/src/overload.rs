@@ -144,7 +144,7 @@ fn clients(server: &ServerProcess) -> Result<[Requests; 2]> {
 async fn peaks_mib(pid: u32, time: Duration) -> Result<Vec<f64>> {
     let mut peaks = Vec::new();
     for _ in 0..PARTS {
-        process_stat::forget_peak(pid)?;
+        process_stat::reset_peak(pid)?;
         tokio::time::sleep(time / PARTS).await;
         peaks.push(process_stat::peak_bytes(pid)? as f64 / MIB);
     }

@@ -45,7 +45,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         megabytes.push(read_database(directory.path())? as f64 / 1e6);
         reading.push(began.elapsed().as_secs_f64());
         let began = Instant::now();
-        cluster.server.start_again()?;
+        cluster.server.restart()?;
         listening.push(began.elapsed().as_secs_f64());
         let after = completed_of(&api, &job)?;
         responding.push(began.elapsed().as_secs_f64());

@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Effect, Event, JobKind, JobOutline, Profile, Scheduler, SchedulerConfig, VoterId};
+use scheduler::{
+    DeviceIdentity, Effect, Event, JobKind, JobOutline, Profile, Scheduler, SchedulerConfig,
+};
 use shared::api::Language;
 use shared::ids::{JobId, SessionId};
 use shared::job::{CheckRule, Redundancy};
@@ -81,9 +83,9 @@ fn join(number: u16) -> Event {
     Event::WorkerJoined {
         session: SessionId::from_bytes(session),
         worker: format!("worker-{number}").parse().expect("a valid name"),
-        voter: VoterId {
+        voter: DeviceIdentity {
             profile: Profile(number.into()),
-            ..VoterId::default()
+            ..DeviceIdentity::default()
         },
         slots: 1,
         credit: if is_idle { 0 } else { 2_049 },

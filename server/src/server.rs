@@ -124,7 +124,7 @@ impl Server {
             ..
         } = self;
         let store = Arc::clone(&app.store);
-        let jumps = tokio::spawn(app.clock.tell_jumps());
+        let jumps = tokio::spawn(app.clock.log_jumps());
         let last_results = CancellationToken::new();
         let reputation = tokio::spawn(reputation.run(last_results.clone()));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());

@@ -14,7 +14,7 @@ mod requires;
 mod tests;
 
 pub use crate::features::FeatureSet;
-pub use crate::spec::adjust::{Capacity, FanOut, RAN_AS_A_WHOLE, advice, downgrade};
+pub use crate::spec::adjust::{Capacity, DOWNGRADED_HINT, FanOut, advice, downgrade};
 pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
 pub use crate::spec::program::{

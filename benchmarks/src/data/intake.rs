@@ -100,7 +100,7 @@ fn memory(setting: &Setting) -> Result<Figure> {
     let gib = setting.pick(setting.gib, 0);
     let file = file(directory.path(), head, row, (gib << 30).max(1 << 21))?;
     let before = process_stat::resident_bytes(server.id())?;
-    process_stat::forget_peak(server.id())?;
+    process_stat::reset_peak(server.id())?;
     upload(&server, &file)?;
     let grown = process_stat::peak_bytes(server.id())?.saturating_sub(before);
     let what = format!("a data set of {gib} GiB comes in: the server's memory grows by");

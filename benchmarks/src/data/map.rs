@@ -52,7 +52,7 @@ pub(super) fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
     if setting.is_long {
         let count = 10 * count;
         write_items(&input, count)?;
-        process_stat::forget_peak(cluster.server.id())?;
+        process_stat::reset_peak(cluster.server.id())?;
         let before = process_stat::resident_bytes(cluster.server.id())?;
         let taken = seconds(&mut map(cluster, &script, &input, &output)?)?;
         let grown = process_stat::peak_bytes(cluster.server.id())?.saturating_sub(before);

@@ -17,13 +17,13 @@ pub struct Claim {
     /// Identifies the key; empty for `CLIENT_API_KEY`.
     pub key: String,
     /// Whether other keys may compete for the resource.
-    pub has_rivals: bool,
+    pub is_contended: bool,
 }
 
 impl Claim {
     /// Returns this key's quota, given the amount `left` that other keys do not use.
     pub const fn most_of(&self, left: u64) -> u64 {
-        match self.has_rivals {
+        match self.is_contended {
             true => left - left.div_ceil(PARTS),
             false => left,
         }
@@ -88,7 +88,7 @@ mod tests {
     fn rival(key: &str) -> Claim {
         Claim {
             key: key.into(),
-            has_rivals: true,
+            is_contended: true,
         }
     }
 

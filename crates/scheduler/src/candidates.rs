@@ -7,7 +7,7 @@ use shared::job::FeatureSet;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::config::MAX_REFUSERS;
-use crate::event::{BlockedReason, Network, VoterId};
+use crate::event::{BlockedReason, DeviceIdentity, Network};
 use crate::resources::Resources;
 
 /// Number of devices among which one will respond, whatever happens to the others.
@@ -33,7 +33,7 @@ impl Limits {
 /// The workers that may be given work.
 #[derive(Debug, Default)]
 pub(crate) struct Active {
-    workers: BTreeMap<WorkerId, (VoterId, Limits)>,
+    workers: BTreeMap<WorkerId, (DeviceIdentity, Limits)>,
     /// Number of workers per network.
     networks: BTreeMap<Network, usize>,
     /// Number of workers per set of resources.
@@ -46,7 +46,7 @@ pub(crate) struct Active {
 }
 
 impl Active {
-    pub(crate) fn insert(&mut self, worker: WorkerId, voter: VoterId, limits: Limits) {
+    pub(crate) fn insert(&mut self, worker: WorkerId, voter: DeviceIdentity, limits: Limits) {
         self.remove(&worker);
         self.workers.insert(worker, (voter, limits));
         *self.networks.entry(voter.network).or_default() += 1;
@@ -152,7 +152,7 @@ impl Exclusions {
     }
 }
 
-impl VoterId {
+impl DeviceIdentity {
     /// Whether this device is none of `others`.
     pub(crate) fn is_new_to(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.profile != self.profile)
@@ -229,9 +229,9 @@ impl<'a> Candidates<'a> {
     /// device from the voters, and on a different network if possible, since one network may be one person.
     pub(crate) fn may_get(
         self,
-        (worker, voter): (&WorkerId, VoterId),
+        (worker, voter): (&WorkerId, DeviceIdentity),
         tried: &[WorkerId],
-        others: &[VoterId],
+        others: &[DeviceIdentity],
     ) -> bool {
         if others.is_empty() {
             return self.may_run(worker, tried);
@@ -245,22 +245,23 @@ impl<'a> Candidates<'a> {
     /// does.
     pub(crate) fn is_too_near(
         self,
-        voter: VoterId,
-        (tried, others): (&[WorkerId], &[VoterId]),
-        is_wanted: impl Fn(VoterId) -> bool,
+        voter: DeviceIdentity,
+        (tried, others): (&[WorkerId], &[DeviceIdentity]),
+        is_wanted: impl Fn(DeviceIdentity) -> bool,
     ) -> bool {
-        let near = |of: VoterId| others.iter().filter(|it| it.network == of.network).count();
+        let near = |of: DeviceIdentity| others.iter().filter(|it| it.network == of.network).count();
         let own = near(voter);
-        let is_better = |it: VoterId| near(it) < own && it.is_new_to(others) && is_wanted(it);
+        let is_better =
+            |it: DeviceIdentity| near(it) < own && it.is_new_to(others) && is_wanted(it);
         self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
     }
 
     /// Whether to accept a failure reported by `witnesses`: they cannot all be one Sybil attacker, or no
     /// other device can be asked. `voters` have already voted.
-    pub(crate) fn believe(self, witnesses: &[VoterId], voters: &[VoterId]) -> bool {
+    pub(crate) fn believe(self, witnesses: &[DeviceIdentity], voters: &[DeviceIdentity]) -> bool {
         let networks: BTreeSet<_> = witnesses.iter().map(|it| it.network).collect();
         let devices: BTreeSet<_> = witnesses.iter().map(|it| it.profile).collect();
-        let is_worth_asking = |(_, it): (_, VoterId)| {
+        let is_worth_asking = |(_, it): (_, DeviceIdentity)| {
             it.is_new_to(witnesses)
                 && it.is_new_to(voters)
                 && (devices.len() < MAX_SHARD_ATTEMPTS || it.is_apart_from(witnesses))
@@ -269,20 +270,20 @@ impl<'a> Candidates<'a> {
     }
 
     /// Whether any candidate is neither in `tried` nor among `voters`.
-    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[VoterId]) -> bool {
+    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[DeviceIdentity]) -> bool {
         match voters.is_empty() {
             true => self.has_other(tried),
             false => self.untried(tried).any(|it| it.is_new_to(voters)),
         }
     }
 
-    pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = VoterId> {
+    pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = DeviceIdentity> {
         let untried = self.willing().filter(|(it, _)| !tried.contains(it));
         untried.map(|(_, voter)| voter)
     }
 
     /// Whether any candidate may vote on a shard that `others` voted on.
-    pub(crate) fn has_voter(self, others: &[VoterId]) -> bool {
+    pub(crate) fn has_voter(self, others: &[DeviceIdentity]) -> bool {
         self.willing().any(|(_, voter)| voter.is_new_to(others))
     }
 
@@ -293,12 +294,12 @@ impl<'a> Candidates<'a> {
     }
 
     /// Whether enough candidates may vote that another vote will come soon.
-    pub(crate) fn has_plenty(self, others: &[VoterId]) -> bool {
+    pub(crate) fn has_plenty(self, others: &[DeviceIdentity]) -> bool {
         let new = self.willing().filter(|(_, voter)| voter.is_new_to(others));
         new.take(PLENTY).count() == PLENTY
     }
 
-    fn willing(self) -> impl Iterator<Item = (&'a WorkerId, VoterId)> {
+    fn willing(self) -> impl Iterator<Item = (&'a WorkerId, DeviceIdentity)> {
         let workers = self.active.workers.iter();
         let willing =
             workers.filter(move |(it, (_, limits))| !self.exclusions.excludes(it, *limits));
@@ -315,8 +316,8 @@ mod tests {
         names.split(' ').map(|name| name.parse().unwrap()).collect()
     }
 
-    fn voter(profile: u128, network: u128) -> VoterId {
-        VoterId {
+    fn voter(profile: u128, network: u128) -> DeviceIdentity {
+        DeviceIdentity {
             profile: Profile(profile),
             network: Network(network),
             class: 0,
@@ -351,7 +352,7 @@ mod tests {
     #[test]
     fn votes_need_another_device_and_prefer_another_network() {
         let (mut active, exclusions) = (active("a b"), Exclusions::default());
-        let may_vote = |active: &Active, it: VoterId| {
+        let may_vote = |active: &Active, it: DeviceIdentity| {
             let candidates = Candidates {
                 active,
                 exclusions: &exclusions,

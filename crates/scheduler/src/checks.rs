@@ -29,7 +29,7 @@ use shared::wire::ShardResult;
 use crate::checks::unchecked::{UncheckedQueue, Waited};
 use crate::config::MAX_REFUSERS;
 use crate::estimate::CheckStats;
-use crate::event::{Profile, VoterId};
+use crate::event::{DeviceIdentity, Profile};
 use crate::pending_shards::Holder;
 use crate::trust::{Trust, TrustEvidence, TrustScope};
 use dissent::Dissent;
@@ -61,7 +61,7 @@ const MAX_NAMED: usize = 16;
 pub(crate) struct ResultSource<'a> {
     pub(crate) session: SessionId,
     pub(crate) worker: &'a WorkerId,
-    pub(crate) voter: VoterId,
+    pub(crate) voter: DeviceIdentity,
     /// The worker can wait for the disposition: its session is not about to end.
     pub(crate) may_wait: bool,
 }
@@ -98,7 +98,7 @@ pub(crate) struct Confirmed {
     /// Workers that were outvoted.
     pub(crate) refuted: Vec<WorkerId>,
     /// Their votes on other shards, now retracted.
-    pub(crate) retracted: Vec<(u64, VoterId)>,
+    pub(crate) retracted: Vec<(u64, DeviceIdentity)>,
     /// Workers that were wrongly marked as outvoted.
     pub(crate) cleared: Vec<WorkerId>,
     /// Other votes on this shard whose workers await a disposition.
@@ -204,7 +204,7 @@ impl Checks {
         }
     }
 
-    const fn trust_scope(&self, voter: VoterId) -> TrustScope {
+    const fn trust_scope(&self, voter: DeviceIdentity) -> TrustScope {
         TrustScope {
             profile: voter.profile,
             class: voter.class,
@@ -222,7 +222,7 @@ impl Checks {
     pub(crate) fn record_vote(
         &mut self,
         shard: u64,
-        (is_plain, has_others): (bool, impl Fn(&[VoterId]) -> bool),
+        (is_plain, has_others): (bool, impl Fn(&[DeviceIdentity]) -> bool),
         (from, attempt): (ResultSource<'_>, AttemptId),
         result: ShardResult,
         trust: &mut Trust,
@@ -242,7 +242,7 @@ impl Checks {
             _ => false,
         };
         let known = self.known.get(&shard);
-        let is_right = known.map(|it| it.is_told_by(result.value.as_deref(), self.wanted));
+        let is_right = known.map(|it| it.matches(result.value.as_deref(), self.wanted));
         let digest = self.digest(&result);
         let needed = self.needed();
         let mut vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
@@ -252,7 +252,7 @@ impl Checks {
             return Decision::Repeated;
         }
         self.disputed.remove(&shard);
-        let mut voters: Vec<VoterId> = vote_set.iter().map(|it| it.voter).collect();
+        let mut voters: Vec<DeviceIdentity> = vote_set.iter().map(|it| it.voter).collect();
         voters.push(from.voter);
         let equal = vote_set.iter().filter(|it| it.digest == digest).count() + 1;
         let is_disputed = equal < voters.len() || is_right == Some(false);
@@ -316,7 +316,7 @@ impl Checks {
     }
 
     /// Whether one of the voters has a result in dispute. Until that is decided, it may be a colluding liar.
-    fn has_doubtful(&self, voters: &[VoterId]) -> bool {
+    fn has_doubtful(&self, voters: &[DeviceIdentity]) -> bool {
         let is_one = |vote: &Vote| voters.iter().any(|it| it.profile == vote.voter.profile);
         let disputed = self.disputed.iter();
         let mut shard_votes = disputed.filter_map(|shard| self.shard_votes.get(shard));

@@ -22,7 +22,7 @@ pub enum Event {
     WorkerJoined {
         session: SessionId,
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         /// Number of shards that the worker can run concurrently, at least 1.
         slots: u16,
         /// Maximum number of attempts that the worker is willing to hold.
@@ -36,7 +36,7 @@ pub enum Event {
     WorkerResumed {
         session: SessionId,
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         slots: u16,
         credit: u32,
         held: Vec<Held>,
@@ -47,7 +47,7 @@ pub enum Event {
         session: SessionId,
         is_suspended: bool,
     },
-    /// The worker reported its numeric class ([`VoterId::class`]).
+    /// The worker reported its numeric class ([`DeviceIdentity::class`]).
     NumericClassReported {
         session: SessionId,
         class: u64,
@@ -112,7 +112,7 @@ pub enum Event {
     /// The store rejected the delta permanently: nothing more of the job can be stored, except perhaps its
     /// end without a result. A delta that follows an uncommitted one may be rejected too, and is persisted
     /// again with it. A rejecting store responds exactly once to each `Persist`, in order.
-    CommitRefused {
+    CommitRejected {
         job: JobId,
         seq: u64,
         /// The reason, shown to the submitter.
@@ -187,7 +187,7 @@ pub struct Profile(pub u128);
 
 /// The properties that decide whether two workers vote independently.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct VoterId {
+pub struct DeviceIdentity {
     pub profile: Profile,
     pub network: Network,
     /// Numeric class: workers of one class compute bit-identical floating-point results.
@@ -338,7 +338,7 @@ pub enum Effect {
         nonce: Nonce,
         jobs: Vec<JobAssignment>,
     },
-    /// Commit the delta, then report `Committed`, `CommitFailed` or `CommitRefused`. A job's deltas come in
+    /// Commit the delta, then report `Committed`, `CommitFailed` or `CommitRejected`. A job's deltas come in
     /// seq order.
     Persist(Box<Delta>),
     /// Send the worker the dispositions of its results. A shard failure that will be retried changes nothing

@@ -26,8 +26,8 @@ use shared::wire::Disposition;
 use crate::candidates::{Active, Candidates, Exclusions};
 use crate::checks::Checks;
 use crate::event::{
-    BlockedReason, Command, Environment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Owner,
-    QuotaExceeded, VoterId,
+    BlockedReason, Command, DeviceIdentity, Environment, JobEnd, JobKind, JobOutline, JobProgress,
+    JobView, Owner, QuotaExceeded,
 };
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::migrated::MigratedAttempts;
@@ -84,7 +84,7 @@ pub(crate) struct Job {
     /// For each worker, the shards that crashed its executors since its last returned value.
     crashed_shards: BTreeMap<WorkerId, Vec<u64>>,
     /// The first devices that reported a compile error, and one from each further network.
-    uncompiled: Vec<VoterId>,
+    uncompiled: Vec<DeviceIdentity>,
     /// The first compile error reported.
     compile_error: Option<String>,
     /// Some device has returned a value, whether or not that counts.
@@ -360,7 +360,7 @@ impl Job {
     pub(crate) fn issue(
         &mut self,
         positions: Range<u32>,
-        worker: (&WorkerId, VoterId),
+        worker: (&WorkerId, DeviceIdentity),
         active: &Active,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
@@ -373,7 +373,7 @@ impl Job {
     /// See [`PendingShards::issue_suspect`].
     pub(crate) fn issue_suspect(
         &mut self,
-        worker: (&WorkerId, VoterId),
+        worker: (&WorkerId, DeviceIdentity),
         active: &Active,
         now: Millis,
         holder: Holder,

@@ -41,10 +41,10 @@ mod watched;
 
 pub use config::SchedulerConfig;
 pub use event::{
-    BlockedReason, Claim, Command, Contribution, Delta, Effect, Ending, Environment, Event,
-    Granted, HeldShard, JobAssignment, JobEnd, JobKind, JobOutline, JobProgress, JobView, Network,
-    Owner, Profile, QuotaExceeded, RemoteState, RunningShard, ShardResults, ShardVotes, Share,
-    VoterId, WorkerStatus, WorkerView,
+    BlockedReason, Claim, Command, Contribution, Delta, DeviceIdentity, Effect, Ending,
+    Environment, Event, Granted, HeldShard, JobAssignment, JobEnd, JobKind, JobOutline,
+    JobProgress, JobView, Network, Owner, Profile, QuotaExceeded, RemoteState, RunningShard,
+    ShardResults, ShardVotes, Share, WorkerStatus, WorkerView,
 };
 pub use resources::Resources;
 pub use scheduler::{CheckpointAccess, Scheduler};

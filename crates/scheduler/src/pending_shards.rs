@@ -15,7 +15,7 @@ use shared::ids::{AttemptId, SessionId, WorkerId};
 use shared::time::Millis;
 
 use crate::candidates::Candidates;
-use crate::event::VoterId;
+use crate::event::DeviceIdentity;
 use crate::retries::Retries;
 
 use tracked::{Failures, Tracked};
@@ -87,7 +87,7 @@ pub(crate) struct PendingShards {
     /// Shards to retry in isolation, because a worker was lost while running them.
     suspects: Retries,
     /// Shards with a result that other devices must confirm.
-    awaiting_votes: Retries<VoterId>,
+    awaiting_votes: Retries<DeviceIdentity>,
     /// Number of shards with an unchecked result waiting. Nothing else is kept for them here.
     unchecked: u64,
     /// Times at which the backoffs of suspect shards end.
@@ -239,7 +239,7 @@ impl PendingShards {
     pub(crate) fn issue(
         &mut self,
         positions: Range<u32>,
-        (worker, voter): (&WorkerId, VoterId),
+        (worker, voter): (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
@@ -299,7 +299,7 @@ impl PendingShards {
     /// Assigns a suspect shard to `worker`; `None` if it may run none of them.
     pub(crate) fn issue_suspect(
         &mut self,
-        (worker, voter): (&WorkerId, VoterId),
+        (worker, voter): (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         now: Millis,
         holder: Holder,
@@ -321,7 +321,7 @@ impl PendingShards {
     /// Whether [`PendingShards::issue_suspect`] would give `worker` a shard.
     pub(crate) fn has_suspect_for(
         &self,
-        worker: (&WorkerId, VoterId),
+        worker: (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         now: Millis,
     ) -> bool {
@@ -437,7 +437,7 @@ impl PendingShards {
     pub(crate) fn is_too_near(
         &self,
         shard: u64,
-        voter: VoterId,
+        voter: DeviceIdentity,
         candidates: Candidates<'_>,
     ) -> bool {
         let entry = self.tracked.get(&shard);
@@ -445,18 +445,18 @@ impl PendingShards {
     }
 
     /// Devices that have voted on the shard.
-    pub(crate) fn voters(&self, shard: u64) -> &[VoterId] {
+    pub(crate) fn voters(&self, shard: u64) -> &[DeviceIdentity] {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)
     }
 
     /// Records the vote of `voter`, and queues the shard for confirmation.
-    pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, voter: VoterId) {
+    pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, voter: DeviceIdentity) {
         self.track_plain(shard, by);
         self.release_noting(shard, by, |entry| entry.note_vote(voter));
     }
 
     /// Retracts the vote of `voter`.
-    pub(crate) fn retract(&mut self, shard: u64, voter: VoterId) {
+    pub(crate) fn retract(&mut self, shard: u64, voter: DeviceIdentity) {
         let was_queued = self.unqueue(shard);
         self.entry(shard).voters.retain(|it| *it != voter);
         if was_queued {
@@ -465,7 +465,7 @@ impl PendingShards {
     }
 
     /// Queues a shard for confirmation whose result from `voter` was waiting unchecked.
-    pub(crate) fn ask_after_all(&mut self, shard: u64, voter: VoterId) {
+    pub(crate) fn ask_after_all(&mut self, shard: u64, voter: DeviceIdentity) {
         self.unchecked -= 1;
         let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
         entry.note_vote(voter);
@@ -514,7 +514,7 @@ impl PendingShards {
     }
 
     /// The devices on which the shard has failed.
-    pub(crate) fn witnesses(&self, shard: u64) -> &[VoterId] {
+    pub(crate) fn witnesses(&self, shard: u64) -> &[DeviceIdentity] {
         self.tracked
             .get(&shard)
             .map_or(&[], |entry| &entry.witnesses)
@@ -541,7 +541,12 @@ impl PendingShards {
 
     /// Records that the shard failed on `worker` and requeues it. Returns `false` for a repeated result of
     /// the same attempt.
-    pub(crate) fn fail(&mut self, shard: u64, by: Holder, worker: (&WorkerId, VoterId)) -> bool {
+    pub(crate) fn fail(
+        &mut self,
+        shard: u64,
+        by: Holder,
+        worker: (&WorkerId, DeviceIdentity),
+    ) -> bool {
         self.track_plain(shard, by);
         self.release_noting(shard, by, |entry| entry.note_failure(by.attempt, worker))
     }
@@ -726,7 +731,11 @@ impl PendingShards {
     }
 
     /// Removes up to `most` shards that await confirmation, selected by `goes` from their voters.
-    pub(crate) fn refer(&mut self, most: usize, goes: impl Fn(&[VoterId]) -> bool) -> Vec<u64> {
+    pub(crate) fn refer(
+        &mut self,
+        most: usize,
+        goes: impl Fn(&[DeviceIdentity]) -> bool,
+    ) -> Vec<u64> {
         let shards = self.awaiting_votes.take(most, goes, |_| true);
         for shard in &shards {
             self.tracked.remove(shard);
@@ -735,7 +744,7 @@ impl PendingShards {
     }
 
     /// Adopts a newly granted shard that has votes from another node.
-    pub(crate) fn take_over(&mut self, shard: u64, voters: &[VoterId]) {
+    pub(crate) fn take_over(&mut self, shard: u64, voters: &[DeviceIdentity]) {
         if voters.is_empty() || !self.take_fresh(shard) {
             return;
         }

@@ -348,7 +348,7 @@ impl Scheduler {
             Event::Refused { session, refusals } => self.on_refused(session, &refusals),
             Event::Committed { job, seq } => self.on_committed(job, seq),
             Event::CommitFailed { job, seq } => self.on_commit_failed(job, seq),
-            Event::CommitRefused { job, seq, why } => self.on_commit_refused(job, seq, &why),
+            Event::CommitRejected { job, seq, why } => self.on_commit_refused(job, seq, &why),
             Event::Granted { job, seq, granted } => self.on_granted(job, seq, &granted),
             Event::JobChange {
                 job,

@@ -11,7 +11,7 @@ use shared::wire::{Disposition, Held};
 
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Limits;
-use crate::event::{Environment, Owner, VoterId};
+use crate::event::{DeviceIdentity, Environment, Owner};
 use crate::pending_shards::Lost;
 use crate::rounds::{JobsRound, Round};
 use crate::speed::{Latency, Speed};
@@ -135,7 +135,7 @@ pub(crate) struct QueuePositions {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) worker: WorkerId,
-    pub(crate) voter: VoterId,
+    pub(crate) voter: DeviceIdentity,
     pub(crate) slots: u32,
     /// Attempts that the worker is willing to hold.
     pub(crate) limit: u32,
@@ -179,7 +179,7 @@ pub(crate) struct Session {
 impl Session {
     pub(crate) fn new(
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         slots: u16,
         limit: u32,
         now: Millis,
@@ -227,7 +227,7 @@ impl Session {
         }
     }
 
-    pub(crate) const fn identity(&self) -> (&WorkerId, VoterId) {
+    pub(crate) const fn identity(&self) -> (&WorkerId, DeviceIdentity) {
         (&self.worker, self.voter)
     }
 

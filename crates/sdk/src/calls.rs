@@ -457,7 +457,7 @@ impl Client {
                 text,
                 retry_after,
             },
-            None => CallError::NotUnderstood {
+            None => CallError::InvalidResponse {
                 host: self.host().to_string(),
                 status,
                 redirect_target,

@@ -66,7 +66,7 @@ impl Client {
                 }
                 // The range starts at or after the end.
                 Err(
-                    CallError::Refused { status, .. } | CallError::NotUnderstood { status, .. },
+                    CallError::Refused { status, .. } | CallError::InvalidResponse { status, .. },
                 ) if status == 416 => return verify(hash, file),
                 Err(error) => return Err(Stop::Call(error)),
             };

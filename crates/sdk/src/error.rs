@@ -97,7 +97,7 @@ pub enum CallError {
     },
     /// The response is not from a Cluster server, or does not have the expected shape.
     #[error("{}", not_understood(host, *status, redirect_target.as_deref()))]
-    NotUnderstood {
+    InvalidResponse {
         /// The server address.
         host: String,
         status: StatusCode,
@@ -144,7 +144,7 @@ impl CallError {
     pub fn is_transient(&self) -> bool {
         match self {
             // 520 to 524 are Cloudflare's statuses for an unavailable origin.
-            Self::Refused { status, .. } | Self::NotUnderstood { status, .. } => {
+            Self::Refused { status, .. } | Self::InvalidResponse { status, .. } => {
                 matches!(status.as_u16(), 429 | 502..=504 | 520..=524)
             }
             Self::Unreachable(error) => !error.is_permanent(),
@@ -159,7 +159,7 @@ impl CallError {
                 retry_after,
                 ..
             }
-            | Self::NotUnderstood {
+            | Self::InvalidResponse {
                 status,
                 retry_after,
                 ..
@@ -174,7 +174,7 @@ impl CallError {
             Self::Refused { status, text, .. } => {
                 *status == StatusCode::NOT_FOUND && text == NO_ROUTE
             }
-            Self::NotUnderstood {
+            Self::InvalidResponse {
                 redirect_target, ..
             } => !self.is_transient() && redirect_target.is_none(),
             Self::Unreachable(_) => false,

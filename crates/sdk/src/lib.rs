@@ -37,4 +37,4 @@ pub use http::Http;
 pub use proxy::{Proxy, Tunnel};
 pub use query::quoted;
 pub use results::Line;
-pub use trust::{roots, tls, tls_with_anybody};
+pub use trust::{roots, tls, tls_unverified};

@@ -47,7 +47,7 @@ pub fn tls() -> Result<ClientConfig, rustls::Error> {
 }
 
 /// Returns a TLS configuration that does not verify the server's certificate.
-pub fn tls_with_anybody() -> Result<ClientConfig, rustls::Error> {
+pub fn tls_unverified() -> Result<ClientConfig, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?

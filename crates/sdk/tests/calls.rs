@@ -38,7 +38,7 @@ fn response_is_parsed_as_the_requested_type() {
     assert_eq!(client.workers::<Value>().unwrap(), json!([1]));
     let other = client.workers::<shared::api::WorkerList>().unwrap_err();
     assert!(
-        matches!(other, CallError::NotUnderstood { .. }),
+        matches!(other, CallError::InvalidResponse { .. }),
         "{other:?}"
     );
 }
@@ -132,7 +132,7 @@ fn following_results_resumes_across_connections() {
         )
     };
     assert_eq!(follow().unwrap().items, 5);
-    assert!(matches!(follow(), Err(CallError::NotUnderstood { .. })));
+    assert!(matches!(follow(), Err(CallError::InvalidResponse { .. })));
     assert_eq!(
         received,
         "{\"index\":3,\"value\":1.0}\n{\"index\":4,\"value\":null}\n"

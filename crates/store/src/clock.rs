@@ -111,7 +111,7 @@ impl Clock {
     }
 
     /// Logs each jump of the wall clock. Never returns.
-    pub async fn tell_jumps(self) {
+    pub async fn log_jumps(self) {
         let mut jumps = Jumps::new(self.wall(), self.running());
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;

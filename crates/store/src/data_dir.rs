@@ -269,11 +269,11 @@ pub fn is_full(path: &Path) -> bool {
         probe.write_all(&[0; MIN_FREE_BYTES])?;
         probe.sync_data()
     };
-    write().is_err_and(|error: io::Error| has_no_room(&error))
+    write().is_err_and(|error: io::Error| is_disk_full(&error))
 }
 
 /// Returns whether an error means that the disk or the user's quota is full.
-pub fn has_no_room(error: &io::Error) -> bool {
+pub fn is_disk_full(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded

@@ -9,18 +9,18 @@ use anyhow::{Context, Result, ensure};
 pub fn root() -> PathBuf {
     let manifest = std::env::var_os("CARGO_MANIFEST_DIR");
     let manifest = manifest.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
-    let mut folders = Path::new(&manifest).ancestors();
-    let root = folders.find(|folder| folder.join("Cargo.lock").is_file());
+    let mut directories = Path::new(&manifest).ancestors();
+    let root = directories.find(|directory| directory.join("Cargo.lock").is_file());
     root.expect("a crate lies in the workspace").into()
 }
 
 /// The `target/<profile>` directory of the running test or tool.
 fn profile_dir() -> Result<PathBuf> {
     let me = std::env::current_exe()?;
-    let mut folders = me.ancestors().skip(1);
-    let is_deps = |folder: &&Path| folder.ends_with("deps");
-    let folder = folders.find(|folder| !is_deps(folder));
-    Ok(folder
+    let mut directories = me.ancestors().skip(1);
+    let is_deps = |directory: &&Path| directory.ends_with("deps");
+    let directory = directories.find(|directory| !is_deps(directory));
+    Ok(directory
         .context("a built program lies in target/<profile>/")?
         .into())
 }
@@ -32,18 +32,18 @@ pub fn target_dir() -> Result<PathBuf> {
 }
 
 /// The directory in `target` with the packages that test machines install.
-pub fn packages_folder(target: &Path) -> PathBuf {
+pub fn packages_directory(target: &Path) -> PathBuf {
     target.join("packages")
 }
 
 /// Returns the directory with a Debian root that has only a web server and build tools.
 pub fn clean_debian() -> Result<PathBuf> {
-    let folder = clean_debian_folder(&target_dir()?);
-    existing(folder.join("usr/bin/cc"), "cargo xtask deploy-matrix")?;
-    Ok(folder)
+    let directory = clean_debian_directory(&target_dir()?);
+    existing(directory.join("usr/bin/cc"), "cargo xtask deploy-matrix")?;
+    Ok(directory)
 }
 
-pub fn clean_debian_folder(target: &Path) -> PathBuf {
+pub fn clean_debian_directory(target: &Path) -> PathBuf {
     target.join("clean-debian")
 }
 
@@ -53,15 +53,15 @@ pub fn program(name: &str) -> Result<PathBuf> {
     existing(path, "cargo build --workspace --bins")
 }
 
-/// The path of a program in `folder`, with this platform's suffix.
-pub fn executable(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("{name}{EXE_SUFFIX}"))
+/// The path of a program in `directory`, with this platform's suffix.
+pub fn executable(directory: &Path, name: &str) -> PathBuf {
+    directory.join(format!("{name}{EXE_SUFFIX}"))
 }
 
 /// The path of a program in a Python virtual environment.
 pub fn venv_program(venv: &Path, name: &str) -> PathBuf {
-    let folder = if cfg!(windows) { "Scripts" } else { "bin" };
-    executable(&venv.join(folder), name)
+    let directory = if cfg!(windows) { "Scripts" } else { "bin" };
+    executable(&venv.join(directory), name)
 }
 
 /// The target of the programs that run under Wine.
@@ -69,9 +69,9 @@ pub const WINDOWS_TARGET: &str = "x86_64-pc-windows-gnu";
 
 /// Returns the path of a program that was built for Windows.
 pub fn windows_program(name: &str) -> Result<PathBuf> {
-    let folder = target_dir()?.join(WINDOWS_TARGET).join("debug");
+    let directory = target_dir()?.join(WINDOWS_TARGET).join("debug");
     existing(
-        folder.join(name).with_extension("exe"),
+        directory.join(name).with_extension("exe"),
         "cargo xtask test windows::",
     )
 }
@@ -111,67 +111,70 @@ pub fn python_interpreter(target: &Path, version: &str) -> PathBuf {
 /// The accessibility checker of the browser tests (npm's `axe-core`): MPL-2.0, never shipped.
 pub const AXE_VERSION: &str = "4.14.1";
 
-pub fn axe_folder(target: &Path) -> PathBuf {
+pub fn axe_directory(target: &Path) -> PathBuf {
     target.join(format!("axe-core-{AXE_VERSION}"))
 }
 
 /// Returns the path of axe-core's script, or an error if it has not been fetched.
 pub fn axe() -> Result<PathBuf> {
     existing(
-        axe_folder(&target_dir()?).join("axe.min.js"),
+        axe_directory(&target_dir()?).join("axe.min.js"),
         "cargo xtask test --tier extended",
     )
 }
 
 /// The virtual environment in `target` with the Python client's tools.
-pub fn python_client_folder(target: &Path) -> PathBuf {
+pub fn python_client_directory(target: &Path) -> PathBuf {
     target.join("python-client")
 }
 
 /// The directory in `target` for Pyodide's scientific wheels and their lock file.
-pub fn python_wheels_folder(target: &Path) -> PathBuf {
+pub fn python_wheels_directory(target: &Path) -> PathBuf {
     target.join("python-wheels")
 }
 
 /// Returns the directory with the scientific wheels, or an error if they have not been fetched.
 pub fn python_wheels() -> Result<PathBuf> {
-    let folder = python_wheels_folder(&target_dir()?);
+    let directory = python_wheels_directory(&target_dir()?);
     existing(
-        folder.join("pyodide-lock.json"),
+        directory.join("pyodide-lock.json"),
         "cargo xtask test --tier extended",
     )?;
-    Ok(folder)
+    Ok(directory)
 }
 
 /// The commit whose clients and command line must keep working with today's server.
 pub const OLD_COMMIT: &str = "4a710362fdcd1d6e7ffce3415e85e5b370e7039f";
 
 /// The directory in `target` with the files of [`OLD_COMMIT`], its Python client in `venv`, and its CLI as `cluster`.
-pub fn old_clients_folder(target: &Path) -> PathBuf {
+pub fn old_clients_directory(target: &Path) -> PathBuf {
     target.join(format!("clients-{OLD_COMMIT:.7}"))
 }
 
 /// Returns the directory with the old clients, or an error if they have not been built.
 pub fn old_clients() -> Result<PathBuf> {
-    let folder = old_clients_folder(&target_dir()?);
-    existing(folder.join("cluster"), "cargo xtask test --tier extended")?;
-    Ok(folder)
+    let directory = old_clients_directory(&target_dir()?);
+    existing(
+        directory.join("cluster"),
+        "cargo xtask test --tier extended",
+    )?;
+    Ok(directory)
 }
 
 /// The Python environment with Dask, which a benchmark compares with.
-pub fn dask_folder(target: &Path) -> PathBuf {
+pub fn dask_directory(target: &Path) -> PathBuf {
     target.join("dask")
 }
 
 /// The directory in `target` for a newer Caddy than Debian's, which keeps sockets across a reload.
-pub fn newer_caddy_folder(target: &Path) -> PathBuf {
+pub fn newer_caddy_directory(target: &Path) -> PathBuf {
     target.join("newer-caddy")
 }
 
 /// Returns the path of the newer Caddy, or an error if it has not been fetched.
 pub fn newer_caddy() -> Result<PathBuf> {
-    let folder = newer_caddy_folder(&target_dir()?);
-    existing(folder.join("bin/caddy"), "cargo xtask deploy-matrix")
+    let directory = newer_caddy_directory(&target_dir()?);
+    existing(directory.join("bin/caddy"), "cargo xtask deploy-matrix")
 }
 
 fn existing(path: PathBuf, command: &str) -> Result<PathBuf> {

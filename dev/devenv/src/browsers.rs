@@ -96,11 +96,12 @@ impl BrowserKind {
 impl Installation {
     fn find(&self) -> Option<PathBuf> {
         let path = env::var_os("PATH").unwrap_or_default();
-        let folders: Vec<PathBuf> = env::split_paths(&path).collect();
-        let in_path = self
-            .names
-            .iter()
-            .flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
+        let directories: Vec<PathBuf> = env::split_paths(&path).collect();
+        let in_path = self.names.iter().flat_map(|name| {
+            directories
+                .iter()
+                .map(move |directory| directory.join(name))
+        });
         in_path
             .chain(self.paths.iter().map(PathBuf::from))
             .find(|candidate| candidate.is_file())

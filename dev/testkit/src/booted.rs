@@ -103,7 +103,7 @@ impl BootedMachine {
             .args(["sh", "-c", BOOT, "boot"])
             .arg(directory.path())
             .arg(&built)
-            .arg(artifacts::packages_folder(&built))
+            .arg(artifacts::packages_directory(&built))
             .arg(root)
             .arg(artifacts::root().canonicalize()?.join("dist"))
             .stdout(Stdio::null())

@@ -43,7 +43,7 @@ pub fn require_packages(packages: &[&str]) {
         assert!(
             archive(&target, package).is_some(),
             "package {package} is not in {}: run `cargo xtask test --all` or `cargo xtask deploy-matrix` as root",
-            artifacts::packages_folder(&target).display()
+            artifacts::packages_directory(&target).display()
         );
     }
 }
@@ -94,7 +94,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
 
 /// Returns the path of a package's `.deb` file, if it has been downloaded.
 fn archive(target: &Path, package: &str) -> Option<PathBuf> {
-    let directory = artifacts::packages_folder(target);
+    let directory = artifacts::packages_directory(target);
     let prefix = format!("{package}_");
     let files = std::fs::read_dir(&directory)
         .into_iter()

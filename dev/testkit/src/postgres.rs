@@ -72,16 +72,16 @@ impl Postgres {
             command.args(["--username", USER, "--auth=trust", "--no-sync"]);
             command.args(["--encoding=UTF8", "--locale=C"])
         })?;
-        postgres.start_again()?;
+        postgres.restart()?;
         Ok(postgres)
     }
 
     /// Starts the stopped server on its existing data.
-    pub fn start_again(&mut self) -> Result<()> {
+    pub fn restart(&mut self) -> Result<()> {
         self.start_again_with(&[])
     }
 
-    /// Like [`Self::start_again`], with extra `postgres` arguments.
+    /// Like [`Self::restart`], with extra `postgres` arguments.
     pub fn start_again_with(&mut self, arguments: &[&str]) -> Result<()> {
         let mut command = self.program("postgres");
         command.arg("-D").arg(self.data());
@@ -127,7 +127,7 @@ impl Postgres {
         self.kill()?;
         std::fs::rename(self.data(), self.directory.path().join("lost"))?;
         std::fs::rename(self.directory.path().join(STANDBY), self.data())?;
-        self.start_again()
+        self.restart()
     }
 
     /// Restarts the server on a free loopback port with extra arguments, and returns the port.

@@ -41,13 +41,13 @@ pub fn resident_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmRSS:")
 }
 
-/// Returns the peak resident memory of process `pid` since [`forget_peak`].
+/// Returns the peak resident memory of process `pid` since [`reset_peak`].
 pub fn peak_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmHWM:")
 }
 
 /// Resets the peak resident memory of process `pid` to its current value.
-pub fn forget_peak(pid: u32) -> Result<()> {
+pub fn reset_peak(pid: u32) -> Result<()> {
     Ok(fs::write(format!("/proc/{pid}/clear_refs"), "5")?)
 }
 

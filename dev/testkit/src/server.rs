@@ -116,7 +116,7 @@ impl ServerSetup {
 
     /// Runs a command that should exit by itself, such as `--help` or an invalid setting. Fails if it runs for over a
     /// minute or leaks a secret to standard error.
-    pub fn run_to_end(&self) -> Result<Ended> {
+    pub fn run_until_exit(&self) -> Result<Ended> {
         let mut process = OwnedProcess::spawn(&mut self.command())?;
         let stdout = drain(process.child_mut().stdout.take());
         let stderr = drain(process.child_mut().stderr.take());
@@ -195,7 +195,7 @@ impl ServerProcess {
     }
 
     /// Kills the server if it is running, and restarts it on the same port and data.
-    pub fn start_again(&mut self) -> Result<()> {
+    pub fn restart(&mut self) -> Result<()> {
         self.process.kill()?;
         self.log.check();
         let (process, base, log) = start(&self.setup)?;

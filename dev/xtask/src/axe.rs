@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use devenv::artifacts::{AXE_VERSION, axe_folder};
+use devenv::artifacts::{AXE_VERSION, axe_directory};
 
 use crate::tools;
 
@@ -17,8 +17,8 @@ const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
 
 /// Downloads axe-core if it is missing.
 pub(crate) fn ensure() -> Result<()> {
-    let folder = axe_folder(&tools::target_dir()?);
-    if folder.is_dir() {
+    let directory = axe_directory(&tools::target_dir()?);
+    if directory.is_dir() {
         return Ok(());
     }
     ensure!(
@@ -26,24 +26,27 @@ pub(crate) fn ensure() -> Result<()> {
         "the accessibility tests need npm to fetch axe-core: install it"
     );
     // The final rename keeps an interrupted download from counting as complete.
-    let fresh = folder.with_extension("new");
+    let fresh = directory.with_extension("new");
     if fresh.exists() {
         fs::remove_dir_all(&fresh)?;
     }
     fs::create_dir_all(&fresh)?;
     fetch(&fresh)?;
-    fs::rename(&fresh, &folder)?;
+    fs::rename(&fresh, &directory)?;
     Ok(())
 }
 
-fn fetch(folder: &Path) -> Result<()> {
+fn fetch(directory: &Path) -> Result<()> {
     let package = format!("axe-core@{AXE_VERSION}");
     let mut npm = Command::new("npm");
-    tools::run(npm.args(["pack", "--silent", &package]).current_dir(folder))?;
-    let archive = folder.join(format!("axe-core-{AXE_VERSION}.tgz"));
+    tools::run(
+        npm.args(["pack", "--silent", &package])
+            .current_dir(directory),
+    )?;
+    let archive = directory.join(format!("axe-core-{AXE_VERSION}.tgz"));
     tools::ensure_pinned(&archive, PACKAGE_SHA256)?;
     let mut tar = Command::new("tar");
     tar.args(["--strip-components=1", "-xzf"]).arg(&archive);
-    tools::run(tar.args(KEPT).current_dir(folder))?;
+    tools::run(tar.args(KEPT).current_dir(directory))?;
     Ok(fs::remove_file(&archive)?)
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use build_pages::Mode;
-use devenv::artifacts::dask_folder;
+use devenv::artifacts::dask_directory;
 
 use crate::{tools, wasm};
 
@@ -45,8 +45,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     let names_parts = args.harness.first().is_some_and(|it| !it.starts_with('-'));
     if (has("calls") || !names_parts) && !has("--smoke") && !has("--help") {
-        let folder = dask_folder(&tools::target_dir()?);
-        tools::ensure_python_program(&folder, "dask", &["dask[distributed]"], &tools::root())?;
+        let directory = dask_directory(&tools::target_dir()?);
+        tools::ensure_python_program(&directory, "dask", &["dask[distributed]"], &tools::root())?;
     }
     let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
     tools::exec(harness.args(&args.harness))

@@ -34,9 +34,9 @@ pub(crate) fn run() -> Result<()> {
             Ok(())
         })
     })?;
-    let folder = target.join("release");
+    let directory = target.join("release");
     for name in PROGRAMS {
-        let path = executable(&folder, name);
+        let path = executable(&directory, name);
         let bytes = std::fs::metadata(&path)?.len();
         println!("{} ({:.1} MB)", path.display(), bytes as f64 / 1e6);
     }

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use devenv::artifacts::clean_debian_folder;
+use devenv::artifacts::clean_debian_directory;
 
 use crate::tools;
 
@@ -14,8 +14,8 @@ const PACKAGES: &str = "systemd,nginx,build-essential,curl,git";
 
 /// Creates the Debian root if it is missing.
 pub(crate) fn ensure() -> Result<()> {
-    let folder = clean_debian_folder(&tools::target_dir()?);
-    if folder.is_dir() {
+    let directory = clean_debian_directory(&tools::target_dir()?);
+    if directory.is_dir() {
         return Ok(());
     }
     ensure!(
@@ -23,12 +23,12 @@ pub(crate) fn ensure() -> Result<()> {
         "the full matrix needs mmdebstrap to make a clean Debian"
     );
     // The final rename keeps an interrupted run from counting as complete.
-    let fresh = folder.with_extension("new");
+    let fresh = directory.with_extension("new");
     if fresh.exists() {
         fs::remove_dir_all(&fresh)?;
     }
     let mut make = Command::new("mmdebstrap");
     make.args(["--variant=minbase", "--include", PACKAGES, RELEASE]);
     tools::run(make.arg(&fresh)).context("cannot create a clean Debian root")?;
-    Ok(fs::rename(&fresh, &folder)?)
+    Ok(fs::rename(&fresh, &directory)?)
 }

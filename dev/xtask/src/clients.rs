@@ -4,46 +4,46 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use devenv::artifacts::python_client_folder;
+use devenv::artifacts::python_client_directory;
 
 use crate::tools;
 
 /// Installs both clients' linters and test runners from npm and PyPI if they are missing.
 pub(crate) fn ensure() -> Result<()> {
-    tools::ensure_node_modules(&folder("js"))?;
+    tools::ensure_node_modules(&directory("js"))?;
     tools::ensure_node_modules(&worker_scripts())?;
-    let environment = python_client_folder(&tools::target_dir()?);
+    let environment = python_client_directory(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
     // nbclient's program, which environments from before the notebook tests lack.
     let program = "jupyter-execute";
-    tools::ensure_python_program(&environment, program, &own, &folder("python")).map(drop)
+    tools::ensure_python_program(&environment, program, &own, &directory("python")).map(drop)
 }
 
 /// Runs the linters and type checkers of all Python and JavaScript.
 pub(crate) fn lint() -> Result<()> {
     ensure()?;
     let mut npm = Command::new("npm");
-    tools::run(npm.args(["run", "lint"]).current_dir(folder("js")))?;
+    tools::run(npm.args(["run", "lint"]).current_dir(directory("js")))?;
     for script in ["lint", "types"] {
         let mut npm = Command::new("npm");
         tools::run(npm.args(["run", script]).current_dir(worker_scripts()))?;
     }
     // The dashboard's scripts have JSDoc types.
-    let mut types = Command::new(folder("js").join("node_modules/.bin/tsc"));
+    let mut types = Command::new(directory("js").join("node_modules/.bin/tsc"));
     tools::run(
         types
             .args(["--project", "client-wasm"])
             .current_dir(tools::root()),
     )?;
-    let tools_folder = python_client_folder(&tools::target_dir()?).join("bin");
+    let tools_directory = python_client_directory(&tools::target_dir()?).join("bin");
     let others = [
         "worker-wasm/languages/python",
         "crates/cli/src/job/program/python",
     ];
     let others = others.map(|path| tools::root().join(path));
-    for project in [folder("python")].into_iter().chain(others) {
+    for project in [directory("python")].into_iter().chain(others) {
         for (program, arguments) in [("ruff", &["check", "--no-cache"][..]), ("mypy", &[])] {
-            let mut command = Command::new(tools_folder.join(program));
+            let mut command = Command::new(tools_directory.join(program));
             let command = command.args(arguments).current_dir(&project);
             tools::run(command).with_context(|| program.to_owned())?;
         }
@@ -55,6 +55,6 @@ fn worker_scripts() -> PathBuf {
     tools::root().join("worker-wasm")
 }
 
-pub(crate) fn folder(client: &str) -> PathBuf {
+pub(crate) fn directory(client: &str) -> PathBuf {
     tools::root().join(Path::new("clients").join(client))
 }

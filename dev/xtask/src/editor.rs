@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::tools;
 
-const FOLDER: &str = "client-wasm/editor";
+const DIRECTORY: &str = "client-wasm/editor";
 const BUNDLE: &str = "bundle.js";
 const LICENCES: &str = "licences.txt";
 /// The bundler's metadata file.
@@ -41,14 +41,14 @@ pub(crate) struct Args {
 /// Writes the bundle and its licences, or compares them.
 pub(crate) fn run(args: &Args) -> Result<()> {
     let made = bundle()?;
-    let own = tools::root().join(FOLDER);
+    let own = tools::root().join(DIRECTORY);
     for name in [BUNDLE, LICENCES] {
         let (path, fresh) = (own.join(name), fs::read(made.join(name))?);
         if args.check {
             let kept = fs::read(&path).with_context(|| path.display().to_string())?;
             ensure!(
                 kept == fresh,
-                "{FOLDER}/{name} is out of date: run `cargo xtask editor`"
+                "{DIRECTORY}/{name} is out of date: run `cargo xtask editor`"
             );
         } else {
             fs::write(&path, fresh).with_context(|| path.display().to_string())?;
@@ -68,37 +68,37 @@ fn bundle() -> Result<PathBuf> {
         tools::ensure_npm()?,
         "bundling the editor needs npm: install it"
     );
-    let (sources, folder) = (
-        tools::root().join(FOLDER),
+    let (sources, directory) = (
+        tools::root().join(DIRECTORY),
         tools::target_dir()?.join("editor"),
     );
-    fs::create_dir_all(&folder)?;
-    let is_new = copy(&sources, &folder)?;
-    if is_new || !folder.join("node_modules/.package-lock.json").exists() {
+    fs::create_dir_all(&directory)?;
+    let is_new = copy(&sources, &directory)?;
+    if is_new || !directory.join("node_modules/.package-lock.json").exists() {
         let install = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
-        tools::run(Command::new("npm").args(install).current_dir(&folder))?;
+        tools::run(Command::new("npm").args(install).current_dir(&directory))?;
     }
-    let mut esbuild = Command::new(folder.join("node_modules/.bin/esbuild"));
-    let made = esbuild.args(BUNDLING).current_dir(&folder).output()?;
+    let mut esbuild = Command::new(directory.join("node_modules/.bin/esbuild"));
+    let made = esbuild.args(BUNDLING).current_dir(&directory).output()?;
     ensure!(
         made.status.success(),
         "the editor cannot be bundled:\n{}",
         String::from_utf8_lossy(&made.stderr)
     );
-    let parts = fs::read_to_string(folder.join(PARTS))?;
-    let licences = third_party::format_list(&third_party::bundled(&folder, &parts)?);
-    fs::write(folder.join(LICENCES), licences)?;
-    Ok(folder)
+    let parts = fs::read_to_string(directory.join(PARTS))?;
+    let licences = third_party::format_list(&third_party::bundled(&directory, &parts)?);
+    fs::write(directory.join(LICENCES), licences)?;
+    Ok(directory)
 }
 
 /// Copies the sources, and returns whether the requested packages changed.
-fn copy(sources: &Path, folder: &Path) -> Result<bool> {
+fn copy(sources: &Path, directory: &Path) -> Result<bool> {
     let mut is_new = false;
     for name in SOURCES {
         let source = fs::read(sources.join(name)).with_context(|| name.to_owned())?;
-        let known = fs::read(folder.join(name)).unwrap_or_default();
+        let known = fs::read(directory.join(name)).unwrap_or_default();
         is_new |= source != known && name.starts_with("package");
-        fs::write(folder.join(name), source)?;
+        fs::write(directory.join(name), source)?;
     }
     Ok(is_new)
 }

@@ -138,12 +138,12 @@ fn targets(named: &[String]) -> Result<Vec<String>> {
     })
 }
 
-fn fuzz(args: &Args, program: &Path, name: &str, folder: &Path) -> Result<()> {
-    let [inputs, fewest] = ["inputs", "fewest"].map(|name| folder.join(name));
+fn fuzz(args: &Args, program: &Path, name: &str, directory: &Path) -> Result<()> {
+    let [inputs, fewest] = ["inputs", "fewest"].map(|name| directory.join(name));
     std::fs::create_dir_all(&inputs)?;
     let start = || {
         let mut fuzzer = Command::new(program);
-        fuzzer.current_dir(folder).env("FUZZ_TARGET", name);
+        fuzzer.current_dir(directory).env("FUZZ_TARGET", name);
         fuzzer
     };
     let mut fuzzer = start();

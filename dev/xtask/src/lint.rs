@@ -10,7 +10,7 @@ const PAGE_CRATES: [&str; 2] = ["--package=worker-wasm", "--package=client-wasm"
 pub(crate) fn run() -> Result<()> {
     tools::ensure_wasm_target()?;
     tools::step("script linters", clients::lint)?;
-    tools::step("dependencies", deny::check_with_kept)?;
+    tools::step("dependencies", deny::check_with_snapshot)?;
     tools::step("dashboard editor", editor::check)?;
     quick()?;
     tools::step("clippy for wasm32", || {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use devenv::artifacts::{OLD_COMMIT, old_clients_folder};
+use devenv::artifacts::{OLD_COMMIT, old_clients_directory};
 
 use crate::tools;
 
@@ -17,23 +17,23 @@ pub(crate) fn are_available() -> bool {
 
 /// Builds the old clients if the history has their commit and they are not built yet.
 pub(crate) fn ensure() -> Result<()> {
-    let folder = old_clients_folder(&tools::target_dir()?);
+    let directory = old_clients_directory(&tools::target_dir()?);
     // The CLI is written last, so it marks a complete directory.
-    let cli = folder.join("cluster");
+    let cli = directory.join("cluster");
     if cli.exists() || !are_available() {
         return Ok(());
     }
-    extract(&folder)?;
-    tools::ensure_node_modules(&folder.join("clients/js"))?;
+    extract(&directory)?;
+    tools::ensure_node_modules(&directory.join("clients/js"))?;
     // Their tests start Python with `-I`, so the client must be installed, and apart from today's.
     let packages = ["./clients/python", "pytest", "ipython"];
-    tools::ensure_python_program(&folder.join("venv"), "pytest", &packages, &folder)?;
+    tools::ensure_python_program(&directory.join("venv"), "pytest", &packages, &directory)?;
 
     // In the shared target directory, this build would replace today's CLI and the crates that kept their names.
-    let target = folder.join("target");
+    let target = directory.join("target");
     let mut cargo = tools::cargo(["build", "--quiet", "--locked", "--package=cluster"])?;
     cargo
-        .current_dir(&folder)
+        .current_dir(&directory)
         .env("CARGO_TARGET_DIR", &target)
         .env("CARGO_INCREMENTAL", "0")
         // Unlike profile settings, these also override the optimisation of single packages.
@@ -43,16 +43,16 @@ pub(crate) fn ensure() -> Result<()> {
     Ok(fs::remove_dir_all(target)?)
 }
 
-fn extract(folder: &Path) -> Result<()> {
-    fs::create_dir_all(folder)?;
-    let archive = folder.join("sources.tar");
+fn extract(directory: &Path) -> Result<()> {
+    fs::create_dir_all(directory)?;
+    let archive = directory.join("sources.tar");
     tools::run(
         git()
             .args(["archive", OLD_COMMIT, "--output"])
             .arg(&archive),
     )?;
     let mut tar = Command::new("tar");
-    tools::run(tar.arg("-xf").arg(&archive).current_dir(folder))?;
+    tools::run(tar.arg("-xf").arg(&archive).current_dir(directory))?;
     Ok(fs::remove_file(archive)?)
 }
 

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-pub(crate) use sbom::ensure_judge;
+pub(crate) use sbom::ensure_sbom_validator;
 use third_party::Package;
 pub(crate) use wheels::ensure_python as ensure_wheel_tools;
 
@@ -106,14 +106,14 @@ fn sum(file: &Path) -> Result<String> {
 /// Packs the archive that users extract into a prefix such as `/usr/local`. For Windows it is a ZIP file.
 fn archive(staging: &Staging<'_>) -> Result<()> {
     let name = file_name("cluster");
-    let folder = staging.files.join(&name);
-    layout::lay_out(staging.programs, "/usr/local", &folder)?;
+    let directory = staging.files.join(&name);
+    layout::lay_out(staging.programs, "/usr/local", &directory)?;
     if !cfg!(windows) {
         return compress(staging, &name, &name);
     }
     let mut python = Command::new(wheels::ensure_python()?);
     python.args(["-m", "zipfile", "--create"]);
-    tools::run(python.args([staging.output_dir.join(name + ".zip"), folder]))
+    tools::run(python.args([staging.output_dir.join(name + ".zip"), directory]))
 }
 
 /// Writes one entry of the staging directory as a tarball.

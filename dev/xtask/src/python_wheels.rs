@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use devenv::artifacts::{python_client_folder, python_wheels_folder};
+use devenv::artifacts::{python_client_directory, python_wheels_directory};
 use serde_json::{Map, Value, json};
 
 use crate::tools;
@@ -25,19 +25,19 @@ const TZDATA_SHA256: &str = "0a10eec6e13ef16b627fabed9a5f2ba61a62b1c67f327305f4e
 /// Downloads the wheels if they are missing. Needs the tools of [`crate::clients::ensure`].
 pub(crate) fn ensure() -> Result<()> {
     let target = tools::target_dir()?;
-    let folder = python_wheels_folder(&target);
-    if folder.is_dir() {
+    let directory = python_wheels_directory(&target);
+    if directory.is_dir() {
         return Ok(());
     }
     // An interrupted download leaves nothing that counts as done.
-    let work = folder.with_extension("new");
+    let work = directory.with_extension("new");
     if work.exists() {
         fs::remove_dir_all(&work)?;
     }
     fs::create_dir_all(work.join("mirror"))?;
-    download(&python_client_folder(&target).join("bin/python"), &work)?;
+    download(&python_client_directory(&target).join("bin/python"), &work)?;
     collect(&work)?;
-    fs::rename(work.join("mirror"), &folder)?;
+    fs::rename(work.join("mirror"), &directory)?;
     Ok(fs::remove_dir_all(&work)?)
 }
 

@@ -11,7 +11,7 @@ use build_pages::inner_cargo;
 use crate::tools;
 
 /// Directory names of different length, so that a path leaking into a binary changes it.
-const FOLDERS: [&str; 2] = ["one", "another-one"];
+const DIRECTORIES: [&str; 2] = ["one", "another-one"];
 const PROGRAMS: [&str; 2] = ["cluster-server", "cluster"];
 
 /// Builds the current commit twice from scratch, and compares the binaries.
@@ -20,19 +20,19 @@ pub(crate) fn run() -> Result<()> {
     if workshop.exists() {
         fs::remove_dir_all(&workshop)?;
     }
-    let folders = FOLDERS.map(|name| workshop.join(name));
+    let directories = DIRECTORIES.map(|name| workshop.join(name));
     // Both checkouts precede the first build, so that a commit made meanwhile cannot make them differ.
-    for folder in &folders {
+    for directory in &directories {
         let mut clone = Command::new("git");
         clone.args(["clone", "--quiet"]);
-        tools::run(clone.arg(tools::root()).arg(folder))?;
+        tools::run(clone.arg(tools::root()).arg(directory))?;
     }
-    for folder in &folders {
-        tools::step(&folder.display().to_string(), || build(folder))?;
+    for directory in &directories {
+        tools::step(&directory.display().to_string(), || build(directory))?;
     }
     let mut differing = Vec::new();
     for program in PROGRAMS {
-        let [one, other] = sums(&folders, &format!("target/release/{program}"))?;
+        let [one, other] = sums(&directories, &format!("target/release/{program}"))?;
         println!("{one}  {program}");
         if one != other {
             println!("{other}  {program}");
@@ -48,16 +48,16 @@ pub(crate) fn run() -> Result<()> {
     Ok(fs::remove_dir_all(&workshop)?)
 }
 
-fn build(folder: &Path) -> Result<()> {
+fn build(directory: &Path) -> Result<()> {
     let mut cargo = inner_cargo();
     cargo.args(["build", "--release", "--locked"]);
     for program in PROGRAMS {
         cargo.args(["--package", program]);
     }
-    tools::run(cargo.current_dir(folder))
+    tools::run(cargo.current_dir(directory))
 }
 
-fn sums(folders: &[PathBuf; 2], file: &str) -> Result<[String; 2]> {
-    let sum = |folder: &PathBuf| anyhow::Ok(tools::hex_sha256(&fs::read(folder.join(file))?));
-    Ok([sum(&folders[0])?, sum(&folders[1])?])
+fn sums(directories: &[PathBuf; 2], file: &str) -> Result<[String; 2]> {
+    let sum = |directory: &PathBuf| anyhow::Ok(tools::hex_sha256(&fs::read(directory.join(file))?));
+    Ok([sum(&directories[0])?, sum(&directories[1])?])
 }

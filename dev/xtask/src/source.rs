@@ -17,8 +17,8 @@ pub(crate) struct File {
 pub(crate) fn read_all(root: &Path) -> Result<Vec<File>> {
     let mut files = Vec::new();
     let mut open: Vec<PathBuf> = vec![root.to_owned()];
-    while let Some(folder) = open.pop() {
-        for entry in fs::read_dir(&folder).with_context(|| folder.display().to_string())? {
+    while let Some(directory) = open.pop() {
+        for entry in fs::read_dir(&directory).with_context(|| directory.display().to_string())? {
             let path = entry?.path();
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if path.is_dir() {
@@ -37,9 +37,9 @@ pub(crate) fn read_all(root: &Path) -> Result<Vec<File>> {
     Ok(files)
 }
 
-fn is_generated(folder: &str) -> bool {
+fn is_generated(directory: &str) -> bool {
     matches!(
-        folder,
+        directory,
         "target" | "dist" | "dist.new" | "data" | "node_modules"
     )
 }

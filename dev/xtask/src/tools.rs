@@ -7,14 +7,14 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 pub(crate) use build_pages::{NPM, WASM_TARGET};
-use devenv::artifacts::{packages_folder, venv_program};
+use devenv::artifacts::{packages_directory, venv_program};
 pub(crate) use devenv::artifacts::{root, target_dir};
 use devenv::{BrowserKind, forget_package, is_root, postgres_programs};
 use sha2::{Digest, Sha256};
 
 const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
 
-/// A cargo command in the root of the repository, into the same target folder as this program.
+/// A cargo command in the root of the repository, into the same target directory as this program.
 pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Result<Command> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
@@ -106,34 +106,38 @@ pub(crate) fn ensure_npm() -> Result<bool> {
     Ok(is_installed(NPM) || (install("npm")? && is_installed(NPM)))
 }
 
-/// Installs the locked dependencies of the npm package in `folder` if they are missing.
-pub(crate) fn ensure_node_modules(folder: &Path) -> Result<()> {
-    if folder.join("node_modules/.package-lock.json").exists() {
+/// Installs the locked dependencies of the npm package in `directory` if they are missing.
+pub(crate) fn ensure_node_modules(directory: &Path) -> Result<()> {
+    if directory.join("node_modules/.package-lock.json").exists() {
         return Ok(());
     }
-    ensure!(ensure_npm()?, "{} needs npm: install it", folder.display());
+    ensure!(
+        ensure_npm()?,
+        "{} needs npm: install it",
+        directory.display()
+    );
     let mut npm = Command::new(NPM);
     npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-    run(npm.current_dir(folder))
+    run(npm.current_dir(directory))
 }
 
 /// Returns the path of a Python program in a virtual environment. If it is missing, runs `pip install` with
 /// these arguments in `place` first.
 pub(crate) fn ensure_python_program(
-    folder: &Path,
+    directory: &Path,
     program: &str,
     arguments: &[&str],
     place: &Path,
 ) -> Result<PathBuf> {
-    let path = venv_program(folder, program);
+    let path = venv_program(directory, program);
     if !path.exists() {
         ensure!(
             ensure_python()?,
             "{program} needs Python 3.10 or newer with its module venv: install it"
         );
         let mut python = Command::new(PYTHON);
-        run(python.args(["-m", "venv", "--clear"]).arg(folder))?;
-        let mut pip = Command::new(venv_program(folder, "pip"));
+        run(python.args(["-m", "venv", "--clear"]).arg(directory))?;
+        let mut pip = Command::new(venv_program(directory, "pip"));
         run(pip
             .args(["install", "--quiet"])
             .args(arguments)
@@ -218,8 +222,8 @@ pub(crate) fn ensure_mmdebstrap() -> Result<bool> {
 
 /// Downloads packages for the test machines into a directory, without installing them on the host.
 pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
-    let folder = packages_folder(&target_dir()?);
-    let marker = folder.join(format!("{}.complete", names.join("-")));
+    let directory = packages_directory(&target_dir()?);
+    let marker = directory.join(format!("{}.complete", names.join("-")));
     if marker.exists() {
         return Ok(());
     }
@@ -227,9 +231,9 @@ pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
         is_root() && is_installed("apt-get"),
         "the deployment tests need root on a Debian-like system with apt-get"
     );
-    std::fs::create_dir_all(folder.join("partial"))?;
+    std::fs::create_dir_all(directory.join("partial"))?;
     run(apt().arg("update"))?;
-    let archives = format!("Dir::Cache::archives={}", folder.display());
+    let archives = format!("Dir::Cache::archives={}", directory.display());
     run(apt()
         .args([
             "install",

@@ -37,8 +37,8 @@ pub(crate) fn run() -> Result<()> {
             None => display.env_remove(name),
         };
     }
-    if let Some(folder) = tests.get_current_dir() {
-        display.current_dir(folder);
+    if let Some(directory) = tests.get_current_dir() {
+        display.current_dir(directory);
     }
     tools::run(&mut display)
 }

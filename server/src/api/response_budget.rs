@@ -95,7 +95,7 @@ pub(crate) async fn count(
     let kib = (length / 1024).min(u64::from(BUDGET_KIB / 2)) as u32;
     let of_address = Claim {
         key: format!("{:?}", AddressBlock::of(caller.address)),
-        has_rivals: true,
+        is_contended: true,
     };
     let taken = match requester.get() {
         Some(Requester::Key(claim)) => budget.keys.take(claim, kib),

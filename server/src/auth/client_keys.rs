@@ -96,8 +96,8 @@ impl ClientKeys {
     /// Builds a claim. `CLIENT_API_KEY` always exists, so one matching named key is enough for there to be rivals.
     fn claim(&self, key: String, is_rival: impl Fn(&StoredKey) -> bool) -> Claim {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
-        let has_rivals = named.iter().any(|it| is_rival(&it.stored));
-        Claim { key, has_rivals }
+        let is_contended = named.iter().any(|it| is_rival(&it.stored));
+        Claim { key, is_contended }
     }
 
     /// Looks up the key `given`. All keys are compared, so that timing reveals nothing.

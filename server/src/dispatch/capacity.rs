@@ -104,7 +104,7 @@ impl JobQuota {
     ) -> Result<OwnedSemaphorePermit, QuotaError> {
         let claim = Claim {
             key: owner.to_owned(),
-            has_rivals: false,
+            is_contended: false,
         };
         self.shares.take(&claim, kib_of(spec))
     }

@@ -355,7 +355,7 @@ fn outcome((job, seq, stored): Commit) -> Vec<Event> {
         Ok(sharing) => sharing,
         Err(error) if error.is_refusal() => {
             let why = error.to_string();
-            return vec![Event::CommitRefused { job, seq, why }];
+            return vec![Event::CommitRejected { job, seq, why }];
         }
         Err(_) => return vec![Event::CommitFailed { job, seq }],
     };

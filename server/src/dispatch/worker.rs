@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use scheduler::{Environment, Event, JobAssignment, Network, Profile, Resources, VoterId};
+use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
 use shared::api::WorkerStanding;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{
@@ -82,8 +82,8 @@ pub(crate) struct Join {
 
 impl Join {
     /// Returns the identity of the worker's device: tabs of one browser share their secret.
-    pub(super) fn voter(&self) -> VoterId {
-        VoterId {
+    pub(super) fn voter(&self) -> DeviceIdentity {
+        DeviceIdentity {
             profile: device_of(self.secret),
             network: self.network,
             class: 0,

@@ -17,7 +17,7 @@ use shared::job::{JobRequestError, ProgramRequestError};
 use shared::mnemonic::MnemonicError;
 use store::StoreError;
 use store::blobs::{BlobError, Exhausted};
-use store::data_dir::has_no_room;
+use store::data_dir::is_disk_full;
 
 use crate::auth::invites::InviteError;
 use crate::dispatch::Overloaded;
@@ -505,7 +505,7 @@ impl From<BlobError> for ApiError {
             BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
             BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
             BlobError::Store(error) => Self::Store(error),
-            BlobError::Io(error) if has_no_room(&error) => Self::Exhausted(Exhausted::Disk),
+            BlobError::Io(error) if is_disk_full(&error) => Self::Exhausted(Exhausted::Disk),
             BlobError::Io(error) => {
                 tracing::error!(%error, "cannot read or write files and datasets");
                 Self::Store(StoreError::Disk)

@@ -32,7 +32,7 @@ pub(crate) struct RequestPermit {
 impl RequestQueues {
     /// Waits for a permit; a sole key needs none.
     pub(crate) async fn take(&self, claim: Claim) -> Option<RequestPermit> {
-        if !claim.has_rivals {
+        if !claim.is_contended {
             return None;
         }
         let permit = self.0.acquire(claim.key).await;
@@ -57,7 +57,7 @@ mod tests {
         let take = |key: &str| {
             queues.take(Claim {
                 key: key.into(),
-                has_rivals: true,
+                is_contended: true,
             })
         };
         let mut held = Vec::new();

@@ -14,7 +14,7 @@ pub(crate) async fn watch(app: App) {
     let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
     let mut reported = QuotaExceeded::NOBODY;
     loop {
-        match app.storage.lack_of_room(&claim).await {
+        match app.storage.exceeded_quota(&claim).await {
             Ok(lack) if lack != reported => {
                 if lack == QuotaExceeded::Total {
                     tracing::warn!(

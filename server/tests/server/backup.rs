@@ -7,7 +7,7 @@ use std::process::Output;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{Client, Offer, Process, Worker, run_to_end};
+use crate::support::{Client, Offer, Process, Worker, run_until_exit};
 
 const SHARDS: u64 = 20_000;
 
@@ -76,7 +76,7 @@ async fn stopped(directory: &TempDir) -> String {
 
 /// Restores `backup`, and then calls [`stopped`].
 async fn stopped_on(directory: &TempDir, backup: &Path) -> String {
-    stdout_of(&run_to_end(
+    stdout_of(&run_until_exit(
         directory.path(),
         &[],
         &["restore", text(backup)],
@@ -87,7 +87,11 @@ async fn stopped_on(directory: &TempDir, backup: &Path) -> String {
 /// Backs up the database in `directory`, and returns the backup's path.
 fn backed_up(directory: &TempDir, name: &str) -> PathBuf {
     let file = directory.path().join(name);
-    stdout_of(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
+    stdout_of(&run_until_exit(
+        directory.path(),
+        &[],
+        &["backup", text(&file)],
+    ));
     file
 }
 
@@ -112,7 +116,7 @@ async fn online_backup_restores_and_its_job_completes() {
         }
         before = completed(&server.client, &job).await;
         assert!(before < SHARDS, "it is still at work");
-        let printed = stdout_of(&run_to_end(directory.path(), &[], args));
+        let printed = stdout_of(&run_until_exit(directory.path(), &[], args));
         assert!(printed.contains("jobs: 1 (1 unfinished)"), "{printed}");
     }
     working.abort();
@@ -122,7 +126,7 @@ async fn online_backup_restores_and_its_job_completes() {
     assert_eq!(mode & 0o777, 0o600);
 
     let elsewhere = tempfile::tempdir().unwrap();
-    stdout_of(&run_to_end(
+    stdout_of(&run_until_exit(
         elsewhere.path(),
         &[],
         &["restore", text(&file)],
@@ -153,10 +157,14 @@ async fn backup_overwrites_a_file_only_with_force() {
     stopped(&directory).await;
     let file = directory.path().join("precious");
     std::fs::write(&file, "precious").unwrap();
-    let line = error_line(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
+    let line = error_line(&run_until_exit(
+        directory.path(),
+        &[],
+        &["backup", text(&file)],
+    ));
     assert!(line.contains("--force"), "{line}");
     assert_eq!(std::fs::read(&file).unwrap(), b"precious");
-    stdout_of(&run_to_end(
+    stdout_of(&run_until_exit(
         directory.path(),
         &[],
         &["backup", text(&file), "--force"],
@@ -169,7 +177,11 @@ fn backup_without_database_fails_and_creates_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let none = directory.path().join("none");
     let args = ["backup", "copy.db", "--data-dir", text(&none)];
-    let line = error_line(&run_to_end(directory.path(), &[("DATA_DIR", "")], &args));
+    let line = error_line(&run_until_exit(
+        directory.path(),
+        &[("DATA_DIR", "")],
+        &args,
+    ));
     assert!(line.contains("there is no database"), "{line}");
     assert!(names(directory.path()).is_empty());
 }
@@ -181,7 +193,11 @@ async fn backup_of_damaged_database_fails() {
     backed_up(&directory, "whole.db");
     damage(&directory.path().join("data/cluster.db"));
     let file = directory.path().join("copy.db");
-    let line = error_line(&run_to_end(directory.path(), &[], &["backup", text(&file)]));
+    let line = error_line(&run_until_exit(
+        directory.path(),
+        &[],
+        &["backup", text(&file)],
+    ));
     assert!(line.contains("damaged"), "{line}");
     assert!(!file.exists());
 }
@@ -236,7 +252,7 @@ async fn restore_rejects_invalid_files_and_keeps_the_database() {
         (make("damaged.db", &damage), "damaged"),
     ];
     for (file, words) in cases {
-        let line = error_line(&run_to_end(
+        let line = error_line(&run_until_exit(
             directory.path(),
             &[],
             &["restore", text(&file)],
@@ -252,7 +268,7 @@ async fn restore_rejects_invalid_files_and_keeps_the_database() {
     let server = Process::start(directory.path(), &[]);
     server.client.job(&job).await;
 
-    let line = error_line(&run_to_end(
+    let line = error_line(&run_until_exit(
         directory.path(),
         &[],
         &["restore", text(&good)],
@@ -266,7 +282,7 @@ async fn restore_keeps_replaced_database_with_all_commits() {
     let first = stopped(&directory).await;
     let good = backed_up(&directory, "good.db");
     let second = stopped(&directory).await;
-    let printed = stdout_of(&run_to_end(
+    let printed = stdout_of(&run_until_exit(
         directory.path(),
         &[],
         &["restore", text(&good)],
@@ -280,7 +296,7 @@ async fn restore_keeps_replaced_database_with_all_commits() {
     let kept = printed.split("kept as ").nth(1).unwrap();
     let kept = kept.trim_end().trim_end_matches('.');
     assert!(kept.contains("cluster-replaced-2"), "{kept}");
-    stdout_of(&run_to_end(directory.path(), &[], &["restore", kept]));
+    stdout_of(&run_until_exit(directory.path(), &[], &["restore", kept]));
     let server = Process::start(directory.path(), &[]);
     server.client.job(&second).await;
 }
@@ -294,7 +310,7 @@ async fn missing_or_empty_database_prevents_startup() {
     let database = data.join("cluster.db");
 
     std::fs::write(&database, "").unwrap();
-    let line = error_line(&run_to_end(directory.path(), &[], &[]));
+    let line = error_line(&run_until_exit(directory.path(), &[], &[]));
     assert!(
         line.contains("is empty") && line.contains("restore"),
         "{line}"
@@ -305,9 +321,9 @@ async fn missing_or_empty_database_prevents_startup() {
     let other = stopped_on(&directory, &good).await;
     std::fs::remove_file(&database).unwrap();
     assert!(data.join("cluster.db-wal").metadata().unwrap().len() > 0);
-    let line = error_line(&run_to_end(directory.path(), &[], &[]));
+    let line = error_line(&run_until_exit(directory.path(), &[], &[]));
     assert!(line.contains("is missing"), "{line}");
-    stdout_of(&run_to_end(
+    stdout_of(&run_until_exit(
         directory.path(),
         &[],
         &["restore", text(&good)],
@@ -323,10 +339,10 @@ async fn missing_or_empty_database_prevents_startup() {
 
     // An interrupted restore leaves this file.
     std::fs::copy(&good, data.join("cluster.db.restoring")).unwrap();
-    let line = error_line(&run_to_end(directory.path(), &[], &[]));
+    let line = error_line(&run_until_exit(directory.path(), &[], &[]));
     assert!(line.contains("is missing"), "{line}");
 
-    stdout_of(&run_to_end(
+    stdout_of(&run_until_exit(
         directory.path(),
         &[],
         &["restore", text(&good)],

@@ -14,7 +14,7 @@ use testkit::Secrets;
 
 use crate::secrets::files;
 use crate::support::server::KEY;
-use crate::support::{Process, Worker, run_to_end};
+use crate::support::{Process, Worker, run_until_exit};
 
 const PRIVATE_KEY: &str = "JOB_SIGNING_PRIVATE_KEY_B64";
 const PUBLIC_KEY: &str = "JOB_SIGNING_PUBLIC_KEY_B64";
@@ -63,7 +63,7 @@ impl Setup {
 
     /// Runs a server that fails at startup, and asserts that it prints no secret. Returns its exit status and output.
     fn fail(&self, directory: &Path, changes: &[(&str, &str)]) -> (ExitStatus, String) {
-        let output = run_to_end(directory, &self.with(changes), &[]);
+        let output = run_until_exit(directory, &self.with(changes), &[]);
         let printed = [output.stdout, output.stderr].concat();
         let text = String::from_utf8_lossy(&printed).into_owned();
         assert!(!output.status.success(), "{text}");

@@ -14,7 +14,7 @@ use shared::wire::Disposition;
 use testkit::SmallDisk;
 use tokio::task::JoinHandle;
 
-use crate::support::{Offer, Process, Worker, returned, run_to_end, value};
+use crate::support::{Offer, Process, Worker, returned, run_until_exit, value};
 
 const SHARDS: u64 = 20_000;
 /// The size of a job that only proves that other jobs still run.
@@ -213,7 +213,7 @@ async fn damaged_database_prevents_startup_until_restored() {
     let copy = directory.path().join("copy.db");
     let copy = copy.to_str().unwrap();
     assert!(
-        run_to_end(directory.path(), &[], &["backup", copy])
+        run_until_exit(directory.path(), &[], &["backup", copy])
             .status
             .success()
     );
@@ -224,7 +224,7 @@ async fn damaged_database_prevents_startup_until_restored() {
     bytes[4096..].fill(0x5a);
     std::fs::write(&database, &bytes).unwrap();
 
-    let output = run_to_end(directory.path(), &[], &[]);
+    let output = run_until_exit(directory.path(), &[], &[]);
     let printed = String::from_utf8(output.stderr).unwrap();
     assert!(
         !output.status.success() && printed.contains("damaged"),
@@ -238,7 +238,7 @@ async fn damaged_database_prevents_startup_until_restored() {
     );
 
     assert!(
-        run_to_end(directory.path(), &[], &["restore", copy])
+        run_until_exit(directory.path(), &[], &["restore", copy])
             .status
             .success()
     );
@@ -276,7 +276,11 @@ async fn replaced_database_file_stops_writes() {
     let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let backup = ["backup", copy.to_str().unwrap()];
-    assert!(run_to_end(directory.path(), &[], &backup).status.success());
+    assert!(
+        run_until_exit(directory.path(), &[], &backup)
+            .status
+            .success()
+    );
     std::fs::rename(&copy, directory.path().join("data/cluster.db")).unwrap();
     let message = format!("The server cannot use its database: {MOVED}.");
     assert_eq!(unready(&server).await, message);
@@ -317,7 +321,7 @@ async fn deleted_database_stops_writes_and_prevents_restart() {
     assert_eq!(rejection(&server).await, message);
     server.kill();
     for _ in 0..2 {
-        let output = run_to_end(directory.path(), &[], &[]);
+        let output = run_until_exit(directory.path(), &[], &[]);
         let printed = String::from_utf8(output.stderr).unwrap();
         assert!(
             !output.status.success() && printed.contains("is missing"),
@@ -512,7 +516,7 @@ mod root {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");
         let _disk = SmallDisk::mount(&data, "size=1m,ro").unwrap();
-        let output = run_to_end(directory.path(), &[], &[]);
+        let output = run_until_exit(directory.path(), &[], &[]);
         assert!(!output.status.success() && output.stdout.is_empty());
         let printed = String::from_utf8(output.stderr).unwrap();
         let line = printed

@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::support::server::KEY;
-use crate::support::{Client, Process, Response, TestServer, run_to_end};
+use crate::support::{Client, Process, Response, TestServer, run_until_exit};
 
 const TEXT: &[u8] = b"0123456789";
 
@@ -178,7 +178,7 @@ async fn backup_and_restore_include_files_and_datasets() {
         .send("POST", "/api/datasets?format=lines", &[], b"a\nb".to_vec());
     let dataset = dataset.await.json()["dataset"].as_str().unwrap().to_owned();
     let stdout_of = |args: &[&str]| {
-        let output = run_to_end(directory.path(), &[], args);
+        let output = run_until_exit(directory.path(), &[], args);
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };

@@ -7,7 +7,7 @@ use rusqlite::Connection;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::support::{Client, Process, run_to_end};
+use crate::support::{Client, Process, run_until_exit};
 
 const MESSAGE: &str = "The server cannot use its database: the database is damaged.";
 
@@ -40,13 +40,13 @@ async fn assert_is_noticed(directory: &Path, server: Process, earlier: &Path, jo
 
     let another = directory.join("another.db");
     for args in [&[][..], &["backup", another.to_str().unwrap()]] {
-        let output = run_to_end(directory, &[], args);
+        let output = run_until_exit(directory, &[], args);
         let printed = String::from_utf8(output.stderr).unwrap();
         assert!(!output.status.success(), "{args:?}: {printed}");
         assert!(printed.contains("was overwritten"), "{args:?}: {printed}");
         assert!(printed.contains("cluster-server restore FILE"), "{printed}");
     }
-    let restored = run_to_end(directory, &[], &["restore", earlier.to_str().unwrap()]);
+    let restored = run_until_exit(directory, &[], &["restore", earlier.to_str().unwrap()]);
     assert!(restored.status.success(), "{restored:?}");
     let server = Process::start(directory, &[]);
     server.client.job(job).await;
@@ -60,7 +60,11 @@ async fn backup_copied_over_live_database_is_detected() {
     let server = Process::start(directory.path(), &[]);
     let job = submit(&server.client).await;
     let backup = ["backup", copy.to_str().unwrap()];
-    assert!(run_to_end(directory.path(), &[], &backup).status.success());
+    assert!(
+        run_until_exit(directory.path(), &[], &backup)
+            .status
+            .success()
+    );
     submit(&server.client).await;
     assert_is_noticed(directory.path(), server, &copy, &job).await;
 }

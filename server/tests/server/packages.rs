@@ -9,7 +9,7 @@ use shared::ids::Digest32;
 use tempfile::TempDir;
 use testkit::PackageMirror;
 
-use crate::support::{Response, TestServer, run_to_end};
+use crate::support::{Response, TestServer, run_until_exit};
 
 fn wheel(name: &str, version: &str) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
@@ -158,7 +158,7 @@ fn missing_package_lock_file_prevents_startup() {
         ("PYTHON_PACKAGES_URL", &*url),
         ("PYTHON_PACKAGES_LOCK", "gone.json"),
     ];
-    let output = run_to_end(directory.path(), &settings, &[]);
+    let output = run_until_exit(directory.path(), &settings, &[]);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success());
     assert!(

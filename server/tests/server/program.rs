@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::support::server::KEY;
-use crate::support::{Client, Process, Worker, run_to_end, shown_on_terminal};
+use crate::support::{Client, Process, Worker, run_until_exit, shown_on_terminal};
 
 fn lines(bytes: &[u8]) -> Vec<String> {
     String::from_utf8(bytes.to_vec())
@@ -37,7 +37,7 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
     let file = dir.path().join(".env");
     std::fs::write(&file, "CLIENT_APIKEY=hunter2hunter2hunter2\n").unwrap();
     // A host that cannot be resolved makes the server exit before it serves anything.
-    let output = run_to_end(dir.path(), &[("HOST", "no.such.name.invalid")], &[]);
+    let output = run_until_exit(dir.path(), &[("HOST", "no.such.name.invalid")], &[]);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(
         stderr.contains(
@@ -51,7 +51,7 @@ fn a_setting_mistyped_in_an_env_file_is_logged_without_its_value() {
 #[test]
 fn gen_secrets_output_starts_a_production_server() {
     let directory = tempfile::tempdir().unwrap();
-    let output = run_to_end(directory.path(), &[], &["gen-secrets"]);
+    let output = run_until_exit(directory.path(), &[], &["gen-secrets"]);
     assert!(output.status.success());
     let secrets = lines(&output.stdout);
     let names: Vec<_> = secrets
@@ -154,7 +154,7 @@ fn has_network() -> bool {
 #[test]
 fn production_without_secrets_does_not_start() {
     let directory = tempfile::tempdir().unwrap();
-    let output = run_to_end(directory.path(), &[("NODE_ENV", "production")], &[]);
+    let output = run_until_exit(directory.path(), &[("NODE_ENV", "production")], &[]);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success());
     for name in [
@@ -173,7 +173,7 @@ fn startup_failures_print_one_actionable_line() {
     let directory = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let line = rejection(&run_to_end(directory.path(), &[("PORT", &port)], &[]));
+    let line = rejection(&run_until_exit(directory.path(), &[("PORT", &port)], &[]));
     assert!(
         line.contains(&format!("cannot listen on 127.0.0.1:{port}")),
         "{line}"
@@ -182,14 +182,14 @@ fn startup_failures_print_one_actionable_line() {
 
     let file = directory.path().join("file");
     std::fs::write(&file, "").unwrap();
-    let line = rejection(&run_to_end(
+    let line = rejection(&run_until_exit(
         directory.path(),
         &[("DATA_DIR", file.to_str().unwrap())],
         &[],
     ));
     assert!(line.contains("cannot use"), "{line}");
 
-    let line = rejection(&run_to_end(
+    let line = rejection(&run_until_exit(
         directory.path(),
         &[],
         &["--env-file", "missing.env"],
@@ -197,7 +197,7 @@ fn startup_failures_print_one_actionable_line() {
     assert!(line.contains("missing.env"), "{line}");
 
     let _running = Process::start(directory.path(), &[]);
-    let line = rejection(&run_to_end(directory.path(), &[], &[]));
+    let line = rejection(&run_until_exit(directory.path(), &[], &[]));
     assert!(
         line.contains("another server uses the data directory"),
         "{line}"
@@ -207,9 +207,9 @@ fn startup_failures_print_one_actionable_line() {
 #[test]
 fn unknown_argument_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
-    let output = run_to_end(directory.path(), &[], &["--prot", "8080"]);
+    let output = run_until_exit(directory.path(), &[], &["--prot", "8080"]);
     assert!(!output.status.success());
-    let help = run_to_end(directory.path(), &[], &["--help"]);
+    let help = run_until_exit(directory.path(), &[], &["--help"]);
     assert!(help.status.success() && !help.stdout.is_empty());
 }
 
@@ -218,7 +218,7 @@ fn health_command_reports_through_its_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let server = Process::start(directory.path(), &[]);
     let port = server.url.rsplit(':').next().unwrap().to_owned();
-    let health = || run_to_end(directory.path(), &[("PORT", &port)], &["health"]);
+    let health = || run_until_exit(directory.path(), &[("PORT", &port)], &["health"]);
     assert!(health().status.success());
     drop(server);
     let output = health();
@@ -260,7 +260,7 @@ fn invalid_setting_output_contains_no_secret() {
         ("LOG_LEVEL", "trace"),
         ("PORT", "70000"),
     ];
-    let output = run_to_end(directory.path(), &values, &[]);
+    let output = run_until_exit(directory.path(), &values, &[]);
     let printed = [output.stdout, output.stderr].concat();
     assert!(!String::from_utf8(printed).unwrap().contains(secret));
 }

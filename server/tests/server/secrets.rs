@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use shared::wire::Stage;
 use testkit::Secrets;
 
-use crate::support::{Client, Offer, Process, Worker, held, run_to_end};
+use crate::support::{Client, Offer, Process, Worker, held, run_until_exit};
 
 const INVITE_SECRET: &str = "an invite secret: 100% its own / & more";
 const METRICS_TOKEN: &str = "a metrics token + nothing else";
@@ -114,7 +114,7 @@ async fn files_backups_and_unprivileged_responses_contain_no_secrets() {
         }
     }
     let copy = directory.path().join("copy.db");
-    let copied = run_to_end(
+    let copied = run_until_exit(
         directory.path(),
         &values,
         &["backup", copy.to_str().unwrap()],
@@ -145,7 +145,7 @@ fn database_connection_errors_omit_the_password() {
         format!("{url}?sslmode=x"),
     ] {
         let values = [("DATABASE_URL", &*url), ("LOG_LEVEL", "trace")];
-        let output = run_to_end(directory.path(), &values, &[]);
+        let output = run_until_exit(directory.path(), &values, &[]);
         assert!(!output.status.success());
         let printed = [output.stdout, output.stderr].concat();
         assert_eq!(

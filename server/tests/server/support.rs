@@ -9,6 +9,6 @@ mod worker;
 
 pub(crate) use fake_clock::FakeClock;
 pub(crate) use http::{Client, Response};
-pub(crate) use process::{Process, run_to_end, shown_on_terminal};
+pub(crate) use process::{Process, run_until_exit, shown_on_terminal};
 pub(crate) use server::{KEY, TestServer};
 pub(crate) use worker::{Assigned, Offer, Worker, held, open, returned, value};

@@ -3,7 +3,7 @@
 //! Hints never change a result. A new hint must not appear for a correct script.
 
 use super::RunEnvelope;
-use crate::spec::adjust::RAN_AS_A_WHOLE;
+use crate::spec::adjust::DOWNGRADED_HINT;
 use crate::spec::language::Language;
 use crate::task::JobSpec;
 
@@ -18,7 +18,7 @@ pub fn hints(spec: &JobSpec, run: &RunEnvelope) -> Vec<String> {
         Some(error) => {
             let message = error.message.as_str();
             if matches!(spec, JobSpec::RunJs(run) if run.is_downgraded()) {
-                Some(RAN_AS_A_WHOLE.to_owned())
+                Some(DOWNGRADED_HINT.to_owned())
             } else if lacks_brain(&script.code, message) {
                 Some("__BRAIN__ exists only in shards, and this job was a single run.".to_owned())
             } else if ["module ", "exports ", "require "]

@@ -219,7 +219,7 @@ impl ReducedResult {
     }
 
     /// Moves `count` shards from the completed to the skipped ones, and lists the first of `shards`.
-    pub fn leaving_out(self, shards: impl IntoIterator<Item = u64>, count: u64) -> Self {
+    pub fn with_skipped(self, shards: impl IntoIterator<Item = u64>, count: u64) -> Self {
         Self {
             completed_shards: self.completed_shards - count,
             skipped_shards: shards.into_iter().take(MAX_LISTED_SHARDS).collect(),

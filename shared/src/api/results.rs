@@ -82,12 +82,12 @@ impl ItemError {
     }
 
     /// Returns whether the code failed to compile, in which case a retry on another device would fail too.
-    pub fn is_of_compiler(&self) -> bool {
+    pub fn is_compile_error(&self) -> bool {
         self.stack.as_deref().and_then(after_file_name).is_some()
     }
 
     /// Returns a one-line description, with the source position.
-    pub fn in_a_line(&self) -> String {
+    pub fn summary(&self) -> String {
         let position = position(self.line, self.column);
         let position = position.map_or_else(String::new, |position| format!(" in {position}"));
         format!("{}{position}: {}", self.kind, self.message)
@@ -263,19 +263,19 @@ mod tests {
             firefox.stack.as_deref(),
             Some("score@job.js:12:3\nanonymous@job.js:20:1")
         );
-        assert!(!chromium.is_of_compiler() && !firefox.is_of_compiler());
+        assert!(!chromium.is_compile_error() && !firefox.is_compile_error());
     }
 
     #[test]
     fn compile_errors_are_recognised() {
         let error = threw("SyntaxError: Unexpected token ')'", Some("job.js:2:8"));
-        assert!(error.is_of_compiler());
+        assert!(error.is_compile_error());
         assert_eq!(error.kind, "SyntaxError");
         assert_eq!((error.line, error.column), (Some(2), Some(8)));
-        assert!(threw("SyntaxError: x", Some("job.js:")).is_of_compiler());
+        assert!(threw("SyntaxError: x", Some("job.js:")).is_compile_error());
         for message in ["SyntaxError: x: y", "compile: SyntaxError: x: y"] {
             let error = threw(message, Some("job.js:12:5"));
-            assert_eq!(error.in_a_line(), "SyntaxError in line 12, column 5: x: y");
+            assert_eq!(error.summary(), "SyntaxError in line 12, column 5: x: y");
         }
     }
 
@@ -285,9 +285,9 @@ mod tests {
                      1 / x\nZeroDivisionError: division by zero\njob.py:5:3";
         let error = threw("ZeroDivisionError: division by zero", Some(stack));
         assert_eq!((error.line, error.column), (Some(5), Some(3)));
-        assert!(!error.is_of_compiler() && !error.stack.unwrap().contains("job.py:"));
-        assert!(threw("SyntaxError: x", Some("job.py:1:9")).is_of_compiler());
-        assert!(threw("TypeError: no module", Some("job.wasm:")).is_of_compiler());
+        assert!(!error.is_compile_error() && !error.stack.unwrap().contains("job.py:"));
+        assert!(threw("SyntaxError: x", Some("job.py:1:9")).is_compile_error());
+        assert!(threw("TypeError: no module", Some("job.wasm:")).is_compile_error());
     }
 
     #[test]

@@ -78,7 +78,7 @@ impl TrustedClock {
     }
 
     /// Returns whether to request the time: it is unknown or stale, and no request is pending within its timeout.
-    pub fn wants_answer(&self, reading: Reading) -> bool {
+    pub fn needs_sync(&self, reading: Reading) -> bool {
         match (self.pending_request, self.anchor) {
             (Some((_, requested_at)), _) => reading.since(requested_at) > MAX_TIME_ROUND_TRIP_MS,
             (None, None) => true,

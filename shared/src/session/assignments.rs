@@ -34,7 +34,7 @@ impl Session {
                 let revoked = std::mem::take(&mut self.revoked_early);
                 self.revoked(&revoked);
             }
-            Err(error) => self.notice(Notice::TimeVoid(error)),
+            Err(error) => self.notice(Notice::TimeRejected(error)),
         }
     }
 

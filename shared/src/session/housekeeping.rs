@@ -40,7 +40,7 @@ impl Session {
             return;
         }
         let should_probe = silence_ms >= LONG_SILENCE_MS && self.clock.now(now).is_some();
-        if should_probe || self.clock.wants_answer(now) {
+        if should_probe || self.clock.needs_sync(now) {
             self.sync(now, entropy);
         }
         self.send_status();

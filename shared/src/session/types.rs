@@ -127,7 +127,7 @@ pub enum Notice {
         detail: String,
     },
     /// The server's time could not be used.
-    TimeVoid(TimeError),
+    TimeRejected(TimeError),
     /// The server sent an invalid frame.
     BadFrame(WireError),
     /// The server closed the connection.

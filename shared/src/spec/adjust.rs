@@ -28,7 +28,7 @@ pub struct FanOut {
 }
 
 /// The hint shown for a failed run of a downgraded job.
-pub const RAN_AS_A_WHOLE: &str = "The job was to run in shards, but ran as a whole, since too few devices were \
+pub const DOWNGRADED_HINT: &str = "The job was to run in shards, but ran as a whole, since too few devices were \
      connected when it was sent. There is no __BRAIN__ then, and args.units is all of the work. \
      \"allowDowngrade\": false waits for devices instead.";
 

@@ -38,7 +38,7 @@ pub struct KnownResult {
 
 impl KnownResult {
     /// Returns whether a device's result matches. `value` is JSON text, or `None` if nothing was returned.
-    pub fn is_told_by(&self, value: Option<&str>, redundancy: Redundancy) -> bool {
+    pub fn matches(&self, value: Option<&str>, redundancy: Redundancy) -> bool {
         let value = value.map_or(Ok(Value::Null), serde_json::from_str);
         value.is_ok_and(|value| redundancy.digest_of(&value) == self.digest)
     }

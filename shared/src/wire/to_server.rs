@@ -239,7 +239,7 @@ impl ShardResult {
     }
 
     /// Returns a short summary for the job's author: the start of the return value, and the device's notes.
-    pub fn in_short(&self) -> String {
+    pub fn summary(&self) -> String {
         const MOST: usize = 100;
         let value = self.value.as_deref().unwrap_or("nothing");
         let mut words: String = value.chars().take(MOST).collect();

@@ -132,7 +132,7 @@ fn explained(error: CallError, job: &str) -> Failure {
             "not_sharded" => "only a sharded job can be paused; `cluster cancel` ends any".into(),
             _ => return error.into(),
         },
-        CallError::NotUnderstood { .. } | CallError::Unreachable(_) => return error.into(),
+        CallError::InvalidResponse { .. } | CallError::Unreachable(_) => return error.into(),
     };
     Failure::message(format!("{error}: {meaning}"))
 }

@@ -83,7 +83,9 @@ fn explained(error: CallError) -> Failure {
         CallError::Refused { text, .. } if text == "Worker not found." => {
             " `cluster workers` lists those that are connected"
         }
-        CallError::Refused { .. } | CallError::NotUnderstood { .. } | CallError::Unreachable(_) => {
+        CallError::Refused { .. }
+        | CallError::InvalidResponse { .. }
+        | CallError::Unreachable(_) => {
             return error.into();
         }
     };

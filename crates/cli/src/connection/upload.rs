@@ -96,12 +96,12 @@ pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
                 reason: output::one_line(text),
             })
         }
-        CallError::NotUnderstood { status, .. } if *status == 413 => Ok(FileError {
+        CallError::InvalidResponse { status, .. } if *status == 413 => Ok(FileError {
             reason: "it is larger than the proxy in front of the server allows (status 413)".into(),
         }),
-        CallError::Refused { .. } | CallError::NotUnderstood { .. } | CallError::Unreachable(_) => {
-            Err(error)
-        }
+        CallError::Refused { .. }
+        | CallError::InvalidResponse { .. }
+        | CallError::Unreachable(_) => Err(error),
     }
 }
 

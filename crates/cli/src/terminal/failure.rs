@@ -78,7 +78,7 @@ impl From<CallError> for Failure {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";
                 Self::Message(text + &output::hint(hint))
             }
-            CallError::Refused { .. } | CallError::NotUnderstood { .. } => Self::Message(text),
+            CallError::Refused { .. } | CallError::InvalidResponse { .. } => Self::Message(text),
         }
     }
 }

@@ -56,7 +56,7 @@ fn connect(site: &Site) -> Result<Box<dyn Stream>> {
     let Some(authority) = site.origin().strip_prefix("https://") else {
         return Ok(Box::new(tcp));
     };
-    let config = sdk::tls_with_anybody()?;
+    let config = sdk::tls_unverified()?;
     let name = authority.split(':').next().unwrap_or(authority).to_owned();
     let session = ClientConnection::new(Arc::new(config), ServerName::try_from(name)?)?;
     Ok(Box::new(StreamOwned::new(session, tcp)))

@@ -4,7 +4,7 @@ use shared::ids::WorkerId;
 use shared::wire;
 
 use super::{Checks, Vote, difference};
-use crate::event::{Network, Profile, VoterId};
+use crate::event::{DeviceIdentity, Network, Profile};
 use crate::pending_shards::Holder;
 
 /// The stored form of a vote: worker, profile, network, class, digest, excerpt and run time. Nodes of
@@ -26,7 +26,7 @@ impl Checks {
     pub(crate) fn refer(&mut self, shard: u64) -> Referred {
         let votes = self.shard_votes.get(&shard).map_or(&[][..], Vec::as_slice);
         let stored = votes.iter().map(|it| -> Stored {
-            let VoterId {
+            let DeviceIdentity {
                 profile,
                 network,
                 class,
@@ -45,14 +45,14 @@ impl Checks {
 
     /// Adopts votes that [`Checks::refer`] produced on another node. Returns the voters, or none if the votes
     /// are unusable.
-    pub(crate) fn take_over(&mut self, shard: u64, vote_set: &[u8]) -> Vec<VoterId> {
+    pub(crate) fn take_over(&mut self, shard: u64, vote_set: &[u8]) -> Vec<DeviceIdentity> {
         let stored: Vec<Stored> = wire::decode(vote_set, usize::MAX).unwrap_or_default();
         if stored.is_empty() || self.shown.is_unrepeatable {
             return Vec::new();
         }
         let vote = |(worker, profile, network, class, digest, excerpt, run_us)| Vote {
             worker,
-            voter: VoterId {
+            voter: DeviceIdentity {
                 profile: Profile(profile),
                 network: Network(network),
                 class,

@@ -9,7 +9,7 @@ use shared::job::CheckRule;
 use super::vote_set::{Vote, excerpt};
 use super::{Checks, ResultSource};
 use crate::checks::unchecked::{UncheckedQueue, UncheckedResults, Waited, Waiting};
-use crate::event::{Profile, VoterId};
+use crate::event::{DeviceIdentity, Profile};
 use crate::pending_shards::Holder;
 use crate::trust::Trust;
 
@@ -132,7 +132,7 @@ impl Checks {
 
     /// With no new shards left, samples each device's last waiting result, which covers the earlier ones.
     /// Returns the shards with their voters.
-    pub(crate) fn close(&mut self) -> Vec<(u64, VoterId)> {
+    pub(crate) fn close(&mut self) -> Vec<(u64, DeviceIdentity)> {
         let outvoted = self.outvoted.clone();
         self.ask_after_all(|queue| match outvoted.contains(&queue.voter.profile) {
             true => queue.results.len(),
@@ -142,7 +142,10 @@ impl Checks {
 
     /// Samples every waiting result of devices that are alone on this node, because no check would come back
     /// to cover them.
-    pub(crate) fn close_for(&mut self, is_alone: impl Fn(VoterId) -> bool) -> Vec<(u64, VoterId)> {
+    pub(crate) fn close_for(
+        &mut self,
+        is_alone: impl Fn(DeviceIdentity) -> bool,
+    ) -> Vec<(u64, DeviceIdentity)> {
         self.ask_after_all(|queue| {
             if is_alone(queue.voter) {
                 queue.results.len()
@@ -153,7 +156,10 @@ impl Checks {
     }
 
     /// Samples the newest `count` results of each queue.
-    fn ask_after_all(&mut self, count: impl Fn(&UncheckedQueue) -> usize) -> Vec<(u64, VoterId)> {
+    fn ask_after_all(
+        &mut self,
+        count: impl Fn(&UncheckedQueue) -> usize,
+    ) -> Vec<(u64, DeviceIdentity)> {
         let mut taken = Vec::new();
         for ((_, session), queue) in &mut self.queues {
             for _ in 0..count(queue) {

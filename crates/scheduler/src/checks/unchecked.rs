@@ -8,7 +8,7 @@ use shared::job::KnownResult;
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::{MAX_JOB_BYTES, MAX_KEPT, may_keep};
-use crate::event::{Profile, VoterId};
+use crate::event::{DeviceIdentity, Profile};
 
 /// Total size of a session's waiting results, beyond which each is checked. With instant shards, thousands
 /// arrive before a check returns.
@@ -99,7 +99,7 @@ pub(crate) struct Waited {
 #[derive(Debug)]
 pub(super) struct UncheckedQueue {
     pub(super) worker: WorkerId,
-    pub(super) voter: VoterId,
+    pub(super) voter: DeviceIdentity,
     pub(super) results: VecDeque<Packed>,
     /// Number of results that are released and about to be taken.
     released: usize,
@@ -109,7 +109,7 @@ pub(super) struct UncheckedQueue {
 }
 
 impl UncheckedQueue {
-    pub(super) const fn new(worker: WorkerId, voter: VoterId) -> Self {
+    pub(super) const fn new(worker: WorkerId, voter: DeviceIdentity) -> Self {
         Self {
             worker,
             voter,

@@ -8,7 +8,7 @@ use shared::wire::{ResultStatus, ShardResult};
 
 use super::vote_set::{Vote, difference};
 use super::{Checks, Confirmed, Decision, FIRST_CHECKS, MAX_DIFFERING, Outvoted};
-use crate::event::{Profile, VoterId};
+use crate::event::{DeviceIdentity, Profile};
 use crate::trust::Trust;
 
 impl Checks {
@@ -40,7 +40,7 @@ impl Checks {
         let has_neighbour = |(position, own)| networks().take(position).any(|it| it == own);
         self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
         for vote in &vote_set {
-            let VoterId { profile, class, .. } = vote.voter;
+            let DeviceIdentity { profile, class, .. } = vote.voter;
             let trust_scope = self.trust_scope(vote.voter);
             if is_right(vote) {
                 if !vote.is_foreign {

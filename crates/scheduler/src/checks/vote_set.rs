@@ -6,7 +6,7 @@ use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
 use crate::candidates::PLENTY;
-use crate::event::{Network, VoterId};
+use crate::event::{DeviceIdentity, Network};
 use crate::pending_shards::Holder;
 
 /// Characters of a result that are kept to show how two differ.
@@ -15,7 +15,7 @@ const EXCERPT_CHARS: usize = 80;
 #[derive(Debug)]
 pub(super) struct Vote {
     pub(super) worker: WorkerId,
-    pub(super) voter: VoterId,
+    pub(super) voter: DeviceIdentity,
     /// The holder that keeps the result until its disposition.
     pub(super) keeper: Option<Holder>,
     pub(super) digest: [u8; 16],

@@ -13,7 +13,7 @@ use crate::assignment_batch::Slot;
 use crate::candidates::{Active, Candidates};
 use crate::checks::{Confirmed, Decision, ResultSource, UncheckedResults};
 use crate::config::MAX_REFUSERS;
-use crate::event::{Contribution, JobEnd, VoterId};
+use crate::event::{Contribution, DeviceIdentity, JobEnd};
 use crate::ledger::Verdict;
 use crate::outbox::continues;
 use crate::pending_shards::Holder;
@@ -156,7 +156,7 @@ impl Job {
             self.pending_shards.take_back(shard, by);
             return Err(Reply::AtOnce(Disposition::Stale));
         }
-        let has_others = |voters: &[VoterId]| candidates.has_plenty(voters);
+        let has_others = |voters: &[DeviceIdentity]| candidates.has_plenty(voters);
         let asked = (is_plain, has_others);
         let (result, follows) =
             match checks.record_vote(shard, asked, (from, attempt), result, trust) {
@@ -452,8 +452,8 @@ impl Job {
         if result.has_returned() || self.reducer.is_none() || self.compiles() {
             return None;
         }
-        let error = ItemError::of(result).filter(ItemError::is_of_compiler)?;
-        Some(error.in_a_line())
+        let error = ItemError::of(result).filter(ItemError::is_compile_error)?;
+        Some(error.summary())
     }
 
     fn complete_shard(&mut self, worker: &WorkerId, shard: u64, result: ShardResult) {
@@ -525,7 +525,7 @@ fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> Strin
         return match is_bad_value {
             true => format!(
                 " Shard {shard} returned {}. The job's `reducer` names the fields that count.",
-                result.in_short()
+                result.summary()
             ),
             false => String::new(),
         };

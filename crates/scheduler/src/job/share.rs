@@ -12,7 +12,7 @@ use shared::time::Millis;
 use super::Job;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Claim, Granted, JobOutline, RemoteState, ShardVotes, Share, VoterId};
+use crate::event::{Claim, DeviceIdentity, Granted, JobOutline, RemoteState, ShardVotes, Share};
 use crate::ledger::{Uncommitted, Verdict};
 use crate::migrated::MigratedAttempt;
 use crate::pending_shards::PendingShards;
@@ -226,7 +226,7 @@ impl Job {
         }
         let exclusions = &self.exclusions;
         let candidates = Candidates { active, exclusions };
-        let goes = |voters: &[VoterId]| {
+        let goes = |voters: &[DeviceIdentity]| {
             !candidates.has_voter(voters)
                 && voters.len() < workers.saturating_add(candidates.devices())
         };

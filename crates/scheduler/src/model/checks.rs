@@ -176,7 +176,7 @@ impl Checks {
             | Event::Slots { .. }
             | Event::Committed { .. }
             | Event::CommitFailed { .. }
-            | Event::CommitRefused { .. }
+            | Event::CommitRejected { .. }
             | Event::ResultsFull(_)
             | Event::DevicePardoned { .. }
             | Event::Granted { .. }

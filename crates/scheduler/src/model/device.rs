@@ -11,9 +11,9 @@ use shared::wire::{
 };
 
 use super::jobs::Spec;
-use crate::{Event, JobAssignment, Network, Profile, VoterId};
+use crate::{DeviceIdentity, Event, JobAssignment, Network, Profile};
 
-const NOBODY: VoterId = VoterId {
+const NOBODY: DeviceIdentity = DeviceIdentity {
     profile: Profile(0),
     network: Network(0),
     class: 0,
@@ -70,7 +70,7 @@ impl Work<'_> {
 #[derive(Debug)]
 pub(super) struct Device {
     pub(super) worker: WorkerId,
-    pub(super) voter: VoterId,
+    pub(super) voter: DeviceIdentity,
     /// The tab is hidden.
     pub(super) is_hidden: bool,
     pub(super) slots: u16,

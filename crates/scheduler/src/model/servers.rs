@@ -16,8 +16,8 @@ use shared::wire::{self, Held, ResultBatch, ResultRow, Stage};
 use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
-    Claim, Command, Delta, Effect, Ending, Event, Granted, JobAssignment, JobEnd, JobOutline,
-    JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig, Share, VoterId,
+    Claim, Command, Delta, DeviceIdentity, Effect, Ending, Event, Granted, JobAssignment, JobEnd,
+    JobOutline, JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig, Share,
 };
 
 /// Interval at which a node polls the store, in milliseconds.
@@ -465,8 +465,8 @@ impl Cluster {
     }
 }
 
-const fn voter(worker: usize) -> VoterId {
-    VoterId {
+const fn voter(worker: usize) -> DeviceIdentity {
+    DeviceIdentity {
         profile: Profile(worker as u128),
         network: Network(worker as u128),
         class: 0,

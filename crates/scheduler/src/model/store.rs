@@ -125,7 +125,7 @@ impl Store {
             .expect("only known jobs have deltas");
         if row.refuses(&delta) {
             let why = "refused".into();
-            let refused = Event::CommitRefused { job, seq, why };
+            let refused = Event::CommitRejected { job, seq, why };
             return self.responses.push_back(refused);
         }
         let is_mishap = rng.percent(mishaps);

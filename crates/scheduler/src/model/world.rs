@@ -16,8 +16,8 @@ use super::jobs::{ENVIRONMENTS, Spec};
 use super::rng::Rng;
 use super::store::{Rejection, Store};
 use crate::{
-    Command, Effect, Environment, Event, JobView, Network, Profile, Scheduler, SchedulerConfig,
-    VoterId, WorkerStatus,
+    Command, DeviceIdentity, Effect, Environment, Event, JobView, Network, Profile, Scheduler,
+    SchedulerConfig, WorkerStatus,
 };
 
 /// Steps between two checks of the scheduler's invariants.
@@ -103,7 +103,7 @@ impl World {
         // A separate generator, for the same reason.
         let mut topology_rng = Rng::new(seed.rotate_left(32));
         for (device, place) in devices.iter_mut().zip(0..) {
-            device.voter = VoterId {
+            device.voter = DeviceIdentity {
                 profile: Profile(place),
                 network: Network(place * u128::from(topology_rng.below(2))),
                 class: 0,

@@ -11,7 +11,7 @@ use shared::time::Millis;
 
 use super::Holder;
 use crate::candidates::Candidates;
-use crate::event::{Network, VoterId};
+use crate::event::{DeviceIdentity, Network};
 
 /// Size of `ever_tried` from which late workers are no longer added to it.
 const MAX_TRIED: usize = 32;
@@ -58,7 +58,7 @@ pub(super) struct Tracked {
     /// Workers on which the shard failed.
     failed_on: Vec<WorkerId>,
     /// Devices on which the shard failed.
-    pub(super) witnesses: Vec<VoterId>,
+    pub(super) witnesses: Vec<DeviceIdentity>,
     /// Workers that were lost while running the shard, with their networks. The shard may be the cause, so it is
     /// suspect.
     lost_on: Vec<(WorkerId, Network)>,
@@ -72,7 +72,7 @@ pub(super) struct Tracked {
     /// Number of speculative copies made.
     pub(super) copies: u32,
     /// Devices that have voted on the shard, sorted.
-    pub(super) voters: Vec<VoterId>,
+    pub(super) voters: Vec<DeviceIdentity>,
     /// Attempts that workers hold. While there are any, the shard is in no queue.
     pub(super) holders: Vec<Holder>,
 }
@@ -95,7 +95,7 @@ impl Tracked {
         }
     }
 
-    pub(super) fn note_vote(&mut self, voter: VoterId) {
+    pub(super) fn note_vote(&mut self, voter: DeviceIdentity) {
         if let Err(position) = self.voters.binary_search(&voter) {
             self.voters.insert(position, voter);
         }
@@ -114,20 +114,20 @@ impl Tracked {
 
     /// Whether the shard is reserved for a device on a network without losses, and such a device is available.
     fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
-        let may_try = |it: VoterId| self.is_last_resort(it);
+        let may_try = |it: DeviceIdentity| self.is_last_resort(it);
         self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
     }
 
     /// Whether the shard has taken down `DEADLY_WORKERS` workers, none on this device's network, and the device has not
     /// voted on it.
-    fn is_last_resort(&self, voter: VoterId) -> bool {
+    fn is_last_resort(&self, voter: DeviceIdentity) -> bool {
         self.lost_on.len() >= DEADLY_WORKERS
             && self.lost_on.iter().all(|(_, it)| *it != voter.network)
             && voter.is_new_to(&self.voters)
     }
 
     /// Whether a device more independent of the earlier voters could vote instead.
-    pub(super) fn is_too_near(&self, voter: VoterId, candidates: Candidates<'_>) -> bool {
+    pub(super) fn is_too_near(&self, voter: DeviceIdentity, candidates: Candidates<'_>) -> bool {
         let is_kept = self.is_kept_for_others(candidates);
         let is_wanted = |it| !is_kept || self.is_last_resort(it);
         candidates.is_too_near(voter, (&self.tried, &self.voters), is_wanted)
@@ -139,14 +139,18 @@ impl Tracked {
     }
 
     /// Whether the worker may get this shard in an ordinary batch.
-    pub(super) fn is_for(&self, worker: (&WorkerId, VoterId), candidates: Candidates<'_>) -> bool {
+    pub(super) fn is_for(
+        &self,
+        worker: (&WorkerId, DeviceIdentity),
+        candidates: Candidates<'_>,
+    ) -> bool {
         candidates.may_get(worker, &self.tried, &self.voters)
     }
 
     /// Whether the worker may get this suspect shard to run alone.
     pub(super) fn may_be_tried_by(
         &self,
-        worker: (&WorkerId, VoterId),
+        worker: (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         now: Millis,
     ) -> bool {
@@ -190,7 +194,7 @@ impl Tracked {
     pub(super) fn note_failure(
         &mut self,
         attempt: AttemptId,
-        (worker, voter): (&WorkerId, VoterId),
+        (worker, voter): (&WorkerId, DeviceIdentity),
     ) -> bool {
         let is_new = !self.failed.contains(&attempt);
         if is_new {

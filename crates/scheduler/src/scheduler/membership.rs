@@ -8,7 +8,7 @@ use shared::wire::Held;
 
 use super::Scheduler;
 use crate::assignment_batch::attempt;
-use crate::event::VoterId;
+use crate::event::DeviceIdentity;
 use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
@@ -27,7 +27,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         slots: u16,
         credit: u32,
     ) {
@@ -40,7 +40,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         slots: u16,
         credit: u32,
         held: &[Held],
@@ -128,7 +128,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: VoterId,
+        voter: DeviceIdentity,
         slots: u16,
         credit: u32,
     ) {

@@ -16,8 +16,8 @@ use super::Scheduler;
 use crate::assignment_batch::attempt;
 use crate::pending_shards::Holder;
 use crate::{
-    BlockedReason, Command, Contribution, Delta, Effect, Ending, Event, HeldShard, JobAssignment,
-    JobEnd, JobKind, JobOutline, Network, Profile, SchedulerConfig, VoterId,
+    BlockedReason, Command, Contribution, Delta, DeviceIdentity, Effect, Ending, Event, HeldShard,
+    JobAssignment, JobEnd, JobKind, JobOutline, Network, Profile, SchedulerConfig,
 };
 
 mod affinity;
@@ -421,8 +421,8 @@ fn network(name: u8) -> Network {
     Network(name.into())
 }
 
-fn voter(name: u8) -> VoterId {
-    VoterId {
+fn voter(name: u8) -> DeviceIdentity {
+    DeviceIdentity {
         profile: Profile(name.into()),
         network: network(name),
         class: 0,

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use scheduler::{
-    Effect, Environment, Event, JobAssignment, JobKind, JobOutline, Network, Owner, Profile,
-    Scheduler, SchedulerConfig, VoterId, WorkerStatus,
+    DeviceIdentity, Effect, Environment, Event, JobAssignment, JobKind, JobOutline, Network, Owner,
+    Profile, Scheduler, SchedulerConfig, WorkerStatus,
 };
 use shared::ids::{AttemptId, JobId, Nonce, SessionId};
 use shared::job::{Policy, Priority};
@@ -125,7 +125,7 @@ impl Simulation<'_> {
             self.step(Event::WorkerJoined {
                 session,
                 worker: format!("device-{index}").parse().expect("a valid name"),
-                voter: VoterId {
+                voter: DeviceIdentity {
                     profile: Profile(index as u128),
                     network: Network(0),
                     class: 0,

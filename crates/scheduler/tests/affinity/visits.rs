@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use scheduler::{Effect, Event, Network, Profile, Scheduler, SchedulerConfig, VoterId};
+use scheduler::{DeviceIdentity, Effect, Event, Network, Profile, Scheduler, SchedulerConfig};
 use shared::ids::{AttemptId, SessionId};
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::rng::ShardRandom;
@@ -101,7 +101,7 @@ impl World {
         self.step(Event::WorkerJoined {
             session,
             worker: format!("device-{number}").parse().expect("a valid name"),
-            voter: VoterId {
+            voter: DeviceIdentity {
                 profile: Profile(number),
                 network: Network(number),
                 class: 0,

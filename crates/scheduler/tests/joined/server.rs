@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scheduler::{Effect, Event, JobAssignment, Scheduler, SchedulerConfig, VoterId};
+use scheduler::{DeviceIdentity, Effect, Event, JobAssignment, Scheduler, SchedulerConfig};
 use shared::envelope::{AssignLeaf, Envelope, Leaf, LeafJob, RunJsTask, Task, TimeLeaf};
 use shared::ids::{AttemptId, Digest32, JobId, SessionId, ShardIndex, WorkerId};
 use shared::plan::RandomMode;
@@ -310,7 +310,7 @@ impl Server {
             Event::WorkerResumed {
                 session,
                 worker,
-                voter: VoterId::default(),
+                voter: DeviceIdentity::default(),
                 slots,
                 credit,
                 held,
@@ -319,7 +319,7 @@ impl Server {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter: VoterId::default(),
+                voter: DeviceIdentity::default(),
                 slots,
                 credit,
             }

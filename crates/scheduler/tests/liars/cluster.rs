@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{
-    Effect, Event, JobAssignment, JobEnd, JobKind, JobOutline, Network, Profile, Scheduler,
-    SchedulerConfig, VoterId,
+    DeviceIdentity, Effect, Event, JobAssignment, JobEnd, JobKind, JobOutline, Network, Profile,
+    Scheduler, SchedulerConfig,
 };
 use shared::api::{Language, WrongResults};
 use shared::ids::{AttemptId, JobId, Nonce, SessionId};
@@ -109,7 +109,7 @@ pub(crate) fn run(redundancy: Redundancy, habit: Habit, seed: u32) -> Outcome {
         cluster.step(Event::WorkerJoined {
             session: SessionId::from_bytes([device; 16]),
             worker: format!("device-{device}").parse().expect("a name"),
-            voter: VoterId {
+            voter: DeviceIdentity {
                 profile: Profile(device.into()),
                 network: Network(device.into()),
                 class: 0,

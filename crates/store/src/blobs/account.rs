@@ -9,7 +9,7 @@ use super::usage::{Account, owned};
 impl BlobStore {
     /// Returns the quota account that a key's upload is charged to.
     pub async fn account(&self, claim: Claim) -> Result<Account, BlobError> {
-        if !claim.has_rivals {
+        if !claim.is_contended {
             return Ok(Account::default());
         }
         let key_usage = self.usage.of(&claim.key);

@@ -51,7 +51,7 @@ impl BlobStore {
         reservation.grow(bytes).await?;
         let (usage, stored, free) = self.measure_results().await?;
         let free = free.ok_or_else(|| self.budget.exhausted())?;
-        if claim.has_rivals {
+        if claim.is_contended {
             let keys = self.results.by_key(usage, stored);
             let own = bytes + keys.get(claim.key.as_str()).unwrap_or(&0);
             let max = claim.most_of(own + free);

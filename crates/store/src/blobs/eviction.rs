@@ -56,7 +56,7 @@ impl BlobStore {
     }
 
     /// Returns which keys have no quota left for results, after evicting unreferenced blobs.
-    pub async fn lack_of_room(
+    pub async fn exceeded_quota(
         &self,
         claim: impl Fn(&str) -> Claim,
     ) -> Result<QuotaExceeded, StoreError> {

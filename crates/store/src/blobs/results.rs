@@ -168,10 +168,10 @@ mod tests {
     #[test]
     fn key_is_over_quota_above_seven_eighths_until_results_are_deleted() {
         let results = Results::default();
-        let beyond = |stored, has_rivals| {
+        let beyond = |stored, is_contended| {
             let claim = |key: &str| Claim {
                 key: key.into(),
-                has_rivals,
+                is_contended,
             };
             results
                 .over_quota(JobUsage::File(stored), (stored, 8_100 - stored), claim)

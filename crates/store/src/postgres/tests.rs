@@ -447,7 +447,7 @@ async fn commits_survive_postgres_kill_and_writes_resume() {
     let next = delta(job_id(1), 6, 6..=6);
     assert_eq!(persist(&store, next.clone()).await, Err(StoreError::Away));
     assert_eq!(store.check_writable().await, Err(StoreError::Away));
-    postgres.start_again().unwrap();
+    postgres.restart().unwrap();
     while persist(&store, next.clone()).await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

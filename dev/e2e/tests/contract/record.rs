@@ -278,7 +278,7 @@ fn refused(name: &str, value: &str) -> Result<Response> {
         data.path(),
         crate::table::KEY,
     )?;
-    let ended = tokio::task::block_in_place(|| setup.env(name, value).run_to_end())?;
+    let ended = tokio::task::block_in_place(|| setup.env(name, value).run_until_exit())?;
     Ok(shown(json!({
         "exit": ended.status.code(),
         "stderr": ended.stderr.lines().collect::<Vec<_>>(),

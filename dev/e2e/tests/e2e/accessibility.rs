@@ -86,7 +86,7 @@ async fn worker_page_states_pass_wcag_checks() -> Result<()> {
     cluster.server.kill()?;
     tab.wait_for_state(&["reconnecting"], LIMIT).await?;
     check(page, "reconnecting").await?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     tab.wait_for_state(&["paused"], LIMIT).await?;
     cluster.api().run_js(&single("for (;;);"))?;
     page.click("#resume").await?;

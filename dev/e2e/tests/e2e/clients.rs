@@ -66,7 +66,7 @@ fn npm_test(package: &str) -> Command {
 
 fn pytest(markers: &str) -> Result<Command> {
     let target = artifacts::target_dir()?;
-    let mut pytest = Command::new(artifacts::python_client_folder(&target).join("bin/pytest"));
+    let mut pytest = Command::new(artifacts::python_client_directory(&target).join("bin/pytest"));
     pytest
         .args(["-m", markers])
         .current_dir(artifacts::root().join("clients/python"));

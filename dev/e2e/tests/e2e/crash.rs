@@ -262,7 +262,7 @@ async fn random_server_kills_lose_and_duplicate_nothing() -> Result<()> {
             job.check_progress(&api)?;
         }
         cluster.server.kill()?;
-        cluster.server.start_again()?;
+        cluster.server.restart()?;
         for job in &mut jobs[recent..] {
             job.check_progress(&api)?;
         }

@@ -178,7 +178,7 @@ async fn play(
         Event::ServerStalls => tokio::task::block_in_place(|| cluster.server.freeze(ASLEEP))?,
         Event::ServerDies => {
             cluster.server.kill()?;
-            cluster.server.start_again()?;
+            cluster.server.restart()?;
         }
         Event::InviteReplaced => drop(api.invite()?),
         Event::TabHidden => {

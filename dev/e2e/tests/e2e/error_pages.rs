@@ -217,7 +217,7 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
     let invited = WorkerTab::open(&cluster.browser, &invite).await?;
     cluster.server.kill()?;
     change_signing_key(&cluster)?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     cluster
         .api()
         .run_js(&sharded("return {hits: 1, samples: 1}", 10, 1))?;

@@ -55,7 +55,7 @@ async fn invite_links_redirect_before_and_after_a_server_kill() -> Result<()> {
         assert_eq!(redirect(link)?, target);
     }
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     for link in &links {
         assert_eq!(redirect(link)?, target);
         assert_eq!(

@@ -110,7 +110,7 @@ async fn outlives_a_tab_and_a_server(language: &str) -> Result<()> {
     until(|| Ok(checkpoint()? != first)).await?;
     cluster.server.kill()?;
     tab.close().await?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     assert_eq!(api.job(&job)?["result"], Value::Null);
 
     let tab = cluster.join().await?;

@@ -78,7 +78,7 @@ async fn map_output_is_identical_after_server_and_tab_loss() -> Result<()> {
         let job = newest_job(&net).await?;
         net.api().completed(&job, 1000, JOB_LIMIT).await?;
         net.server.kill()?;
-        net.server.start_again()?;
+        net.server.restart()?;
         net.api().joined(2, JOB_LIMIT).await?;
         first.close().await?;
         second.page().reload().await?;

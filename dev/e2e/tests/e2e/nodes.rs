@@ -200,12 +200,12 @@ async fn results_stay_exact_through_node_failures() -> Result<()> {
         let node_index = rng.below(SERVERS as u64) as usize;
         if round == 1 {
             nodes.servers[node_index].stop()?;
-            nodes.servers[node_index].start_again()?;
+            nodes.servers[node_index].restart()?;
         } else if round == KILLS / 2 {
             tokio::task::block_in_place(|| nodes.servers[node_index].freeze(AWAY))?;
         } else {
             nodes.servers[node_index].kill()?;
-            nodes.servers[node_index].start_again()?;
+            nodes.servers[node_index].restart()?;
         }
     }
     for job in &jobs {

@@ -77,7 +77,7 @@ async fn worker_page_works_without_web_storage() -> Result<()> {
     let workers = cluster.api().joined(1, LIMIT).await?;
     works(&cluster).await?;
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     let again = cluster.api().joined(1, LIMIT).await?;
     assert_eq!(ids(&again)?, ids(&workers)?, "the same worker returns");
     works(&cluster).await?;

@@ -44,7 +44,7 @@ async fn survives_two_kills(kind: BrowserKind, reclaim_sec: &str) -> Result<()> 
     for _ in 0..2 {
         before = completed_more(&cluster.api(), &job, before).await?;
         cluster.server.kill()?;
-        cluster.server.start_again()?;
+        cluster.server.restart()?;
         let kept = shards_done(&cluster.api(), &job)?;
         assert!(
             kept >= before,
@@ -72,12 +72,12 @@ async fn acknowledged_jobs_and_results_survive_a_kill() -> Result<()> {
     let mut cluster = Cluster::start().await?;
     let waiting = cluster.api().add(2, 40)?;
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     assert_eq!(cluster.api().job(&waiting)?["status"], "queued");
     let tab = cluster.join().await?;
     assert_eq!(cluster.api().result(&waiting, JOB_LIMIT).await?, json!(42));
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     assert_eq!(cluster.api().job(&waiting)?["result"], json!(42));
     check_tabs(&[tab])?;
     cluster.close().await
@@ -94,7 +94,7 @@ async fn sigterm_exits_cleanly_and_loses_nothing() -> Result<()> {
     let before = completed_more(&cluster.api(), &job, 0).await?;
     let status = cluster.server.stop()?;
     assert!(status.success(), "{status}");
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     assert!(shards_done(&cluster.api(), &job)? >= before);
     let result = cluster.api().result(&job, JOB_LIMIT).await?;
     let hits = pi_hits(0, units);
@@ -150,13 +150,13 @@ mod postgres {
             .run_js(&sharded(&pi_script()?, units, per_shard))?;
         let before = completed_more(&cluster.api(), &job, 0).await?;
         cluster.server.kill()?;
-        cluster.server.start_again()?;
+        cluster.server.restart()?;
         assert!(shards_done(&cluster.api(), &job)? >= before);
         completed_more(&cluster.api(), &job, before).await?;
         postgres.kill()?;
         let away = cluster.api().post("/api/jobs", &json!({"a": 1, "b": 2}))?;
         assert_eq!(away.status, 503, "{away:?}");
-        postgres.start_again()?;
+        postgres.restart()?;
         let result = cluster.api().result(&job, JOB_LIMIT).await?;
         let hits = pi_hits(0, units);
         assert_eq!(result["aggregate"], json!({"hits": hits, "samples": units}));

@@ -155,7 +155,7 @@ async fn live(cluster: &mut Cluster) -> Result<String> {
     );
     api.result(&job, JOB_LIMIT).await?;
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     let api = cluster.api();
     api.joined(1, JOB_LIMIT).await?;
     let throwing = api.run_js(&single(&format!("throw new Error('{MARK}')")))?;

@@ -115,7 +115,7 @@ async fn a_module_loads_once_outside_its_time_limit_and_survives_a_restart() -> 
     assert_eq!(first["value"], 1, "{first}");
 
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     let (api, id) = (cluster.api(), text(&first, "jobId")?);
     assert_eq!(lines(&api, &json!({"follow": {id: 0}}))?[0], first);
     assert_eq!(call(&api, job.clone()).await?["value"], 2);

@@ -17,7 +17,7 @@ fn refused(change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Ended> {
 }
 
 fn refused_in(data: &TempDir, change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Ended> {
-    let ended = change(cluster::setup(data)?).run_to_end()?;
+    let ended = change(cluster::setup(data)?).run_until_exit()?;
     assert!(!ended.status.success(), "it started: {ended:?}");
     assert!(
         ended.stderr.lines().count() <= 3,

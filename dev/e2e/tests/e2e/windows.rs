@@ -156,7 +156,7 @@ async fn map_survives_server_kill_and_restore_under_wine() -> Result<()> {
     let job = job();
     assert_eq!(job["status"], "running", "{job}");
     cluster.server.kill()?;
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     assert!(map.wait_for(JOB_LIMIT)?.is_some_and(|it| it.success()));
     let table = |name: &str| fs::read_to_string(wine.at(name)).unwrap().replace('\r', "");
     let expected = format!("n,square\n{}", rows(|n| format!("{n},{}\n", n * n)));
@@ -174,7 +174,7 @@ async fn map_survives_server_kill_and_restore_under_wine() -> Result<()> {
     maintain("backup copy.db");
     cluster.server.kill()?;
     maintain("restore copy.db");
-    cluster.server.start_again()?;
+    cluster.server.restart()?;
     let id = job["jobId"].as_str().unwrap();
     succeeded(client(&format!("results {id} --output again.csv")).output()?);
     assert_eq!(table("again.csv"), expected);

@@ -52,7 +52,7 @@ fn head(advisory: &str) -> Option<String> {
 
 /// Unpacks the advisories of an [`excerpt`] into a directory, in the database's layout. Fails if `lock` has a new crate
 /// whose advisories the excerpt omits.
-pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
+pub(super) fn lay_out(excerpt: &str, lock: &str, directory: &Path) -> Result<()> {
     let mut parts = excerpt.split(MARK);
     let others = parts.next().and_then(|head| head.split_once(OTHERS));
     let (_, others) =
@@ -67,8 +67,8 @@ pub(super) fn lay_out(excerpt: &str, lock: &str, folder: &Path) -> Result<()> {
     );
     for part in parts {
         let (path, text) = part.split_once('\n').context("an advisory is empty")?;
-        let path = folder.join(path);
-        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        let path = directory.join(path);
+        fs::create_dir_all(path.parent().unwrap_or(directory))?;
         fs::write(path, format!("{text}\nSee its page.\n"))?;
     }
     Ok(())
@@ -91,8 +91,8 @@ fn crates_of(lock: &str) -> BTreeSet<&str> {
         .collect()
 }
 
-fn names_in(folder: &Path) -> Result<BTreeSet<String>> {
-    let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
+fn names_in(directory: &Path) -> Result<BTreeSet<String>> {
+    let entries = fs::read_dir(directory).with_context(|| directory.display().to_string())?;
     entries
         .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
         .collect()
@@ -111,22 +111,22 @@ mod tests {
     fn new_dependency_missing_from_the_excerpt_is_an_error() {
         let clone = tempfile::tempdir().unwrap();
         for name in ["ours", "theirs"] {
-            let folder = clone.path().join("crates").join(name);
-            fs::create_dir_all(&folder).unwrap();
+            let directory = clone.path().join("crates").join(name);
+            fs::create_dir_all(&directory).unwrap();
             let text = "```toml\n# why\nid = 1\n\n[versions]\n```\n\n# Title\n\nAt length.\n";
-            fs::write(folder.join("A.md"), text).unwrap();
+            fs::write(directory.join("A.md"), text).unwrap();
         }
         let kept = excerpt(clone.path(), "abc", &lock(&["ours"])).unwrap();
 
-        let folder = tempfile::tempdir().unwrap();
-        lay_out(&kept, &lock(&["ours", "faultless"]), folder.path()).unwrap();
-        let crates = folder.path().join("crates");
+        let directory = tempfile::tempdir().unwrap();
+        lay_out(&kept, &lock(&["ours", "faultless"]), directory.path()).unwrap();
+        let crates = directory.path().join("crates");
         assert_eq!(names_in(&crates).unwrap(), ["ours".to_owned()].into());
         assert_eq!(
             fs::read_to_string(crates.join("ours/A.md")).unwrap(),
             "```toml\n# why\nid = 1\n[versions]\n```\n# Title\n\nSee its page.\n"
         );
-        let error = lay_out(&kept, &lock(&["ours", "theirs"]), folder.path()).unwrap_err();
+        let error = lay_out(&kept, &lock(&["ours", "theirs"]), directory.path()).unwrap_err();
         assert!(
             error.to_string().contains("advisories for theirs:"),
             "{error}"

@@ -71,7 +71,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
 
     let server = usr.join("bin").join(SERVER);
     let settings = files.join(SETTINGS.trim_start_matches('/'));
-    fs::create_dir_all(settings.parent().context("a file in a folder")?)?;
+    fs::create_dir_all(settings.parent().context("a file in a directory")?)?;
     fs::write(
         &settings,
         stdout_of(Command::new(&server).arg("env-example"))?,

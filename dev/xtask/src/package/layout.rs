@@ -14,11 +14,11 @@ pub(super) const SERVER: &str = "cluster-server";
 /// The part of the systemd unit that the installer and the packages share.
 const RUNNING: &str = include_str!("../../../../crates/installer/src/service/running.conf");
 
-/// Arranges the binaries in `programs` and their supporting files in `folder`, for installation under `prefix`.
-pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()> {
-    let commands = folder.join("bin");
+/// Arranges the binaries in `programs` and their supporting files in `directory`, for installation under `prefix`.
+pub(super) fn lay_out(programs: &Path, prefix: &str, directory: &Path) -> Result<()> {
+    let commands = directory.join("bin");
     copy_programs(programs, &commands)?;
-    let share = create_dir(folder, "share")?;
+    let share = create_dir(directory, "share")?;
     for program in PROGRAMS {
         let command = executable(&commands, program);
         tools::run(Command::new(command).arg("manual").arg(&share))?;
@@ -28,7 +28,7 @@ pub(super) fn lay_out(programs: &Path, prefix: &str, folder: &Path) -> Result<()
         fs::copy(tools::root().join(doc), docs.join(doc))?;
     }
     if cfg!(target_os = "linux") {
-        let units = create_dir(folder, "lib/systemd/system")?;
+        let units = create_dir(directory, "lib/systemd/system")?;
         fs::write(units.join(format!("{SERVER}.service")), unit(prefix))?;
     }
     Ok(())
@@ -44,10 +44,10 @@ pub(super) fn copy_programs(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-fn create_dir(folder: &Path, name: &str) -> Result<std::path::PathBuf> {
-    let folder = folder.join(name);
-    fs::create_dir_all(&folder)?;
-    Ok(folder)
+fn create_dir(directory: &Path, name: &str) -> Result<std::path::PathBuf> {
+    let directory = directory.join(name);
+    fs::create_dir_all(&directory)?;
+    Ok(directory)
 }
 
 fn unit(prefix: &str) -> String {
@@ -84,9 +84,9 @@ mod tests {
     #[test]
     fn layout_has_binaries_man_pages_and_systemd_unit() {
         let built = devenv::artifacts::program(SERVER).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        lay_out(built.parent().unwrap(), "/opt/cluster", folder.path()).unwrap();
-        let text = |file: &str| fs::read_to_string(folder.path().join(file)).expect(file);
+        let directory = tempfile::tempdir().unwrap();
+        lay_out(built.parent().unwrap(), "/opt/cluster", directory.path()).unwrap();
+        let text = |file: &str| fs::read_to_string(directory.path().join(file)).expect(file);
         for (file, word) in [
             ("share/man/man1/cluster.1", "run\\-js"),
             ("share/man/man1/cluster-run-js.1", "total\\-units"),

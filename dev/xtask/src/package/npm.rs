@@ -10,7 +10,7 @@ use crate::{clients, tools};
 
 /// Packs `cluster-client-<version>.tgz`. It is compiled in the staging directory, as `dist/` may have stale files.
 pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
-    let client = clients::folder("js");
+    let client = clients::directory("js");
     tools::ensure_node_modules(&client)?;
     let mut tsc = Command::new("node");
     tsc.arg("node_modules/typescript/bin/tsc")

@@ -16,11 +16,11 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
 }
 
 /// Installs the CycloneDX validator for the SBOM test if it is missing. Returns the Python that has it.
-pub(crate) fn ensure_judge() -> Result<PathBuf> {
-    let folder = tools::target_dir()?.join("cyclonedx");
+pub(crate) fn ensure_sbom_validator() -> Result<PathBuf> {
+    let directory = tools::target_dir()?.join("cyclonedx");
     let package = "cyclonedx-python-lib[json-validation]==11.14.0";
-    tools::ensure_python_program(&folder, "jsonschema", &[package], &tools::root())?;
-    Ok(folder.join("bin/python"))
+    tools::ensure_python_program(&directory, "jsonschema", &[package], &tools::root())?;
+    Ok(directory.join("bin/python"))
 }
 
 #[cfg(test)]
@@ -39,11 +39,11 @@ sys.exit(fault and str(fault))
 
     #[test]
     fn the_sbom_is_valid_cyclonedx_and_lists_the_dependencies() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("sbom.json");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("sbom.json");
         let sbom = third_party::sbom(VERSION, &third_party::all(&tools::root()).unwrap());
         fs::write(&path, &sbom).unwrap();
-        let mut validator = Command::new(ensure_judge().unwrap());
+        let mut validator = Command::new(ensure_sbom_validator().unwrap());
         let validated = validator
             .args(["-c", VALIDATOR])
             .arg(&path)

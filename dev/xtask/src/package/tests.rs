@@ -30,8 +30,11 @@ fn assert_lists(lister: &str, flag: &str, package: &Path, files: &[&str]) {
 
 #[test]
 fn each_package_contains_binaries_and_supporting_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let (programs, packages) = (folder.path().join("programs"), folder.path().join("output"));
+    let directory = tempfile::tempdir().unwrap();
+    let (programs, packages) = (
+        directory.path().join("programs"),
+        directory.path().join("output"),
+    );
     fs::create_dir(&programs).unwrap();
     for (name, glibc) in [("cluster", 35), ("cluster-server", 34)] {
         let file = programs.join(name);
@@ -45,8 +48,8 @@ fn each_package_contains_binaries_and_supporting_files() {
     let files = fs::read_dir(&packages).unwrap().count();
     assert_eq!(sums.lines().count() + 1, files, "{sums}");
     check_linux_packages(&packages);
-    check_wheels(&packages, &folder.path().join("venv"));
-    check_npm_tarball(&packages, &folder.path().join("project"));
+    check_wheels(&packages, &directory.path().join("venv"));
+    check_npm_tarball(&packages, &directory.path().join("project"));
 }
 
 fn check_linux_packages(packages: &Path) {

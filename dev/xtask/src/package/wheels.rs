@@ -25,7 +25,7 @@ pub(super) fn client(staging: &Staging<'_>) -> Result<()> {
     let mut python = Command::new(ensure_python()?);
     python.args(["-m", "hatchling", "build", "--target=wheel", "--directory"]);
     python.arg(staging.output_dir);
-    tools::run(python.current_dir(clients::folder("python")))
+    tools::run(python.current_dir(clients::directory("python")))
 }
 
 /// Packs `cluster-client-binary`. pip installs the files of `.data/scripts` next to Python.

@@ -63,7 +63,7 @@ impl Need {
             Self::Machines => deploy_matrix::prepare_usual(),
             Self::ClientTools => clients::ensure(),
             Self::PackageTools => {
-                package::ensure_judge()?;
+                package::ensure_sbom_validator()?;
                 package::ensure_wheel_tools().map(drop)
             }
             Self::Axe => axe::ensure(),

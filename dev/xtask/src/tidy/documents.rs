@@ -42,11 +42,11 @@ fn leads_somewhere(link: &str, from: &File, files: &[File], root: &Path) -> bool
         return true;
     }
     let (path, heading) = link.split_once('#').unwrap_or((link, ""));
-    let folder = Path::new(&from.path).parent().unwrap_or(Path::new(""));
+    let directory = Path::new(&from.path).parent().unwrap_or(Path::new(""));
     let target = if path.is_empty() {
         PathBuf::from(&from.path)
     } else {
-        plain(&folder.join(path))
+        plain(&directory.join(path))
     };
     if heading.is_empty() {
         return root.join(&target).exists();
@@ -96,14 +96,14 @@ mod tests {
     use super::*;
 
     fn faults(text: &str) -> Vec<String> {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("docs")).unwrap();
-        std::fs::write(folder.path().join("docs/there.md"), "").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("docs")).unwrap();
+        std::fs::write(directory.path().join("docs/there.md"), "").unwrap();
         let files = [
             file("docs/here.md", text),
             file("docs/there.md", "# A heading, of sorts\n"),
         ];
-        check(&files, folder.path())
+        check(&files, directory.path())
     }
 
     #[test]

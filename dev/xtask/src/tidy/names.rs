@@ -17,7 +17,7 @@ const DOCUMENTS: [&str; 6] = [
 ];
 
 /// Directories of the scripts that documents may name without a path: attack cases and the sandbox.
-const SCRIPT_FOLDERS: [&str; 2] = ["dev/e2e/cases", "worker-wasm/sandbox"];
+const SCRIPT_DIRECTORIES: [&str; 2] = ["dev/e2e/cases", "worker-wasm/sandbox"];
 
 pub(super) fn check(files: &[File], root: &Path) -> Vec<String> {
     let mut faults = Vec::new();
@@ -56,8 +56,8 @@ fn is_true(span: &str, files: &[File], root: &Path) -> bool {
             .any(|file| file.path.rsplit('/').next() == Some(span));
     }
     if span.ends_with(".js") && !span.contains(['/', ' ']) {
-        let mut folders = SCRIPT_FOLDERS.iter();
-        return folders.any(|folder| root.join(folder).join(span).exists());
+        let mut directories = SCRIPT_DIRECTORIES.iter();
+        return directories.any(|directory| root.join(directory).join(span).exists());
     }
     let is_path = span.contains('/') && !span.contains([' ', '*', '<', ':', '{']);
     !is_path || span.starts_with('/') || root.join(span).exists()
@@ -105,8 +105,8 @@ mod tests {
     fn faults(text: &str) -> Vec<String> {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(root.path().join("server/src")).unwrap();
-        std::fs::create_dir_all(root.path().join(SCRIPT_FOLDERS[0])).unwrap();
-        std::fs::write(root.path().join(SCRIPT_FOLDERS[0]).join("net.js"), "").unwrap();
+        std::fs::create_dir_all(root.path().join(SCRIPT_DIRECTORIES[0])).unwrap();
+        std::fs::write(root.path().join(SCRIPT_DIRECTORIES[0]).join("net.js"), "").unwrap();
         let code = "impl Signer {\n    fn sign(&self) {}\n}\nfn a_leaf_is_signed() {}\n";
         let files = [file(DOCUMENTS[0], text), file("server/src/signer.rs", code)];
         check(&files, root.path())

@@ -72,7 +72,7 @@ fn below(path: &str) -> String {
         .strip_suffix("lib")
         .or_else(|| stem.strip_suffix("main"))
     {
-        Some(folder) => folder.to_owned(),
+        Some(directory) => directory.to_owned(),
         None => format!("{stem}/"),
     }
 }

@@ -88,7 +88,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
                 let Progress { skipped, .. } = &stored.progress;
                 let count = u64::try_from(skipped.len()).unwrap_or(u64::MAX);
                 reduced(reducer, stored.spec.plan(), &folded, completed)
-                    .leaving_out(skipped.iter(), count)
+                    .with_skipped(skipped.iter(), count)
                     .into()
             });
         }

@@ -114,7 +114,7 @@ async fn check_share(app: &App, key: &str) -> Result<(), ApiError> {
     let check = || app.storage.results.check_share(key);
     if check().is_err() {
         let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
-        app.storage.lack_of_room(claim).await?;
+        app.storage.exceeded_quota(claim).await?;
     }
     check().map_err(ApiError::Exhausted)
 }

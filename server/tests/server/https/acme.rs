@@ -51,7 +51,7 @@ fn acme_certificate_is_stored_privately_and_reused_offline() {
     }
     let first = presented(&server, &root);
     pebble.stop();
-    server.start_again().unwrap();
+    server.restart().unwrap();
     assert_eq!(presented(&server, &root), first);
     server.stop().unwrap();
     logged(&server, "stopping", 1);
@@ -83,7 +83,7 @@ fn a_failed_renewal_is_explained_and_keeps_the_certificate() {
         let variables = clock.environment().into_iter();
         variables.fold(setup.port(0), |setup, (name, value)| setup.env(name, value))
     });
-    server.start_again().unwrap();
+    server.restart().unwrap();
     let line = logged(&server, FAILED, 1);
     for part in [
         "could not validate grid.test",
@@ -129,6 +129,6 @@ fn a_server_without_a_certificate_says_why_and_stays_healthy() {
     }
     assert!(tls(&server, DOMAIN, &pebble.root().unwrap()).is_err());
     let health = setup(data.path()).port(pebble.https_port).arg("health");
-    let ended = health.run_to_end().unwrap();
+    let ended = health.run_until_exit().unwrap();
     assert!(ended.status.success(), "{}", ended.stderr);
 }

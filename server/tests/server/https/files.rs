@@ -70,7 +70,7 @@ fn invalid_certificate_files_prevent_startup_with_advice() {
     ] {
         let ended = with_files(data.path())
             .env(name, value)
-            .run_to_end()
+            .run_until_exit()
             .unwrap();
         assert_eq!(ended.status.code(), Some(1));
         for part in [name, value, advice] {

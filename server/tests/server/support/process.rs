@@ -44,7 +44,7 @@ fn command_of(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Comm
 }
 
 /// Runs the server binary until it exits by itself.
-pub(crate) fn run_to_end(directory: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
+pub(crate) fn run_until_exit(directory: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
     command(directory, values).args(args).output().unwrap()
 }
 

@@ -135,7 +135,7 @@ impl Runtime {
             }
             Notice::Dismissed(reason) => self.bye = Some(reason),
             // The next status shows the effects of these.
-            Notice::TimeVoid(_) | Notice::BadFrame(_) => {}
+            Notice::TimeRejected(_) | Notice::BadFrame(_) => {}
         }
     }
 

@@ -261,7 +261,7 @@ fn deferred_dispositions_count_as_uncommitted_bytes() {
 
 fn refused(job: JobId, seq: u64) -> Event {
     let why = "the reason".to_owned();
-    Event::CommitRefused { job, seq, why }
+    Event::CommitRejected { job, seq, why }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::*;
 const ATTACKER: u8 = 9;
 
 impl Bench {
-    fn join_as(&mut self, name: u8, voter: VoterId) -> SessionId {
+    fn join_as(&mut self, name: u8, voter: DeviceIdentity) -> SessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
@@ -73,8 +73,8 @@ impl Bench {
 }
 
 /// Returns another device on the attacker's network.
-fn attacker_device(name: u8) -> VoterId {
-    VoterId {
+fn attacker_device(name: u8) -> DeviceIdentity {
+    DeviceIdentity {
         network: network(ATTACKER),
         ..voter(name)
     }
@@ -177,7 +177,7 @@ fn compile_error_is_ignored_if_another_device_runs_the_program() {
 #[test]
 fn same_network_device_confirms_after_sybil_losses() {
     let mut bench = Bench::new();
-    let in_class = |name| VoterId {
+    let in_class = |name| DeviceIdentity {
         network: network(1),
         ..voter(name)
     };
@@ -203,7 +203,7 @@ fn votes_are_balanced_across_networks() {
         let network = network(name % 2);
         bench.join_as(
             name,
-            VoterId {
+            DeviceIdentity {
                 network,
                 ..voter(name)
             },
@@ -233,7 +233,7 @@ fn one_network_cannot_win_a_tie_against_two() {
         let network = network(1);
         bench.join_as(
             name,
-            VoterId {
+            DeviceIdentity {
                 network,
                 ..voter(name)
             },
@@ -353,7 +353,7 @@ fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
     });
     let attacker = bench.join_as(
         ATTACKER,
-        VoterId {
+        DeviceIdentity {
             class,
             ..voter(ATTACKER)
         },

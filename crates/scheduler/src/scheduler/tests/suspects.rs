@@ -83,7 +83,7 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_suspended: bool) {
     bench.step(Event::WorkerJoined {
         session,
         worker: worker(name),
-        voter: VoterId {
+        voter: DeviceIdentity {
             network,
             ..voter(name)
         },

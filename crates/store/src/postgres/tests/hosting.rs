@@ -240,7 +240,7 @@ async fn a_standby_is_used_only_once_it_is_promoted() {
 
     primary.kill().unwrap();
     eventually(async || write(1).await == Err(StoreError::ReadOnly)).await;
-    primary.start_again().unwrap();
+    primary.restart().unwrap();
     eventually(async || write(1).await.is_ok()).await;
 
     primary.kill().unwrap();

@@ -15,7 +15,7 @@ fn refused(ended: &Ended, why: &str) {
 }
 
 fn done(setup: ServerSetup, prefix: &str) -> Result<()> {
-    let ended = setup.run_to_end()?;
+    let ended = setup.run_until_exit()?;
     ensure!(ended.status.success(), "{ended:?}");
     ensure!(ended.stdout.starts_with(prefix), "{ended:?}");
     Ok(())
@@ -40,12 +40,12 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
     let in_file = || setup(&data);
     let shared = || Ok::<_, anyhow::Error>(setup(&data)?.env("DATABASE_URL", &url));
     refused(
-        &in_file()?.arg("migrate").run_to_end()?,
+        &in_file()?.arg("migrate").run_until_exit()?,
         "set DATABASE_URL to the PostgreSQL database, like postgres://USER:PASSWORD@HOST/DATABASE",
     );
     let directory = data.path().display();
     refused(
-        &shared()?.arg("migrate").run_to_end()?,
+        &shared()?.arg("migrate").run_until_exit()?,
         &format!(
             "there is no database in the data directory {directory}; set DATA_DIR (--data-dir) to that of the server"
         ),
@@ -67,7 +67,7 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
         &json!({"code": "return 1", "name": "Grüße \u{1f600}"}),
     )?;
     let before = stored(&api)?;
-    let busy = shared()?.arg("migrate").run_to_end()?;
+    let busy = shared()?.arg("migrate").run_until_exit()?;
     ensure!(
         busy.stderr
             .contains("another server uses the data directory"),
@@ -80,7 +80,7 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
         "Moved 2 jobs with 0 completed shards",
     )?;
     refused(
-        &shared()?.arg("migrate").run_to_end()?,
+        &shared()?.arg("migrate").run_until_exit()?,
         "the database of DATABASE_URL already contains jobs, workers or invites; use an empty database",
     );
     let mut server = shared()?.start()?;
@@ -91,7 +91,7 @@ fn migrate_round_trips_between_sqlite_and_postgres() -> Result<()> {
     let back = || Ok::<_, anyhow::Error>(shared()?.arg("migrate").arg("--back").arg(&file));
     done(back()?, "Moved 2 jobs with 0 completed shards")?;
     refused(
-        &back()?.run_to_end()?,
+        &back()?.run_until_exit()?,
         &format!("{} exists; choose another name", file.display()),
     );
     done(in_file()?.arg("restore").arg(&file), "")?;
@@ -107,14 +107,14 @@ fn drain_requires_a_running_node_and_another_to_take_over() -> Result<()> {
     let elsewhere = TempDir::new()?;
     let nobody = setup(&elsewhere)?.env("DATABASE_URL", &nodes.url);
     refused(
-        &nobody.arg("drain").run_to_end()?,
+        &nobody.arg("drain").run_until_exit()?,
         "no server runs on this data directory with the database of DATABASE_URL; set DATA_DIR (--data-dir) to that of the server",
     );
     for server in &mut nodes.servers[1..] {
         server.stop()?;
     }
     refused(
-        &nodes.setup(0)?.arg("drain").run_to_end()?,
+        &nodes.setup(0)?.arg("drain").run_until_exit()?,
         "no other server shares the database to take over the workers; start one first, or just stop this one, which loses nothing",
     );
     ensure!(nodes.servers[0].is_running()?, "it goes on");

@@ -42,7 +42,7 @@ async fn job_survives_database_kill_disconnect_and_partition() -> Result<()> {
     let url = format!("{database}host=127.0.0.1&port={port}&user={USER}");
     nodes.servers[0].stop()?;
     nodes.servers[0].set_up(|setup| setup.env("DATABASE_URL", url));
-    nodes.servers[0].start_again()?;
+    nodes.servers[0].restart()?;
     let api = nodes.servers[1].api();
     let (invite, mut counters) = (api.invite()?, Vec::new());
     for node_index in 0..SERVERS {
@@ -68,7 +68,7 @@ async fn job_survives_database_kill_disconnect_and_partition() -> Result<()> {
     postgres.kill()?;
     // The outage lasts longer than the node timeout.
     tokio::time::sleep(AWAY).await;
-    postgres.start_again()?;
+    postgres.restart()?;
     has_tenths(4).await?;
     postgres.end_connections()?;
     has_tenths(5).await?;
@@ -119,7 +119,7 @@ async fn job_survives_lossy_failover_and_connection_exhaustion() -> Result<()> {
     postgres.start_again_with(&["--max_connections=2", "--superuser_reserved_connections=0"])?;
     tokio::time::sleep(PROPAGATION_TIME * 3).await;
     postgres.kill()?;
-    postgres.start_again()?;
+    postgres.restart()?;
     let has_ended =
         |state: &serde_json::Value| state["status"] == "done" || state["status"] == "failed";
     until(&api, &path, has_ended).await?;

@@ -48,7 +48,7 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
     let tab = WorkerTab::join(&browser, &link).await?;
 
     let hasty = with(setup(&fresh)?, &new, Some(&old)).env("DATABASE_URL", &nodes.url);
-    let rejection = hasty.run_to_end()?.stderr;
+    let rejection = hasty.run_until_exit()?.stderr;
     assert!(
         rejection.contains("JOB_SIGNING_PUBLIC_KEY_B64 differs"),
         "{rejection}"
@@ -69,7 +69,7 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
         for node_index in 0..SERVERS {
             nodes.servers[node_index].stop()?;
             nodes.servers[node_index].set_up(|setup| with(setup, used, previous));
-            nodes.servers[node_index].start_again()?;
+            nodes.servers[node_index].restart()?;
             if step == 1 && node_index == 0 {
                 // Move the tab to a node with the new key, then to one with the old key.
                 works_at(&nodes, 0).await?;

@@ -82,12 +82,12 @@ async fn upgrade() -> Result<()> {
             );
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let ended = nodes.setup(node_index)?.arg("drain").run_to_end()?;
+        let ended = nodes.setup(node_index)?.arg("drain").run_until_exit()?;
         ensure!(ended.status.success(), "{ended:?}");
         ensure!(ended.stdout.starts_with("Drained: "), "{ended:?}");
         let program = artifacts::program("cluster-server")?;
         nodes.servers[node_index].set_up(|setup| setup.binary(program));
-        nodes.servers[node_index].start_again()?;
+        nodes.servers[node_index].restart()?;
     }
     let result = api.result(&id, JOB_LIMIT).await?;
     ensure!(result["aggregate"]["hits"] == SHARDS, "{result}");
