@@ -32,7 +32,7 @@ fn main() -> Result<()> {
         bail!("run `cargo xtask wasm`, which says what to build and where");
     };
     let mode = mode.to_str().and_then(Mode::of_name);
-    let mode = mode.context("no such demand is known")?;
+    let mode = mode.context("unknown build mode")?;
     build(
         &std::env::current_dir()?,
         target.as_ref(),

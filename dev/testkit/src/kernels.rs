@@ -67,13 +67,8 @@ mod tests {
                  new AsyncFunction('args', 'console', code)({{}}, console)\
                      .then(result => console.log(result.hits, result.samples));"
             );
-            let output = match Command::new("node").args(["-e", &program]).output() {
-                Ok(output) => output,
-                Err(error) => {
-                    eprintln!("skipped: node cannot be run ({error})");
-                    return;
-                }
-            };
+            let output = Command::new("node").args(["-e", &program]).output();
+            let output = output.expect("this test needs Node");
             let text = String::from_utf8_lossy(&output.stdout);
             assert_eq!(
                 text.trim(),
