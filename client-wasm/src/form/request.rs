@@ -65,7 +65,7 @@ pub struct LoadedRequest {
 pub struct Source {
     /// The dataset's id; empty if the user has yet to choose a file.
     pub dataset: String,
-    /// The file's name.
+    /// The name of the input file that the dataset was made from.
     pub file: String,
 }
 

@@ -27,7 +27,7 @@ pub struct FollowedJob {
     pub lost: Option<String>,
     fields: Members,
     throughput: Throughput,
-    /// The rate of the progress that shards report, in [`PARTS`].
+    /// The rate of the progress that shards report, where the whole job is [`PARTS`].
     reported: Throughput,
     submitted_at: Option<UnixMillis>,
     /// Whether the page saw the job unfinished. Only then is the time of the final update the job's end time.

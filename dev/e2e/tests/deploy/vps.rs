@@ -8,9 +8,9 @@ use serde_json::Value;
 use testkit::machine::require_packages;
 use testkit::{ApiClient, BootedMachine, artifacts};
 
-/// What the site answers at `/`.
+/// The body of the existing site's home page.
 const PAGE: &str = "the shop is open\n";
-/// A site as Debian's operators write them.
+/// A typical nginx site on Debian.
 const SITE: &str = r"
 server {
     listen 80;
@@ -21,13 +21,13 @@ server {
 }
 ";
 
-/// Where the cluster is, through nginx.
+/// The cluster's address through nginx.
 pub(crate) const URL: &str = "http://localhost/cluster";
-/// Where everything is by default.
+/// The installer's default directory.
 pub(crate) const APP_DIR: &str = "/opt/cluster-app";
 pub(crate) const SERVICE: &str = "cluster-app";
 
-/// A machine that serves something already.
+/// A machine that already serves a site.
 pub(crate) struct Vps {
     pub(crate) machine: BootedMachine,
     server: String,
@@ -58,7 +58,7 @@ impl Vps {
         Self::serving(machine)
     }
 
-    /// With nginx in front and its site.
+    /// Installs nginx and the site on a booted machine.
     pub(crate) fn serving(machine: BootedMachine) -> Result<Self> {
         machine.shell(
             "DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends nginx",
@@ -78,12 +78,12 @@ impl Vps {
         Ok(vps)
     }
 
-    /// The binary that this build made.
+    /// The path of this build's server binary.
     pub(crate) fn binary(&self) -> &str {
         &self.server
     }
 
-    /// The operator's command, with its report.
+    /// Runs `cluster-server deploy`, and returns its JSON report.
     pub(crate) fn deploy(&self, arguments: &[&str]) -> Result<Value> {
         let words = [&["deploy", "--json"], arguments].concat();
         let said = self.machine.run(&self.server, &words)?;
@@ -96,7 +96,7 @@ impl Vps {
         Ok(report)
     }
 
-    /// As [`Self::deploy`], of the binary that was built, which must go well.
+    /// Deploys this build's server, and fails unless that succeeds.
     pub(crate) fn install(&self, arguments: &[&str]) -> Result<Value> {
         let usual = ["--domain", "localhost", "--binary", &self.server];
         let report = self.deploy(&[&usual, arguments].concat())?;
@@ -104,7 +104,7 @@ impl Vps {
         Ok(report)
     }
 
-    /// Who has the key that is in force.
+    /// Returns a client with the installation's current key.
     pub(crate) fn api(&self) -> Result<ApiClient> {
         Ok(ApiClient::new(URL, self.key()?))
     }
@@ -117,7 +117,7 @@ impl Vps {
         Ok(key.into())
     }
 
-    /// The site that was there first is as it was.
+    /// Checks that the existing site still responds as before.
     pub(crate) fn check_site(&self) -> Result<()> {
         for (path, text) in [("/", PAGE), ("/cart", "an empty cart")] {
             let mut answer = ureq::get(format!("http://localhost{path}")).call()?;
@@ -127,7 +127,7 @@ impl Vps {
         Ok(())
     }
 
-    /// Content, owners and permissions of all that an installation could touch and must leave as it was.
+    /// Lists content, owners and permissions of the files that an installation could touch.
     pub(crate) fn traces(&self) -> Result<String> {
         self.machine.shell(
             "cd /; for place in etc/nginx etc/caddy etc/systemd etc/fail2ban etc/passwd etc/group etc/shadow opt srv\n\
@@ -135,7 +135,7 @@ impl Vps {
         )
     }
 
-    /// As [`Self::traces`], without jobs, which go on, the copy of them before an update, and the report.
+    /// As [`Self::traces`], without the data directory, backups and the status file.
     pub(crate) fn lasting_traces(&self) -> Result<Vec<String>> {
         let is_lasting = |line: &&str| {
             let parts = ["/data/", "/backups/", "deploy-status"];
@@ -153,7 +153,7 @@ impl Vps {
 /// Time for one device to finish a small job on a busy machine.
 pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(120);
 
-/// Another version of a program: a byte after its end changes nothing but its name.
+/// Makes another version of a binary by appending a byte, which changes only its hash.
 pub(crate) fn other_version(vps: &Vps, path: &str) -> Result<()> {
     let from = vps.binary();
     vps.machine

@@ -20,8 +20,9 @@ const DEVICE: &str = "Object.defineProperty(navigator, 'hardwareConcurrency', {v
         field.dispatchEvent(new Event('change', {bubbles: true})); \
     };";
 
-/// The CPU time that a job may still use after the volunteer refuses it, and after they leave.
+/// The CPU time that a job may still use after the volunteer refuses it.
 const REFUSED: Duration = Duration::from_millis(2_500);
+/// The CPU time that a job may still use after the volunteer leaves.
 const LEFT: Duration = Duration::from_secs(1);
 
 /// Longer than the sandbox's response deadline, whenever in its cycle the block starts.
