@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_or_unclosed_source_is_rejected() {
+    fn compacting_rejects_ambiguous_or_unclosed_javascript() {
         for source in [
             "if (a) /'/.test(b)",
             "a /* b",

@@ -437,7 +437,7 @@ fn seeds_are_64_bit_numbers() {
 }
 
 #[test]
-fn random_and_downgrade_can_be_chosen() {
+fn job_request_accepts_random_mode_and_allow_downgrade() {
     let chosen = run(sharded(
         json!({"random": "System", "allowDowngrade": false}),
     ));

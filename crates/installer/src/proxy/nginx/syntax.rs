@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_input_is_skipped() {
+    fn nginx_parser_skips_malformed_input() {
         assert_eq!(shown("} a; ; {b;} 'c"), "1:a ");
     }
 }

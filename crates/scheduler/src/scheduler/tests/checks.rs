@@ -94,7 +94,7 @@ fn nondeterministic_program_causes_no_strikes() {
 }
 
 #[test]
-fn late_disagreement_does_not_stop_checks() {
+fn one_dispute_after_many_agreements_does_not_stop_checks() {
     let mut bench = Bench::new();
     for name in 1..=5 {
         bench.join(name, 1);
