@@ -116,7 +116,7 @@ void test('a map that overflows its buffer never asks for a freed result', async
     response.end(rows(id, after) + end(id));
   }, ({ path, query }, response) => {
     if (!path.endsWith('/results')) return;
-    const after = Number(query.get('after') ?? -1);
+    const after = query.get('order') === 'done' ? Number(query.get('after')) : 0;
     if (after < freed()) json(response, { error: 'Freed.' }, 410);
     else response.end(`${rows('0', after)}{"end":{"status":"done"}}\n`);
   });

@@ -122,3 +122,28 @@ async fn unacknowledged_calls_keep_results_until_job_is_deleted() {
     assert_eq!(client.delete(&format!("/api/jobs/{id}")).await.status, 204);
     assert_eq!(store().await.status, 201);
 }
+
+#[tokio::test]
+async fn results_after_the_acknowledged_seq_stay_readable_in_completion_order() {
+    let server = TestServer::with(QUOTA).await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let (id, assigned, response) = calls(&server, &mut worker, "?acknowledge=1").await;
+    worker.finish(&assigned, |_| returned("1")).await;
+    response.await.unwrap();
+    client.post(PATH, &json!({"received": {&id: 1}})).await;
+
+    let path = format!("/api/jobs/{id}/results");
+    for (query, expected) in [("after=1", vec![2, 3]), ("after=2&follow=1", vec![3])] {
+        let rest = client.get(&format!("{path}?order=done&{query}")).await;
+        assert_eq!(rest.status, 200, "{}", rest.text);
+        let seqs: Vec<u64> = rest
+            .text
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok()?["seq"].as_u64())
+            .collect();
+        assert_eq!(seqs, expected, "{query}");
+    }
+    for query in ["order=done", "order=done&after=0", "from=1", "after=1"] {
+        client.get(&format!("{path}?{query}")).await.error(410);
+    }
+}
