@@ -157,8 +157,13 @@ pub(crate) async fn results(
             "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
     }
-    let receipt = app.store.receipt(job).await?;
-    if receipt.is_some_and(|it| it != Receipt::Through(0)) {
+    let wants_deleted = match (app.store.receipt(job).await?, params.order) {
+        (None, _) => false,
+        (Some(Receipt::Through(seq)), Order::Done) => params.from < seq,
+        (Some(Receipt::Through(seq)), Order::Index) => seq > 0,
+        (Some(Receipt::Expired), _) => true,
+    };
+    if wants_deleted {
         return Err(ApiError::Gone(
             "The results of these function calls went to the program that made them, and the server keeps no copy; run that program again.",
         ));
