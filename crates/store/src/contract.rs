@@ -34,6 +34,7 @@ macro_rules! with_contract {
                 program_is_stored_once_and_deleted_with_its_last_job,
                 acknowledged_results_are_deleted_with_their_files,
                 a_job_outlives_its_acknowledged_results,
+                failed_job_keeps_files_until_its_last_result_is_acknowledged,
                 only_results_that_await_acknowledgement_expire,
                 a_deleted_job_frees_its_quota_at_once;
             workers:

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use scheduler::{Delta, JobEnd};
 use shared::ids::{Digest32, ShardIndex};
 use shared::time::UnixMillis;
@@ -121,6 +123,39 @@ pub(crate) async fn a_job_outlives_its_acknowledged_results(location: &dyn Store
     let items = listed.spec.program().unwrap().item_totals();
     assert_eq!((listed.progress.completed, items), (4, Some((4, 3))));
     assert_eq!(store.awaits_receipt(job).await, Ok(false));
+}
+
+pub(crate) async fn failed_job_keeps_files_until_its_last_result_is_acknowledged(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
+    for (number, ending) in [(1, JobEnd::Failed("why".into())), (2, JobEnd::Cancelled)] {
+        let (job, file) = (job_id(number), Digest32::of(&[number]));
+        store
+            .insert_job(call_job(number, "return item"))
+            .await
+            .unwrap();
+        let result = (job, Some(ShardIndex(1)));
+        store.add_result_file(result, file, 1).await.unwrap();
+        add_rows(&*store, number, 1, &[0, 1], 10).await;
+        end(&*store, number, 2, ending).await;
+        // The position of the last result must outlast the rows, which the sweeper deletes.
+        let swept = async {
+            while !stored(&*store, number).await.is_empty() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(120), swept)
+            .await
+            .unwrap();
+
+        let acknowledge = |seq| store.acknowledge(job, String::new(), Receipt::Through(seq));
+        let freed = acknowledge(1).await.unwrap();
+        assert_eq!((freed.is_complete, freed.files), (false, Vec::new()));
+        assert_eq!(store.is_result_file(file).await, Ok(true));
+        let freed = acknowledge(2).await.unwrap();
+        assert_eq!((freed.is_complete, freed.files), (true, vec![file]));
+    }
 }
 
 pub(crate) async fn only_results_that_await_acknowledgement_expire(location: &dyn StoreLocation) {
