@@ -8,7 +8,6 @@ use super::backend::{DeleteRows, SqlStore, Tx};
 use super::files;
 use crate::error::StoreFuture;
 use crate::jobs::NewJob;
-use crate::outcomes::{CANCELLED, FAILED};
 use crate::receipts::{Freed, Receipt, ReceiptStore};
 use crate::records::{decode_spec, encode_spec};
 use crate::sql::{Sql, SqlResult, number};
@@ -110,8 +109,7 @@ fn acknowledge(
     let (arrived, rows) = delete_rows(tx.db, job, wanted)?;
     let mut freed = Freed {
         row_bytes: rows.iter().map(|(_, bytes)| bytes).sum(),
-        is_complete: outcome
-            .is_some_and(|it| wanted >= arrived || [FAILED, CANCELLED].contains(&it)),
+        is_complete: outcome.is_some() && wanted >= arrived,
         files: Vec::new(),
     };
     if freed.is_complete {
