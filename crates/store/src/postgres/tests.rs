@@ -1,4 +1,5 @@
 mod hosting;
+mod replication;
 
 use std::sync::Arc;
 use std::time::Duration;
