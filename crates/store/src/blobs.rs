@@ -1,7 +1,7 @@
 //! The blob store: uploaded files, addressed by hash, and datasets, on the local disk and within a quota.
 //!
 //! Bytes are written before their index row and deleted after it. So a row always names a complete blob, and a blob
-//! without a row is deleted at the next start.
+//! without a row is deleted at the next start. Only the copy of a result file for other nodes follows its row.
 
 mod account;
 mod backpressure;

@@ -23,6 +23,8 @@ impl BlobStore {
         // The lock prevents deletions while the file is on disk but has no row yet.
         let _no_deletions = self.changes.read().await;
         self.publish_file(file).await?;
+        // The chunks precede the row, because a client that finds the row skips its upload.
+        self.share(Stored::File(hash)).await?;
         let new = NewFile {
             hash,
             bytes,
@@ -31,6 +33,7 @@ impl BlobStore {
         };
         let is_new = self.store.add_file(new).await?;
         self.count_file(&owner, hash, bytes);
+        self.share_again_if_deleted(Stored::File(hash)).await?;
         Ok((FileStored { hash, bytes }, is_new))
     }
 
@@ -44,8 +47,16 @@ impl BlobStore {
         let FileStored { hash, bytes } = file.stored();
         let _no_deletions = self.changes.read().await;
         self.publish_file(file).await?;
+        // The rows precede the chunks, so that no other node deletes those with an identical result. If sharing fails,
+        // so does the upload, and no result names the file until a repeated upload has completed it.
         self.store.add_result_file(result, hash, bytes).await?;
         self.count_file(&owner, hash, bytes);
+        if self.store.may_be_shared() {
+            let shared = self.share(Stored::File(hash)).await;
+            // Another attempt's result may have been freed meanwhile, and chunks without a row would never be deleted.
+            self.store.add_result_file(result, hash, bytes).await?;
+            shared?;
+        }
         Ok(FileStored { hash, bytes })
     }
 
@@ -59,8 +70,7 @@ impl BlobStore {
             }
             Ok(())
         })
-        .await?;
-        self.share(Stored::File(hash)).await
+        .await
     }
 
     fn count_file(&self, owner: &str, hash: Digest32, bytes: u64) {

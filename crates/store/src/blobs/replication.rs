@@ -44,6 +44,19 @@ impl BlobStore {
         Ok(())
     }
 
+    /// Restores the chunks that another node deleted, with an identical blob, before this one had its row.
+    pub(super) async fn share_again_if_deleted(&self, stored: Stored) -> Result<(), BlobError> {
+        let first = BlobChunk {
+            stored,
+            part: 0,
+            piece: 0,
+        };
+        if self.store.may_be_shared() && self.store.get_chunk(first).await?.is_none() {
+            self.share(stored).await?;
+        }
+        Ok(())
+    }
+
     /// Copies a blob from the database to the local disk, unless it is there already. An unknown blob is no error.
     pub async fn bring(self: &Arc<Self>, stored: Stored) -> Result<(), BlobError> {
         let is_here = || self.directory.path_of(stored).exists();
