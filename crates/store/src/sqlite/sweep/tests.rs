@@ -220,6 +220,39 @@ async fn the_file_shrinks_after_a_deletion() {
         .unwrap();
 }
 
+#[tokio::test]
+async fn deleted_job_stays_a_cursor_while_the_file_shrinks() {
+    use crate::archive::ArchiveStore;
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory, None);
+    store.insert_job(sharded_job(1)).await.unwrap();
+    for number in 2..=4 {
+        collected(&store, number, JobEnd::Reduced).await;
+    }
+    let connection = database(&directory);
+    let pages = || -> u64 {
+        connection
+            .query_row("PRAGMA page_count", (), |row| row.get(0))
+            .unwrap()
+    };
+    let before = pages();
+    for number in (2..=4).rev() {
+        store.remove_job(job_id(number)).await.unwrap();
+    }
+    let shrunk = async {
+        while pages() >= before {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), shrunk)
+        .await
+        .unwrap();
+    for number in 2..=4 {
+        let next_page = store.jobs(Some(job_id(number)), 10).await.unwrap();
+        assert_eq!(next_page.len(), 1, "after job {number}");
+    }
+}
+
 #[test]
 fn sweep_queries_use_their_indexes() {
     let directory = tempfile::tempdir().unwrap();
