@@ -19,6 +19,9 @@ const MAX_DELAY: Duration = Duration::from_millis(100);
 pub(super) struct Sweeper {
     retention: Option<Duration>,
     next: Instant,
+    /// When SQLite's file is due to shrink. This is separate from `next`, because a deleted job serves as a cursor of
+    /// the job list until it is swept.
+    next_shrink: Option<Instant>,
 }
 
 impl Sweeper {
@@ -27,6 +30,7 @@ impl Sweeper {
         Self {
             retention,
             next: Instant::now(),
+            next_shrink: None,
         }
     }
 
@@ -35,19 +39,38 @@ impl Sweeper {
         self.next = self.next.min(Instant::now());
     }
 
+    /// Schedules a slice that only shrinks the file, unless there is one.
+    pub(super) fn wake_to_shrink(&mut self) {
+        self.next_shrink.get_or_insert_with(Instant::now);
+    }
+
+    /// Schedules further shrinking if the file has more pages to release.
+    pub(super) fn shrunk(&mut self, has_more: bool) {
+        self.next_shrink = has_more.then(|| Instant::now() + REST);
+    }
+
+    pub(super) fn is_deletion_due(&self) -> bool {
+        self.next <= Instant::now()
+    }
+
+    fn due(&self) -> Instant {
+        self.next_shrink.map_or(self.next, |it| it.min(self.next))
+    }
+
     /// Returns the time until the next slice is due.
     pub(super) fn wait(&self) -> Duration {
-        self.next.saturating_duration_since(Instant::now())
+        self.due().saturating_duration_since(Instant::now())
     }
 
     /// Returns whether a slice is so late that even a busy writer should run it.
     pub(super) fn is_overdue(&self) -> bool {
-        self.next.elapsed() > MAX_DELAY
+        self.due().elapsed() > MAX_DELAY
     }
 
     /// Defers the next slice by `POLL_INTERVAL`.
     pub(super) fn postpone(&mut self) {
         self.next = Instant::now() + POLL_INTERVAL;
+        self.next_shrink = None;
     }
 
     /// Schedules the next slice, given whether the last one left more to delete.

@@ -21,21 +21,30 @@ const OVERHEAD_BYTES: u64 = 4096;
 const EXPIRING: u64 = 64;
 
 impl Sweeper {
-    /// Deletes one slice. `now` is running time.
+    /// Deletes one slice if that is due, and otherwise shrinks the file by one. `now` is running time.
     pub(super) fn sweep(&mut self, connection: &mut Connection, now: UnixMillis) {
-        let slice = self.slice(connection, now);
-        self.swept(slice);
+        let has_free_pages = if self.is_deletion_due() {
+            let slice = self.slice(connection, now);
+            self.swept(slice);
+            shrink::is_due(connection)
+        } else {
+            shrink::slice(connection)
+        };
+        self.shrunk(has_free_pages.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot shrink the database file; will retry");
+            false
+        }));
     }
 
     fn slice(&self, connection: &mut Connection, now: UnixMillis) -> rusqlite::Result<bool> {
         let expired_before = self.expired_before(now);
         if !is_due(connection, expired_before)? {
-            return shrink::slice(connection);
+            return Ok(false);
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let more = delete_slice(&transaction, expired_before)?;
         transaction.commit()?;
-        Ok(more || shrink::is_due(connection)?)
+        Ok(more)
     }
 }
 

@@ -149,8 +149,10 @@ impl Transactor<Sqlite> for Writer {
         });
         self.health
             .note(attempt.as_ref().map(|_| ()).map_err(Clone::clone));
-        let has_free_pages = attempt.is_ok() && shrink::is_due(&self.connection).unwrap_or(false);
-        if self.writer_state.deltas.take_garbage() || has_free_pages {
+        if attempt.is_ok() && shrink::is_due(&self.connection).unwrap_or(false) {
+            self.sweeper.wake_to_shrink();
+        }
+        if self.writer_state.deltas.take_garbage() {
             self.sweeper.wake();
         }
         attempt
