@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from cluster_client import Cluster, ClusterError, ClusterExecutor, LocalCluster, Unreachable
-from cluster_client._local import _managed
+from cluster_client._local import _cluster, _managed
 from cluster_client._local._view import rendered
 
 psutil = pytest.importorskip("psutil")
@@ -128,6 +128,28 @@ def test_calls_of_an_earlier_cluster_are_deleted_and_programs_stay(tmp_path):
         assert len(local._calls.get("/api/jobs")["jobs"]) == 2
     with LocalCluster(worker=False) as local:
         assert [it["jobId"] for it in local._calls.get("/api/jobs")["jobs"]] == [job.id]
+
+
+def test_earlier_calls_are_deleted_beyond_the_first_page():
+    jobs = [str(number) for number in range(5_000)]
+
+    class SweepingServer:
+        """Its sweeper removes a deleted job at once, so the page after that job is empty."""
+
+        def get(self, path):
+            after = path.partition("&after=")[2]
+            start = 0 if not after else jobs.index(after) + 1 if after in jobs else len(jobs)
+            page = jobs[start : start + 500]
+            return {"jobs": [{"jobId": it} for it in page], "next": page[-1] if jobs[start + 500 :] else None}
+
+        def post(self, path, body):
+            assert path == "/api/calls"
+            assert len(body["release"]) <= 4_096
+            for job in body["release"]:
+                jobs.remove(job)
+
+    _cluster._delete_earlier_calls(SweepingServer())
+    assert jobs == []
 
 
 @pytest.mark.usefixtures("program")
