@@ -136,14 +136,17 @@ class LocalCluster(ClusterExecutor):
 
 def _delete_earlier_calls(calls: Calls) -> None:
     """The programs that made the calls in a reused directory are gone. The server ignores jobs of other kinds."""
+    # All pages are read first, because the page after a deleted job may be empty.
+    pages: list[list[str]] = []
     after = ""
     while True:
         page = calls.get(f"/api/jobs?limit=500{after}")
-        if page["jobs"]:
-            calls.post("/api/calls", {"release": [it["jobId"] for it in page["jobs"]]})
+        pages.append([it["jobId"] for it in page["jobs"]])
         if not page.get("next"):
-            return
+            break
         after = f"&after={page['next']}"
+    for jobs in filter(None, pages):
+        calls.post("/api/calls", {"release": jobs})
 
 
 def _server_flag(name: str, value: object) -> str:
