@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 
 import type { ClusterError } from '../src/errors.js';
 import { Http } from '../src/http.js';
@@ -141,4 +141,83 @@ void test('a job of map that stores files ahead of the reader is paused until it
   assert.equal((await first(cluster.map(same, Array<number>(1_010).fill(0)))).length, 1_010);
   const controls = asked.map(({ path }) => path).filter((path) => path.startsWith('/api/jobs/'));
   assert.deepEqual(controls, ['/api/jobs/1/pause', '/api/jobs/1/resume']);
+});
+
+const MIB = 'x'.repeat(1 << 20);
+
+/**
+ * A map whose results the test sends: `send` takes an item's index and the size of its files in MiB, or 0 for an inline
+ * result. `controls` has the pause and resume requests.
+ */
+async function mapWithFiles(t: TestContext, count: number) {
+  let stream: ServerResponse | undefined;
+  let seq = 0;
+  const shards = { inFlight: 1 };
+  const { cluster, requests, asked } = await broken(t, (_job, response) => {
+    stream = response;
+  }, ({ path }, response) => {
+    if (path.startsWith('/api/files/')) response.end(MIB);
+    if (path.endsWith('/shards')) json(response, shards);
+  });
+  const results = cluster.map(same<unknown>, Array<number>(count).fill(0), { name: 'freed' })[Symbol.asyncIterator]();
+  t.after(() => results.return());
+  const firstResult = results.next();
+  await until(() => stream !== undefined);
+  const paths = (): string[] => asked.map(({ path }) => path.slice(path.lastIndexOf('/') + 1));
+  return {
+    results,
+    firstResult,
+    shards,
+    send: (index: number, size: number) => stream?.write(row('0', index, Array(size).fill({ $file: sha256(MIB) }), { seq: (seq += 1) })),
+    freed: () => Math.max(0, ...requests.map((it) => it.received?.['0'] ?? 0)),
+    controls: () => paths().filter((it) => it === 'pause' || it === 'resume').join(),
+    polls: () => paths().filter((it) => it === 'shards').length,
+    downloads: () => paths().filter((it) => it === sha256(MIB)).length,
+  };
+}
+
+const lengthOf = async (step: Promise<IteratorResult<unknown>>): Promise<number> => ((await step).value as unknown[]).length;
+
+void test('a map frees the files of later items while its first item is slow', async (t) => {
+  const { results, firstResult, send, freed, downloads } = await mapWithFiles(t, 4);
+  send(3, 0);
+  send(2, 2);
+  send(1, 1);
+  try {
+    await until(() => freed() === 3);
+  } finally {
+    send(0, 3);
+  }
+  const sizes = [firstResult, results.next(), results.next(), results.next()].map(lengthOf);
+  assert.deepEqual(await Promise.all(sizes), [3, 1, 2, 0]);
+  assert.equal(downloads(), 3);
+});
+
+void test('a map frees files while its reader is busy, and is paused when they fill the memory', async (t) => {
+  const { results, firstResult, send, freed, controls } = await mapWithFiles(t, 4);
+  send(0, 0);
+  await firstResult;
+  send(1, 1);
+  await until(() => freed() === 2);
+  assert.equal(controls(), '');
+  send(2, 256);
+  await until(() => freed() === 3 && controls() === 'pause');
+  assert.equal(await lengthOf(results.next()), 1);
+  assert.equal(controls(), 'pause');
+  assert.equal(await lengthOf(results.next()), 256);
+  assert.equal(controls(), 'pause,resume');
+});
+
+void test('a paused map is resumed when the item that it waits for needs a device', async (t) => {
+  const { firstResult, shards, send, controls, polls } = await mapWithFiles(t, 2);
+  send(1, 256);
+  try {
+    await until(() => polls() >= 2);
+    assert.equal(controls(), 'pause');
+    shards.inFlight = 0;
+    await until(() => controls() === 'pause,resume');
+  } finally {
+    send(0, 1);
+  }
+  assert.equal(await lengthOf(firstResult), 1);
 });
