@@ -3,14 +3,13 @@
 import { ClusterError, errorOf } from './errors.js';
 import type { Http } from './http.js';
 import type { Part } from './items.js';
-import { type End, type Row, follow, outcomeOf } from './results.js';
+import { Prefetcher } from './prefetcher.js';
+import { type End, type Row, follow } from './results.js';
 import type { CallJob, Session } from './session.js';
 import { throwIfAborted, unlessAborted } from './waiting.js';
 
 /** Beyond this, results stay on the server until they are read. */
 const MAX_UNREAD_BYTES = 32 << 20;
-/** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
-const MAX_EARLY_FILE_ROWS = 8;
 /** Reading past this many results is cheaper than a new request. */
 const MAX_SCANNED_ROWS = 64;
 
@@ -26,9 +25,7 @@ export class ChunkResults {
   readonly #dropped = new Map<number, number>();
   /** After an overflow, the stream from which results are fetched as they are needed, and the last `seq` read from it. */
   #backlog: { readonly rows: AsyncGenerator<Row, End | undefined>; seq: number } | undefined;
-  #pausing: Promise<void> | undefined;
-  #isBeingRead = false;
-  #earlyFileRows = 0;
+  #prefetcher: Prefetcher | undefined;
   #unreadBytes = 0;
   #received = 0;
   #isOverflowing = false;
@@ -58,37 +55,39 @@ export class ChunkResults {
 
   #add(row: Row, job: CallJob): void {
     this.#received += 1;
-    if (row.hasFiles === true && !this.#isBeingRead && (this.#earlyFileRows += 1) === MAX_EARLY_FILE_ROWS) {
-      this.#pausing = job.setPaused(true).catch(() => undefined);
-    }
-    this.#keep(row);
+    this.#keep(row, job);
     this.#isOverflowing = this.#unreadBytes > MAX_UNREAD_BYTES;
     if (this.#isOverflowing) job.skipRows();
     this.#wake();
   }
 
-  #keep(row: Row): void {
+  #keep(row: Row, job: CallJob): void {
     this.#dropped.delete(row.index ?? 0);
     this.#unread.set(row.index ?? 0, row);
     this.#unreadBytes += row.size ?? 0;
+    this.#prefetcherOf(job).add(row);
+  }
+
+  /** Rows can arrive before `accepted` has resolved. */
+  #prefetcherOf(job: CallJob): Prefetcher {
+    return (this.#prefetcher ??= new Prefetcher(this.#http, job, this.#signal));
   }
 
   /** Yields the values, and throws the first error. */
   async *values<Result>(): AsyncGenerator<Result, void, undefined> {
     const job = await this.accepted;
-    this.#isBeingRead = true;
-    await this.#pausing?.then(() => job.setPaused(false));
+    const prefetcher = this.#prefetcherOf(job);
+    await prefetcher.start();
     try {
       for (let index = 0; index < this.#count; index += 1) {
         throwIfAborted(this.#signal);
-        const row = this.#unread.get(index) ?? (await this.#receive(job, index));
+        const row = this.#unread.get(index) ?? (await prefetcher.waitFor(this.#receive(job, index)));
         this.#unread.delete(index);
         this.#unreadBytes -= row.size ?? 0;
-        const { value, error } = await outcomeOf<Result>(this.#http, row, this.#signal);
-        job.acknowledge(row);
+        const { value, error } = await prefetcher.take(row);
         if (error !== undefined) throw errorOf(error, job.id, index);
         if (index + 1 === this.#count) this.#received = this.#count;
-        yield value;
+        yield value as Result;
       }
     } finally {
       await this.#backlog?.rows.return(undefined);
@@ -115,9 +114,13 @@ export class ChunkResults {
       await this.#backlog?.rows.return(undefined);
       this.#backlog = { rows: follow(this.#http, job.id, 'done', after, this.#signal), seq: after };
     }
-    const step = await this.#backlog.rows.next().catch((error: unknown) => {
+    const { rows, seq: cursor } = this.#backlog;
+    const step = await rows.next().catch((error: unknown) => {
+      // If the prefetcher has freed results beyond the cursor, a reconnection gets 410. The next call starts after them.
+      if (cursor < receipts.finished) return undefined;
       throw this.#end?.error ?? error;
     });
+    if (step === undefined) return;
     if (step.done === true) {
       await unlessAborted(this.ended, this.#signal);
       throw this.#failure(job);
@@ -126,7 +129,7 @@ export class ChunkResults {
     this.#backlog.seq = seq;
     receipts.arrive(seq);
     if (index < wanted || this.#unread.has(index)) return;
-    if (index === wanted || this.#unreadBytes <= MAX_UNREAD_BYTES) this.#keep(step.value);
+    if (index === wanted || this.#unreadBytes <= MAX_UNREAD_BYTES) this.#keep(step.value, job);
     else this.#dropped.set(index, seq);
   }
 

@@ -38,6 +38,11 @@ export class Downloads {
     this.#signal = signal;
   }
 
+  /** The size of the files so far, with their copies. After a failure it is the most that they can have. */
+  get bytes(): number {
+    return MAX_RESULT_BYTES - this.#bytesLeft;
+  }
+
   /** Replaces the references in `value` by their bytes. */
   async complete(value: unknown): Promise<unknown> {
     if (typeof value !== 'object' || value === null) return value;

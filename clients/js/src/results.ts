@@ -53,11 +53,16 @@ export function parseLine(text: string): Row {
 }
 
 /** Completes a row with its buffers and files. A file that is missing or wrong fails only this item. */
-export async function outcomeOf<Value>(http: Http, row: Row, signal?: AbortSignal): Promise<Outcome<Value>> {
-  const { index = 0, error, buffers = [] } = row;
+export async function outcomeOf<Value>(
+  http: Http,
+  row: Row,
+  signal?: AbortSignal,
+  downloads = new Downloads(http, row.buffers ?? [], signal),
+): Promise<Outcome<Value>> {
+  const { index = 0, error } = row;
   if (error !== undefined) return { index, error };
   try {
-    const value = await new Downloads(http, buffers, signal).complete(row.rows ?? row.value);
+    const value = await downloads.complete(row.rows ?? row.value);
     const yielded = (value as { $rows?: unknown } | null | undefined)?.$rows;
     const rows = row.rows === undefined ? yielded : (yielded ?? value);
     return Array.isArray(rows) ? { index, value: rows as Value, rows } : { index, value: value as Value };
