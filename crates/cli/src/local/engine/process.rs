@@ -27,9 +27,7 @@ impl Process {
     /// Spawns the child. On Unix, the directory `profile` is removed after it ends.
     pub(super) fn start(mut command: Command, profile: &Path) -> io::Result<Self> {
         children::adopt(&mut command);
-        let child = command.spawn()?;
-        let guard = guard(child.id(), profile);
-        Ok(Self { child, guard })
+        spawn_guarded(command, profile)
     }
 
     /// Takes the child's stderr. Panics on a second call.
@@ -69,22 +67,48 @@ impl Drop for Process {
     }
 }
 
+/// Starts the guard before the child, so that a kill at any instant leaves nothing running. The child's process group
+/// must therefore exist first: a placeholder creates it, and ends once the child has joined.
 #[cfg(unix)]
-fn guard(group: u32, profile: &Path) -> Option<Child> {
+fn spawn_guarded(mut command: Command, profile: &Path) -> io::Result<Process> {
+    use std::os::unix::process::CommandExt;
+
+    let mut placeholder = shell("read -r _").spawn()?;
+    let group = placeholder.id();
+    let mut guard = shell(GUARD);
+    let guard = guard.arg(group.to_string()).arg(profile).spawn();
+    let process =
+        guard.and_then(
+            |mut guard| match command.process_group(group.cast_signed()).spawn() {
+                Ok(child) => Ok(Process {
+                    child,
+                    guard: Some(guard),
+                }),
+                Err(error) => guard.wait().and(Err(error)),
+            },
+        );
+    // `wait` closes the placeholder's stdin, which ends it.
+    let _ = placeholder.wait();
+    process
+}
+
+#[cfg(unix)]
+fn shell(script: &str) -> Command {
     use std::process::Stdio;
+
     let mut command = Command::new("/bin/sh");
     children::adopt(&mut command);
     command
-        .args(["-c", GUARD, "guard", &group.to_string()])
-        .arg(profile)
+        .args(["-c", script, "guard"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    command.spawn().ok()
+    command
 }
 
-/// Does nothing: on Windows, the job object in `children` kills the child.
+/// Needs no guard: on Windows, the job object in `children` kills the child.
 #[cfg(windows)]
-fn guard(_: u32, _: &Path) -> Option<Child> {
-    None
+fn spawn_guarded(mut command: Command, _: &Path) -> io::Result<Process> {
+    let child = command.spawn()?;
+    Ok(Process { child, guard: None })
 }
