@@ -113,7 +113,9 @@ impl Layout {
         let mut names = Names::new(self.names.ignores_case);
         let mut files = Vec::new();
         for (number, (name, content)) in (0..).zip(contents) {
-            let (file, problem) = names.claim(number, &name, "");
+            // A device chose this name. The user's own names may have control characters, as their files do.
+            let has_controls = name.contains(char::is_control);
+            let (file, problem) = names.claim(number, if has_controls { "" } else { &name }, "");
             let path = format!("{directory}/{file}");
             notes.extend(problem.map(|problem| {
                 format!("the name '{name:.100}' in the result of item {index} {problem}, so that file is {path}")
@@ -172,10 +174,10 @@ mod tests {
     }
 
     #[test]
-    fn names_with_control_characters_become_numbers() {
+    fn device_names_with_control_characters_become_numbers() {
         let files = json!({"$files": {"a\u{1b}]0;b\u{7}": "", "b\nc": "", "c\u{9b}": "", "é": ""}});
         let placed = placed(&mut Layout::new(None, false), 7, "r\r", &files.to_string());
-        assert_eq!(placed, ["7/0=", "7/1=", "7/2=", "7/é="]);
+        assert_eq!(placed, ["r\r/0=", "r\r/1=", "r\r/2=", "r\r/é="]);
     }
 
     #[test]

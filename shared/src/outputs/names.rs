@@ -15,7 +15,7 @@ pub(super) fn is_valid(name: &str) -> bool {
     let has_drive = matches!(name.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic());
     name.len() <= MAX_PATH_BYTES
         && !has_drive
-        && !name.contains(char::is_control)
+        && !name.contains('\0')
         && name.split(['/', '\\']).all(is_normal)
         && name.split('/').all(|it| it.len() <= MAX_COMPONENT_BYTES)
         && name.split('/').count() <= MAX_DEPTH
