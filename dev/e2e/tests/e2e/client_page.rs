@@ -285,7 +285,7 @@ async fn running_job_shows_partial_results() -> Result<()> {
     let page = open_signed_in(&cluster).await?;
     page.evaluate(
         "globalThis.shifts = []; new PerformanceObserver(list => shifts.push(...list.getEntries()\
-         .filter(it => !it.hadRecentInput).map(it => it.value))).observe({type: 'layout-shift'})",
+         .filter(it => !it.hadRecentInput))).observe({type: 'layout-shift'})",
     )
     .await?;
     let code = "await new Promise(done => setTimeout(done, 150)); return {n: __BRAIN__.units}";
@@ -317,11 +317,15 @@ async fn running_job_shows_partial_results() -> Result<()> {
         "the page polled despite the stream: {asked:?}"
     );
     let shift = page
-        .evaluate("shifts.reduce((a, b) => a + b, 0)")
+        .evaluate("shifts.reduce((sum, it) => sum + it.value, 0)")
         .await?
         .as_f64()
         .unwrap();
-    assert!(shift < 0.01, "the page jumps by {shift}");
+    let moved = "shifts.map(it => `${it.value} at ${it.startTime | 0} ms: ` + it.sources.map(\
+                 ({node, previousRect: from, currentRect: to}) => \
+                 `${node?.id || node?.nodeName} by ${to.x - from.x}, ${to.y - from.y}`).join('; '))";
+    let moved = page.evaluate(moved).await?;
+    assert!(shift < 0.01, "the page jumps by {shift}: {moved:#}");
     page.check_console(&[])?;
     for tab in tabs {
         tab.check_console(&[])?;
