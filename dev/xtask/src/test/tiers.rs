@@ -9,9 +9,10 @@ use super::prerequisites::Need;
 pub(super) enum Tier {
     /// Every main path once. Needs only Rust, Node, Python and Chromium.
     Default,
-    /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and most other browser tests.
+    /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and more browser tests.
     Extended,
-    /// Wine, Valgrind, full-size models, installer machines, endurance and benchmarks, with optimised pages.
+    /// Wine, Valgrind, full-size models, installer machines, endurance, benchmarks and the remaining browser tests, with
+    /// optimised pages.
     Full,
 }
 
@@ -40,6 +41,7 @@ const ROWS: &[Row] = {
         (&["xtask::package::tests", "xtask::package::sbom"], Extended, &[PackageTools]),
 
         (&["e2e::layers", "e2e::endurance"], Full, &[]),
+        (LONG_SIDE_PATHS, Full, &[]),
         (&["e2e::windows"], Full, &[Wine]),
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
@@ -61,6 +63,25 @@ const MAIN_PATHS: [&str; 11] = [
     "e2e::restart",
     "e2e::tutorial",
     "e2e::wasi_commands",
+];
+
+/// Browser tests that need nothing special, but do not fit into the 45 minutes of `.ci/run`.
+const LONG_SIDE_PATHS: &[&str] = &[
+    "e2e::abuse",
+    "e2e::asleep",
+    "e2e::bench",
+    "e2e::controls",
+    "e2e::crash",
+    "e2e::editor",
+    "e2e::error_pages",
+    "e2e::examples",
+    "e2e::gallery",
+    "e2e::gpu",
+    "e2e::plain_pages",
+    "e2e::politeness",
+    "e2e::projects",
+    "e2e::translated",
+    "e2e::views",
 ];
 
 /// The browser tests of `cargo xtask check`.
