@@ -12,7 +12,7 @@ const MAX_VALUE_CHARS: usize = 64 * 1024;
 /// Characters of a value that are shown in a collapsed row.
 const PREVIEW_CHARS: usize = 80;
 
-/// Where a run is shown.
+/// The part of the dashboard that shows a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Position {
     /// As the job's only result.

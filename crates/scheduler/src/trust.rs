@@ -35,7 +35,7 @@ pub(crate) const ALL: u32 = 10_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrustScope {
     pub profile: Profile,
-    /// Its numeric class ([`crate::DeviceIdentity::class`]).
+    /// The device's numeric class ([`crate::DeviceIdentity::class`]).
     pub class: u64,
     /// The program's language.
     pub language: Language,

@@ -12,8 +12,8 @@ pub(super) type Extreme = Number;
 /// Reads `field` from a result, and returns `neutral` if it is `null`: a search for a minimum that finds nothing
 /// returns `Infinity`, which JSON turns into `null`.
 ///
-/// It is an error if the device's notes say that NaN or `beyond` became `null`. `beyond` is the infinity that would win
-/// the comparison.
+/// Fails if the device's notes say that NaN or `beyond` became `null`. `beyond` is the infinity that would win the
+/// comparison.
 pub(super) fn read(
     result: &ShardResult,
     field: &str,

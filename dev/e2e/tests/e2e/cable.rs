@@ -15,7 +15,7 @@ use tokio::sync::watch;
 /// The state of existing connections after an outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Old {
-    /// They survive, and data in flight arrives late.
+    /// The connections survive, and data in flight arrives late.
     GoOn,
     /// Devices changed address: they see their connections close, but the server does not.
     LeftByDevices,

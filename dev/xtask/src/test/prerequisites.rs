@@ -9,7 +9,7 @@ use devenv::artifacts::{PYTHON_VERSIONS, python_interpreter, python_interpreter_
 
 use crate::{axe, clients, cross, deploy_matrix, old_clients, package, python_wheels, tools, wasm};
 
-/// A prerequisite. They are prepared in this order, so that a missing program is reported before the long builds.
+/// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Need {
     Root,
