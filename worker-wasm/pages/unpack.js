@@ -5,12 +5,15 @@ import init, { Unpacker } from '{{sibling:unpacker.js}}';
 
 const PIECE_BYTES = 65536;
 const WORTH_KEEPING_BYTES = 1 << 20;
+// Browsers can leave a request unanswered, for example while a frozen tab holds a transaction.
+const STORAGE_TIMEOUT_MS = 3000;
 const STORE = 'files';
 
 const answer = (request) =>
   new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
+    setTimeout(reject, STORAGE_TIMEOUT_MS);
   });
 
 // Throws where the browser keeps nothing.

@@ -2,10 +2,26 @@
 
 import init, { start_page } from '{{sibling:worker.js}}';
 
-// The page's only Trusted Types policy, which allows this one URL.
-const address = new URL('{{sibling:worker-runtime.js}}', import.meta.url).href;
-const policy = self.trustedTypes?.createPolicy('worker', { createScriptURL: () => address });
-self.startWorker = () => new Worker(policy?.createScriptURL('') ?? address, { type: 'module' });
+// The page's only Trusted Types policy, which allows these URLs.
+const scripts = { runtime: '{{sibling:worker-runtime.js}}', unpacker: '{{later:unpack.js}}' };
+const addressOf = (name) => new URL(scripts[name], import.meta.url).href;
+const policy = self.trustedTypes?.createPolicy('worker', { createScriptURL: addressOf });
+const start = (name) => new Worker(policy?.createScriptURL(name) ?? addressOf(name), { type: 'module' });
+
+// Serves `unpack` in `worker-runtime.js`.
+function unpackForRuntime({ data, ports: [port] }) {
+  if (!data.packed) return;
+  const unpacker = start('unpacker');
+  unpacker.onmessage = (response) => port.postMessage(response.data);
+  unpacker.onerror = () => { unpacker.terminate(); port.postMessage(null); };
+  unpacker.postMessage(data);
+}
+
+self.startWorker = () => {
+  const runtime = start('runtime');
+  runtime.addEventListener('message', unpackForRuntime);
+  return runtime;
+};
 
 const settings = document.querySelector('#settings details');
 let gpuSwitch = null;

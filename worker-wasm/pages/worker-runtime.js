@@ -2,16 +2,12 @@
 
 import init, { start_runtime } from '{{sibling:worker.js}}';
 
-// The worker's only Trusted Types policy, which allows this one URL.
-const address = new URL('{{later:unpack.js}}', import.meta.url).href;
-const policy = self.trustedTypes?.createPolicy('worker', { createScriptURL: () => address });
-
-// Decompresses a runtime bundle in a worker of its own.
+// Has the page decompress a runtime bundle in another worker. Starting that worker here could block this thread for
+// good: with a debugger attached, Firefox sometimes never returns from `new Worker` inside a worker.
 self.unpack = (packed, hash) => new Promise((resolve, reject) => {
-  const worker = new Worker(policy?.createScriptURL('') ?? address, { type: 'module' });
-  worker.onmessage = ({ data }) => data ? resolve(data) : reject();
-  worker.onerror = () => { worker.terminate(); reject(); };
-  worker.postMessage({ packed, hash });
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = ({ data }) => data ? resolve(data) : reject();
+  postMessage({ packed, hash }, [port2]);
 });
 
 // The HTTP fallback for networks that block WebSockets.
