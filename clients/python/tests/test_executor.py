@@ -288,7 +288,7 @@ def test_crashed_interpreter_is_named_and_replaced(real_pool):
     assert type(real_pool.submit(own).exception()) is RuntimeError
 
 
-def test_output_and_warnings_reach_the_caller(pool, capsys):
+def test_output_and_warnings_reach_the_caller(pool, capsys, monkeypatch):
     def talk(number):
         print(f"working on \x1b[2J{number}")
         sys.stderr.buffer.write(b"careful\n")
@@ -299,6 +299,7 @@ def test_output_and_warnings_reach_the_caller(pool, capsys):
     [warning] = [it for it in caught if it.category is RuntimeWarning]
     assert (warning.filename, warning.lineno) == (__file__, talk.__code__.co_firstlineno + 3)
     assert capsys.readouterr() == ("working on [2J1\n", "careful\n")
+    monkeypatch.setattr(logging.root, "handlers", [])
     for _ in range(2):
         pool.submit(lambda: logging.getLogger("sent").error("logged")).result()
         assert capsys.readouterr().err == "logged\n"

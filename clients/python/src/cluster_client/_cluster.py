@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._dispatch._outcomes import json_outcomes
-from ._dispatch._packing import JsonPacker, Packer, RecentFunction
-from ._dispatch._sending import Files
+from ._dispatch._packing import JsonPacker, Packer, Part, RecentFunction
+from ._dispatch._sending import Files, Sending, Task
 from ._errors import ClusterError
 from ._job import Job
 from ._options import CallOptions, JobOptions
 from ._pickling._program import Packed, packed
-from ._session import Reader, Session
+from ._session import NewTask, Session
 from ._storage import Blob, DataSet, UploadFailed, store_data
 
 if TYPE_CHECKING:
@@ -80,8 +80,13 @@ class Cluster(Session):
     def _packer(self, function: Callable[..., Any]) -> Packer:
         return JsonPacker(function, packed(function), self._uploads, self._warned)
 
-    def _reader(self, name: str, definitions: Packed, count: int) -> Reader:
-        return partial(json_outcomes, count=count, places=definitions.places, name=name, warned=self._warned)
+    def _tasks(self, sending: Sending) -> NewTask:
+        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
+            count, places = len(parts) - 1, definitions.places
+            read = partial(json_outcomes, count=count, places=places, name=name, warned=self._warned)
+            return Task(sending, name, definitions, parts, read)
+
+        return new_task
 
     def run(
         self,

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import copy
+import itertools
+import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
@@ -10,18 +12,33 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._comparison import Comparison, compared
-from ._dispatch._outcomes import exact_outcomes
-from ._dispatch._packing import ExactPacker, Packer
-from ._dispatch._sending import Files
+from ._dispatch._notices import KINDS, Notices, Origin
+from ._dispatch._outcomes import Outcome, SectionReader, exact_outcomes
+from ._dispatch._packing import ExactPacker, Packer, Part
+from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
-from ._options import CallOptions, JobOptions
+from ._options import ExecutorOptions, MapOptions
 from ._pickling._program import Packed, packed
-from ._session import Reader, Session
+from ._session import NewTask, Session
+from ._state._environment import Env, variables_of
+from ._state._snapshot import Snapshot
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 _T = TypeVar("_T")
+
+#: Arguments of the standard library's other pools, with their replacements.
+_OF_OTHER_POOLS = {
+    "processes": "use max_workers",
+    "maxtasksperchild": "use max_tasks_per_child",
+    "context": "omit it",
+    "thread_name_prefix": "calls do not run in threads, so omit it",
+}
+_CHECKED_LOGS = (
+    "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
+    "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
+)
 
 
 class ClusterExecutor(Session):
@@ -30,7 +47,8 @@ class ClusterExecutor(Session):
     `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each
     interpreter, before its first call. Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then what
     `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. `files` appear
-    below `/data`. Other keywords are fields of every submission, such as `redundancy="quorum"`.
+    below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
+    fields of every submission, such as `redundancy="quorum"`.
     """
 
     _shows_output = True
@@ -38,28 +56,39 @@ class ClusterExecutor(Session):
     def __init__(
         self,
         max_workers: int | None = None,
+        mp_context: object = None,  # noqa: ARG002
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
         *,
         url: str | None = None,
         key: str | None = None,
-        initializer: Callable[..., object] | None = None,
-        initargs: Iterable[Any] = (),
         packages: Sequence[str | Path] | None = None,
         files: Files | None = None,
+        env: Env | None = None,
         progress: bool = True,
-        mp_context: object = None,  # noqa: ARG002
-        max_tasks_per_child: int | None = None,  # noqa: ARG002
-        **submission_fields: Unpack[JobOptions],
+        max_tasks_per_child: int | None = None,
+        **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
-        """`mp_context` and `max_tasks_per_child` are ignored, because devices manage their interpreters."""
+        """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` has no meaning here."""
         if max_workers is not None and not isinstance(max_workers, int):
             raise TypeError(f"max_workers must be an integer, not {max_workers!r}. Pass a server's address as url=…")
         if max_workers is not None and max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
+        if max_tasks_per_child is not None and not isinstance(max_tasks_per_child, int):
+            raise TypeError("max_tasks_per_child must be an integer")
+        if max_tasks_per_child is not None and max_tasks_per_child <= 0:
+            raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
+        variables = variables_of(env)
         prepared = None if initializer is None else packed(partial(initializer, *initargs))
-        super().__init__(url, key, packages or (), files or {}, progress, submission_fields, max_workers, prepared)
+        super().__init__(
+            url, key, packages or (), files or {}, progress, submission_fields, max_workers, prepared, variables
+        )
+        self._max_tasks, self._chunksize = max_tasks_per_child, max_tasks_per_child and 1
+        self._task_numbers, self._session_prefix = itertools.count(), uuid.uuid4().hex
+        self._notices = Notices()
         #: The registry of the `warnings` module for the warnings of devices.
         self._shown: dict[Any, Any] = {}
 
@@ -82,8 +111,9 @@ class ClusterExecutor(Session):
         buffersize: int | None = None,
         packages: Sequence[str | Path] | None = None,
         files: Files | None = None,
+        env: Env | None = None,
         progress: bool | None = None,
-        **submission_fields: Unpack[CallOptions],
+        **submission_fields: Unpack[MapOptions],
     ) -> Iterator[_T]:
         """Calls a function for each argument, and returns the results in order, as they come.
 
@@ -91,7 +121,10 @@ class ClusterExecutor(Session):
         A device gets `chunksize` calls at a time: by default one, and more where there are thousands.
         """
         _check_fields(submission_fields)
-        mapped = self._map(fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields)
+        variables = None if env is None else variables_of(env)
+        mapped = self._map(
+            fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
+        )
         mapped.start()
         return mapped.results()
 
@@ -104,13 +137,40 @@ class ClusterExecutor(Session):
     def _packer(self, function: Callable[..., Any]) -> Packer:
         return ExactPacker(function, self._uploads)
 
-    def _reader(self, name: str, definitions: Packed, count: int) -> Reader:
-        places, classes = definitions.places, definitions.classes
-        if initializer := self._options.initializer:
-            places, classes = {**initializer.places, **places}, [*classes, *initializer.classes]
-        return partial(exact_outcomes, count=count, places=places, name=name, classes=classes, shown=self._shown)
+    def _tasks(self, sending: Sending) -> NewTask:
+        state, submitter = Snapshot(sending.options.variables), Origin.here()
+        # Readers outlive the submission, so they refer to neither the executor nor the whole state.
+        notices, logs, environment = self._notices, state.logs, state.environment
+        kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
+
+        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
+            places, classes, imports = definitions.places, definitions.classes, definitions.needs.imports
+            if initializer := self._options.initializer:
+                places, classes = {**initializer.places, **places}, [*classes, *initializer.classes]
+            for module, problem in state.problems:
+                if any(it.partition(".")[0] == module for it in imports):
+                    self._warn_once(problem)
+            if "logging" in imports and not sending.options.is_captured:
+                self._warn_once(_CHECKED_LOGS)
+            origin = submitter._replace(name=name)
+
+            def read_logs(records: object, _: list[Outcome]) -> None:
+                if logger := logs.handle(records, places):
+                    notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
+
+            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, kinds)}
+            read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
+            task = Task(sending, name, definitions, parts, partial(read, shown=self._shown, readers=readers))
+            task.state = state
+            if self._max_tasks:  # Jobs of different sessions never share an interpreter.
+                task.session = f"{self._session_prefix}-{next(self._task_numbers) // self._max_tasks}"
+            return task
+
+        return new_task
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:
+    for name in fields.keys() & _OF_OTHER_POOLS.keys():
+        raise TypeError(f"ClusterExecutor has no argument {name}: {_OF_OTHER_POOLS[name]}")
     if fields.get("tolerance"):
         raise ValueError("ClusterExecutor compares the results of devices exactly: omit tolerance, or use Cluster")

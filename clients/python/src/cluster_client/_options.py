@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Literal, TypedDict
 
 
-class JobOptions(TypedDict, total=False):
-    """Fields of a submission that every job has, written as Python writes names."""
+class ExecutorOptions(TypedDict, total=False):
+    """The fields of `JobOptions` except `env`, which `ClusterExecutor` has an argument for."""
 
     #: Weight beside other jobs, 1 to 100.
     priority: int
@@ -32,12 +32,23 @@ class JobOptions(TypedDict, total=False):
     argv: list[str]
     #: Gives a WASI command the item's file or text as standard input.
     stdin: Literal["item"]
-    #: Environment variables of a WASI program.
-    env: dict[str, str]
     #: Exit codes of a WASI program that count as success.
     ok_exit: list[int]
     #: Glob patterns for the output files of a WASI program.
     collect: str | list[str]
+
+
+class JobOptions(ExecutorOptions, total=False):
+    """Fields of a submission that every job has, written as Python writes names."""
+
+    #: Environment variables of a WASI program.
+    env: dict[str, str]
+
+
+class MapOptions(ExecutorOptions, total=False):
+    """The fields of `ClusterExecutor.map`."""
+
+    name: str
 
 
 class CallOptions(JobOptions, total=False):

@@ -22,6 +22,7 @@ from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import ClusterError, DeviceDiffers
 from ._packages._finder import Finder
 from ._pickling._program import Packed, name_of
+from ._state._environment import Variables
 from ._storage import Uploads
 from ._transport._calls import Calls
 from ._transport._http import Http
@@ -30,6 +31,9 @@ from ._transport._settings import account, connection_check
 from ._values import warn
 
 Reader = Callable[[Line], list[Outcome]]
+#: Gets the name of a function, its definitions, and the callable followed by its calls. The task's result is the list
+#: of their outcomes.
+NewTask = Callable[[str, Packed, Sequence[Part]], Task]
 
 #: Fields that belong to one kind of redundancy, and do not carry over to another.
 _OF_REDUNDANCY = ("quorum", "checkRate")
@@ -48,6 +52,8 @@ class Session(Executor, ABC):
 
     #: Whether the output of calls is shown here.
     _shows_output = False
+    #: The default of `map`. None lets it grow with the number of calls.
+    _chunksize: int | None = None
 
     def __init__(
         self,
@@ -59,13 +65,15 @@ class Session(Executor, ABC):
         fields: Mapping[str, Any],
         max_in_flight: int | None = None,
         initializer: Packed | None = None,
+        variables: Variables | None = None,
     ) -> None:
         found = account(url, key)
         self._calls = Calls(Http(found.url, found.key, connection_check(found, key)))
         self._finder = Finder(self._calls)
         self._uploads = Uploads(self._calls)
         self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)
-        self._options = Options(packages, files, {"session": uuid.uuid4().hex, **_camel(fields)}, initializer)
+        fields = {"session": uuid.uuid4().hex, **_camel(fields)}
+        self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The kinds of warning that were given, and the functions that were mapped.
         self._warned: set[str] = set()
@@ -126,8 +134,8 @@ class Session(Executor, ABC):
         """The packer for the calls of a function, as it is now."""
 
     @abstractmethod
-    def _reader(self, name: str, definitions: Packed, count: int) -> Reader:
-        """The reader for the result of an item with `count` calls."""
+    def _tasks(self, sending: Sending) -> NewTask:
+        """The maker of the tasks of one `submit` or `map`, which is being called now."""
 
     def _check_open(self) -> None:
         if self._is_shut:
@@ -151,16 +159,19 @@ class Session(Executor, ABC):
             if packed and (packed.needs.modules or options.packages):
                 differences = self._finder.differences(options.packages, packed.needs)
                 for text in (*differences, *([_32_BITS] if "numpy" in packed.needs.modules else ())):
-                    if text not in self._warned:
-                        self._warned.add(text)
-                        warn(DeviceDiffers(text))
+                    self._warn_once(text)
+
+    def _warn_once(self, text: str) -> None:
+        if text not in self._warned:
+            self._warned.add(text)
+            warn(DeviceDiffers(text))
 
     def _submit(self, packer: Packer, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Task:
         call = packer.call(arguments, named)
         definitions = packer.definitions()
         self._check(self._options, definitions)
-        read = partial(_only_value, self._reader(packer.name, definitions, 1))
-        task = Task(self._submitting, packer.name, definitions, (packer.callee, call), read)
+        task = self._tasks(self._submitting)(packer.name, definitions, (packer.callee, call))
+        task.read = partial(_only_value, task.read)
         self._dispatcher.submit([task])
         return task
 
@@ -175,6 +186,7 @@ class Session(Executor, ABC):
         files: Files | None,
         progress: bool | None,
         fields: Mapping[str, Any],
+        variables: Variables | None = None,
     ) -> Mapped:
         self._check_open()
         until = None if timeout is None else time.monotonic() + timeout
@@ -189,21 +201,18 @@ class Session(Executor, ABC):
             dict(self._options.files if files is None else files),
             self._fields_with(fields),
             self._options.initializer,
+            self._options.variables if variables is None else variables,
         )
         sending = Sending(self._finder, self._uploads, options)
         sending.is_kept = name_of(function) not in self._mapped
         self._mapped.add(name_of(function))
-
-        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            return Task(sending, name, definitions, parts, self._reader(name, definitions, len(parts) - 1))
-
         plan = Plan(
             sending,
             partial(self._packer, function),
             partial(self._check, options),
-            new_task,
+            self._tasks(sending),
             _length(iterables),
-            chunksize,
+            chunksize or self._chunksize,
             buffersize,
             until,
             self._progress if progress is None else progress,

@@ -3,36 +3,43 @@
 An item is `[number, callable, call, ...]`. The number selects one of the job's `definitions`, each `[key, base64]`, or
 `[key, null]` if it is in the file `/data/cluster-client/KEY`. For `Cluster` the callable is null and each call is JSON.
 For `ClusterExecutor` both are `[pickle, buffer, ...]`, and the result is a message in the closed value format.
+The caller's `state` is one more entry like those. Modules that act around calls are subclasses of `Concern`.
 """
 
 from __future__ import annotations
 
 import binascii
 import contextlib
-import io
 import json
 import math
 import pickle
-import sys
 import traceback
-import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from .. import _current
 from .._codec._encoder import Encoder
 from .._codec._format import Unsupported
+from . import _notices
+from ._concern import Concern, Item
+from ._environment import Environment
+from ._logs import logs
+from ._notices import Notice
+from ._output import Output
 from ._remote import Scope
+from ._sandbox import Sandbox
+from ._settings import Settings
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
 #: Large definitions are kept only while they are the latest.
 _MAX_KEPT_BYTES = 16 << 20
-_MAX_OUTPUT_BYTES = 1 << 20
-_MAX_WARNINGS = 100
+
+_output = Output()
+_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), Settings())
 
 _scopes: dict[str, tuple[Scope, int]] = {}
-_initialized: dict[str, Scope] = {}
+_initialized: dict[str, tuple[Scope, list[Notice]]] = {}
 
 
 def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
@@ -44,8 +51,7 @@ def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
         scope = _scope(args["definitions"][number], None)
         with _running(job, scope.classes):
             return _run_json(scope.definitions[0], calls)
-    with _capture.active(args["isCaptured"]):
-        return _run_exact(args["definitions"][number], args.get("initializer"), callee, calls, job)
+    return _run_exact(Item(args, _payload(args["state"])), args["definitions"][number], callee, calls, job)
 
 
 def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
@@ -91,128 +97,99 @@ def _traceback(error: BaseException) -> str:
 # ClusterExecutor
 
 
-def _run_exact(
-    entry: Sequence[Any], initializer: Sequence[Any] | None, callee: Any, calls: Sequence[Any], job: Any
-) -> bytes:
-    """The message holds `(values, {position: (stage, error, traceback)}, output, warnings)`."""
-    values: list[Any] = [None] * len(calls)
-    encoder = Encoder()
-    stage = "initializer"
-    try:
-        initialized = _initialize(initializer) if initializer else None
-        stage = "call"
-        classes = _scope(entry, initialized).classes + (initialized.classes if initialized else [])
-        encoder = Encoder(classes)
-    except MemoryError:
-        raise
-    except BaseException as error:
-        failures: dict[int, Any] = dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
-    else:
-        failures = {}
-        for position, call in enumerate(calls):
-            try:
-                stage = "call"
-                arguments, named = _unpickled(call)
-                with _running(job, classes):
-                    value = _unpickled(callee)(*arguments, **named)
-                stage = "result"
-                values[position] = encoder.attempt(value)
-            except MemoryError:
-                raise  # Another device may have more.
-            except BaseException as error:
-                if stage == "result" and isinstance(error, Unsupported):
-                    failures[position] = ("result", None, error.at("result"))
-                else:
-                    failures[position] = ("call", error, _traceback(error))
-    rest = encoder.members((failures, *_capture.taken()))
+class _Call:
+    """The context in which the caller's code runs. Its notices are appended to `notices`."""
+
+    def __init__(self, notices: list[Notice]) -> None:
+        self._notices = notices
+
+    def __enter__(self) -> None:
+        for concern in _CONCERNS:
+            concern.begin_call()
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        for concern in reversed(_CONCERNS):
+            concern.end_call(error)
+        self._notices += _notices.taken()
+
+
+def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
+    """The message holds `(values, {position: (stage, error, traceback)}, output, warnings, sections)`."""
+    notices: list[list[Notice]] = [[] for _ in calls]
+    with contextlib.ExitStack() as ends:
+        for concern in _CONCERNS:
+            concern.begin_item(item)
+            ends.callback(concern.end_item, item)
+        encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
+    notices[-1] += _notices.taken()
+    if any(notices):
+        item.sections["notices"] = [(position, *it) for position, own in enumerate(notices) for it in own]
+    rest = encoder.members((failures, _output.pieces(), _output.warnings, item.sections))
     return encoder.message(["tuple", ["list", *values], *rest])
 
 
-def _initialize(entry: Sequence[Any]) -> Scope:
-    if entry[0] not in _initialized:
-        scope = Scope()
+def _run_calls(
+    item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any, notices: Sequence[list[Notice]]
+) -> tuple[Encoder, list[Any], dict[int, Any]]:
+    """Returns the encoded values, and the failures by position. Fills the `notices` of each call."""
+    values: list[Any] = [None] * len(calls)
+    initialized, stage = None, "initializer"
+    try:
+        if initializer := item.args.get("initializer"):
+            initialized = _initialize(initializer, notices[0])
+        stage, of_initializer = "call", len(notices[0])
+        with _Call(notices[0]):
+            classes = _scope(entry, initialized).classes + (initialized.classes if initialized else [])
+    except MemoryError:
+        raise
+    except BaseException as error:
+        for own in notices[1:]:
+            own += notices[0]
+        return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
+    encoder = Encoder(classes)
+    failures: dict[int, Any] = {}
+    for position, call in enumerate(calls):
+        try:
+            stage = "call"
+            with _Call(notices[position]):
+                arguments, named = _unpickled(call)
+                with _running(job, classes):
+                    value = _unpickled(callee)(*arguments, **named)
+            stage = "result"
+            values[position] = encoder.attempt(value)
+        except MemoryError:
+            raise  # Another device may have more.
+        except BaseException as error:
+            if stage == "result" and isinstance(error, Unsupported):
+                failures[position] = ("result", None, error.at("result"))
+            else:
+                failures[position] = ("call", error, _traceback(error))
+    if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
+        # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
+        _scopes.clear()
+    return encoder, values, failures
+
+
+def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
+    """Each item gets the initializer's notices, because any may be the first on its device."""
+    if entry[0] in _initialized:
+        notices += _initialized[entry[0]][1]
+        return _initialized[entry[0]][0]
+    scope = Scope()
+    with _Call(notices):
+        for concern in _CONCERNS:
+            concern.begin_initializer()
         scope.load(_payload(entry))
         scope.initialize(scope.definitions[0])
-        _initialized[entry[0]] = scope
-    return _initialized[entry[0]]
+        for concern in reversed(_CONCERNS):
+            concern.end_initializer()
+    _initialized[entry[0]] = scope, list(notices)
+    return scope
 
 
 def _unpickled(parts: Sequence[bytes]) -> Any:
     """A fresh copy of the caller's own data."""
     return pickle.loads(parts[0], buffers=map(bytearray, parts[1:]))
-
-
-class _Tee(io.RawIOBase):
-    """Standard output or error, recorded for the caller and passed on to the job's log."""
-
-    def __init__(self, capture: _Capture, number: int) -> None:
-        self._capture, self._number = capture, number
-        self.log: Any = None
-
-    def writable(self) -> bool:
-        return True
-
-    def write(self, content: Any) -> int:
-        content = bytes(content)
-        self._capture.record(self._number, content)
-        self.log.write(content.decode("utf-8", "replace"))
-        return len(content)
-
-
-class _Capture:
-    """Records output and warnings. Its streams outlive an item, because logging handlers keep them."""
-
-    def __init__(self) -> None:
-        self._tees = [_Tee(self, 1), _Tee(self, 2)]
-        self._streams: list[Any] = [None, None]
-        self._output: list[tuple[int, bytearray]] = []
-        self._warnings: list[tuple[Warning, str, str, int]] = []
-        self._size = 0
-
-    def record(self, number: int, content: bytes) -> None:
-        if self._size > _MAX_OUTPUT_BYTES:
-            return
-        room = _MAX_OUTPUT_BYTES - self._size
-        self._size += len(content)
-        if len(content) > room:
-            content = content[:room] + b"\n[output beyond 1 MiB is omitted]\n"
-        if not self._output or self._output[-1][0] != number:
-            self._output.append((number, bytearray()))
-        self._output[-1][1].extend(content)
-
-    def taken(self) -> tuple[list[tuple[int, str]], list[tuple[Warning, str, str, int]]]:
-        """The output and the warnings since the last time."""
-        output = [(number, content.decode("utf-8", "replace")) for number, content in self._output]
-        taken, self._output, self._warnings, self._size = self._warnings, [], [], 0
-        return output, taken
-
-    def _warn(self, message: Any, _: Any, file: str, line: int, *__: Any) -> None:
-        if len(self._warnings) < _MAX_WARNINGS:
-            self._warnings.append((message, str(message), file, line))
-
-    @contextlib.contextmanager
-    def active(self, is_wanted: bool) -> Iterator[None]:
-        """Redirects both streams and the display of warnings."""
-        if not is_wanted:
-            yield
-            return
-        before = sys.stdout, sys.stderr, warnings.showwarning
-        for number, tee in enumerate(self._tees):
-            if self._streams[number] is None or tee.closed:
-                tee = self._tees[number] = _Tee(self, number + 1)
-                self._streams[number] = io.TextIOWrapper(tee, "utf-8", "backslashreplace", "\n", write_through=True)  # type: ignore[type-var]
-            tee.log = before[number]
-        sys.stdout, sys.stderr = self._streams
-        with warnings.catch_warnings():  # Forgets which warnings were shown, so each item reports its own.
-            pass
-        warnings.showwarning = self._warn  # type: ignore[assignment]
-        try:
-            yield
-        finally:
-            sys.stdout, sys.stderr, warnings.showwarning = before
-
-
-_capture = _Capture()
 
 
 # Cluster

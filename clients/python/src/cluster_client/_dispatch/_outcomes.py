@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import functools
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
@@ -18,6 +18,8 @@ from . import _output
 
 #: A value and None, or None and an exception.
 Outcome = tuple[Any, Exception | None]
+#: Gets an untrusted section of a result, and may replace the outcomes of the item's calls.
+SectionReader = Callable[[object, list[Outcome]], None]
 
 _MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
@@ -55,12 +57,21 @@ def json_outcomes(line: Line, count: int, places: Mapping[str, str], name: str, 
 
 
 def exact_outcomes(
-    line: Line, count: int, places: Mapping[str, str], name: str, classes: Sequence[type], shown: dict[Any, Any]
+    line: Line,
+    count: int,
+    places: Mapping[str, str],
+    name: str,
+    classes: Sequence[type],
+    shown: dict[Any, Any],
+    readers: Mapping[str, SectionReader] | None = None,
 ) -> list[Outcome]:
-    """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`."""
+    """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`.
+
+    `readers` get the sections that the modules on the device have added to the result, by name.
+    """
     message = _value_of(line)
     match _decoder.loads(message, classes) if isinstance(message, bytes) else None:
-        case (list(values), dict(failures), list(output), list(warned)) if len(values) == count:
+        case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
             raise _malformed()
@@ -71,6 +82,11 @@ def exact_outcomes(
     _output.show(filter(_is_piece, output), line.get("shown"))
     for warning in warned[:_MAX_WARNINGS]:
         _warn(warning, places, shown)
+    match rest:
+        case [dict(sections)]:
+            for section, read in (readers or {}).items():
+                if section in sections:
+                    read(sections[section], outcomes)
     return outcomes
 
 
@@ -114,11 +130,16 @@ def _is_piece(piece: object) -> bool:
 
 def _warn(warning: object, places: Mapping[str, str], shown: dict[Any, Any]) -> None:
     match warning:
-        case (Exception() as message, str(text), str(file), int(line)):
+        case (Exception() as message, str(text), str(file), int(line), *rest):
             # Python quotes the line from the file, so a device may only name the files that were sent.
             place = places.get(file) or f"<{printable(file).rpartition('site-packages/')[2][-200:]} on a device>"
             instance = _with_text(message, printable(text))
-            warnings.warn_explicit(instance, type(instance), place, min(max(line, 0), 10**9), registry=shown)
+            line = min(max(line, 0), 10**9)
+            module = rest[0][:200] if rest and isinstance(rest[0], str) else place.removesuffix(".py")
+            try:
+                warnings.warn_explicit(instance, type(instance), place, line, module, shown)
+            except Warning:  # The filters that held for the call have not made it an error.
+                warnings.showwarning(instance, type(instance), place, line)
 
 
 def _with_text(message: Exception, text: str) -> Any:

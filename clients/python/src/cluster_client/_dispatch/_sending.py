@@ -17,6 +17,8 @@ from typing import Any
 from .._packages._finder import Finder
 from .._pickling._modules import Needs
 from .._pickling._program import Packed, program
+from .._state._environment import Variables
+from .._state._snapshot import Snapshot
 from .._storage import Blob, Uploads
 from ._packing import Part
 from ._waiting import wait_for
@@ -43,6 +45,7 @@ class Options:
     #: Fields of the submission.
     fields: Mapping[str, Any] = field(default_factory=dict)
     initializer: Packed | None = None
+    variables: Variables = field(default_factory=dict)
 
     @property
     def is_captured(self) -> bool:
@@ -80,6 +83,9 @@ class Task(Future[Any]):
         self.definitions: Packed | None = definitions
         self.parts = parts
         self.read = read
+        #: The caller's state for a `ClusterExecutor`, and a session that replaces the client's. Both belong to a job.
+        self.state: Snapshot | None = None
+        self.session: str | None = None
         #: Notebooks show output under the cell that this context names.
         self.context = contextvars.copy_context()
         self.is_accepted = False
@@ -125,7 +131,7 @@ class Task(Future[Any]):
 
     def drop_input(self) -> None:
         """Frees the arguments once the server has them."""
-        self.definitions, self.parts, self.is_accepted = None, (), True
+        self.definitions, self.state, self.parts, self.is_accepted = None, None, (), True
 
 
 class Batch:
@@ -140,13 +146,15 @@ class Batch:
         self._bytes = self._upload_bytes = self._uploads = 0
         self._numbers: dict[str, int] = {}
         self._entries: list[tuple[str, str | None]] = []
-        self._in_files: list[Packed] = []
+        self._in_files: list[Packed | Snapshot] = []
         self._needs = Needs()
         self._latest: Packed | None = None
         self._room = max_args_bytes - _ARGS_RESERVE
         self._inline_bytes = self._room // 4
         initializer = sending.options.initializer
         self._initializer = initializer and self._entry(initializer)
+        self._state: tuple[str, str | None] | None = None
+        self._session: str | None = None
 
     def add(self, task: Task) -> bool:
         """Adds a task, unless it needs another job."""
@@ -159,6 +167,8 @@ class Batch:
         unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
         if self.tasks and (
             task.sending is not self.sending
+            or task.session != self._session
+            or (task.state and task.state.key) != (self._state and self._state[0])
             or len(self.tasks) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
             or (unsent and (self._upload_bytes >= _MAX_UPLOAD_BYTES or self._uploads >= _MAX_UPLOADS))
@@ -167,6 +177,8 @@ class Batch:
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
         ):
             return False
+        if not self.tasks:
+            self._state, self._session = self._entry(task.state) if task.state else None, task.session
         if is_new:
             self._numbers[definitions.key] = len(self._entries)
             self._entries.append(self._entry(definitions))
@@ -181,15 +193,16 @@ class Batch:
         self.tasks.append(task)
         return True
 
-    def _entry(self, definitions: Packed) -> tuple[str, str | None]:
-        self._needs.update(definitions.needs)
+    def _entry(self, content: Packed | Snapshot) -> tuple[str, str | None]:
+        if not isinstance(content, Snapshot):
+            self._needs.update(content.needs)
         self._room -= _ENTRY_BYTES
-        if len(definitions.payload) > self._inline_bytes:
-            self._in_files.append(definitions)
-            return definitions.key, None
-        text = base64.b64encode(definitions.payload).decode()
+        if len(content.payload) > min(self._inline_bytes, self._room * 3 // 4):
+            self._in_files.append(content)
+            return content.key, None
+        text = base64.b64encode(content.payload).decode()
         self._room -= len(text)
-        return definitions.key, text
+        return content.key, text
 
     def users_of(self, digest: str) -> list[Task]:
         """The tasks that need a file: those that name it, or all for a file of the whole job."""
@@ -209,10 +222,11 @@ class Batch:
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
             "program": code.hash,
-            "args": {"calls": calls},
+            "args": {"calls": calls | ({"state": self._state} if self._state else {})},
             **({"files": {name: blob.hash for name, blob in files.items()}} if files else {}),
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **options.fields,
+            **({"session": self._session} if self._session else {}),
         }
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
         return text, [code, *wheels, *files.values(), *self.item_blobs.values()]

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any
 from .._dispatch._dispatcher import Dispatcher
 from .._dispatch._sending import Files
 from .._executor import ClusterExecutor
-from .._options import JobOptions
+from .._options import ExecutorOptions
+from .._state._environment import Env
 from .._transport._calls import Calls
 from .._transport._http import Http
 from ._managed import ManagedProcess
@@ -43,6 +44,9 @@ class LocalCluster(ClusterExecutor):
     def __init__(
         self,
         max_workers: int | None = None,
+        mp_context: object = None,
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
         *,
         threads: int | None = None,
         worker: bool = True,
@@ -50,14 +54,12 @@ class LocalCluster(ClusterExecutor):
         local_only: bool = False,
         data_dir: str | Path | None = None,
         settings: Mapping[str, object] | None = None,
-        initializer: Callable[..., object] | None = None,
-        initargs: Iterable[Any] = (),
         packages: Sequence[str | Path] | None = None,
         files: Files | None = None,
+        env: Env | None = None,
         progress: bool = True,
-        mp_context: object = None,
         max_tasks_per_child: int | None = None,
-        **submission_fields: Unpack[JobOptions],
+        **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         if {"url", "key"} & submission_fields.keys():
             raise TypeError("LocalCluster has its own url and key. Use ClusterExecutor for an existing server")
@@ -75,6 +77,7 @@ class LocalCluster(ClusterExecutor):
                 initargs=initargs,
                 packages=packages,
                 files=files,
+                env=env,
                 progress=progress,
                 mp_context=mp_context,
                 max_tasks_per_child=max_tasks_per_child,

@@ -1,0 +1,76 @@
+"""The interface of the modules that act around the calls of a `ClusterExecutor`. `_runner._CONCERNS` lists them."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Mapping
+from types import FrameType
+from typing import Any
+
+_RUNTIME_PACKAGES = ("_pyodide", "pyodide")
+
+
+class Item:
+    """The item that is running."""
+
+    def __init__(self, args: Mapping[str, Any], state: bytes) -> None:
+        #: The job's arguments, from `_sending.Batch.job`.
+        self.args = args
+        #: The caller's settings, for `_settings`.
+        self.state = state
+        #: Whether the result is compared byte for byte with that of another device, which has run other items before.
+        self.is_checked: bool = not args["isCaptured"]
+        #: Further parts of the result, by the names under which `exact_outcomes` has readers for them.
+        self.sections: dict[str, Any] = {}
+
+
+class Concern:
+    """Hooks, of which a subclass overrides those that it needs. The `end` hooks run in reverse order."""
+
+    def begin_item(self, item: Item) -> None:
+        """Runs before any code of the caller."""
+
+    def begin_initializer(self) -> None:
+        """Runs once in an interpreter, after `begin_call`."""
+
+    def end_initializer(self) -> None:
+        """Runs if the initializer has succeeded."""
+
+    def begin_call(self) -> None:
+        """Runs before each call. Running the initializer and loading the definitions count as calls too."""
+
+    def end_call(self, error: BaseException | None) -> None:
+        """Gets the exception of the call, and may add notices to it."""
+
+    def end_item(self, item: Item) -> None:
+        """Runs before the result is encoded, and may add to `item.sections`."""
+
+
+def module_of(frame: FrameType) -> str:
+    """The full name of the module whose code a frame runs."""
+    return str(frame.f_globals.get("__name__"))
+
+
+def is_library(frame: FrameType) -> bool:
+    """Whether a frame runs code of the standard library or of an installed package."""
+    top = module_of(frame).partition(".")[0]
+    file = str(frame.f_globals.get("__file__"))
+    return top in sys.stdlib_module_names or top in _RUNTIME_PACKAGES or "/site-packages/" in file
+
+
+def is_own(frame: FrameType) -> bool:
+    """Whether a frame runs the caller's code."""
+    return not is_library(frame) and not module_of(frame).startswith("cluster_client.")
+
+
+def stack() -> Iterator[FrameType]:
+    """The frames of the running call, innermost first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame and module_of(frame) != "cluster_client._device._runner":
+        yield frame
+        frame = frame.f_back
+
+
+def is_importing() -> bool:
+    """Whether a library is being imported. That happens once in an interpreter, in whichever call comes first."""
+    return any(frame.f_code.co_name == "<module>" and is_library(frame) for frame in stack())

@@ -1,0 +1,119 @@
+"""The variables that the caller has sent, and notices of the reads of others.
+
+Devices do not know which variables the caller has. They report each name, and the client picks those that matter.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from types import CodeType, FrameType
+from typing import Any
+
+from . import _notices
+from ._concern import Concern, Item, is_library, module_of, stack
+
+#: Modules that read a variable only because their caller asks for it, as `expandvars` and `Template.substitute` do.
+_PROXIES = frozenset(("os", "posixpath", "ntpath", "pathlib", "collections", "_collections_abc", "copy", "string"))
+#: Modules that do so if they are given the whole environment.
+_READERS_OF_ALL = frozenset(("json", "pprint", "configparser"))
+_NAME = re.compile(r"\w{2,}", re.ASCII)
+
+_Environ: Any = type(os.environ)
+#: The device's own values of the variables that were replaced.
+_originals: dict[str, str | None] = {}
+_sent: set[str] = set()
+#: Variables that code on this device has set or deleted.
+_assigned: set[str] = set()
+#: Variables that the running call has seen in a listing. Copying the environment reads each of them.
+_listed: set[str] = set()
+
+
+def read(_: object) -> dict[str, str]:
+    """All variables, without notices."""
+    return {name: _Environ.__getitem__(os.environ, name) for name in _Environ.__iter__(os.environ)}
+
+
+def write(_: object, values: dict[str, str | None], __: object = None) -> None:
+    """Sets variables, deletes those whose value is None, and restores the others."""
+    current = read(os)
+    for name in values.keys() - _originals.keys():
+        _originals[name] = current.get(name)
+    for name, value in ({name: _originals[name] for name in _sent} | values).items():
+        if value is not None:
+            _Environ.__setitem__(os.environ, name, value)
+        elif name in current:
+            _Environ.__delitem__(os.environ, name)
+    _assigned.difference_update(_sent)
+    _sent.clear()
+    _sent.update(values)
+
+
+def _reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
+    """Whether the caller's code is reading, and its frame. There is none if `os.getenv` itself was submitted."""
+    for frame in stack():
+        module = module_of(frame)
+        if not module.startswith("cluster_client.") and not (module.partition(".")[0] in proxies and is_library(frame)):
+            return not is_library(frame), frame
+    return True, None
+
+
+def _words(constant: object) -> Iterator[str]:
+    if isinstance(constant, str) and _NAME.fullmatch(constant):
+        yield constant
+    elif isinstance(constant, CodeType | tuple | frozenset):
+        for member in constant.co_consts if isinstance(constant, CodeType) else constant:
+            yield from _words(member)
+
+
+class _Watched(_Environ):  # type: ignore[misc]
+    """The class of `os.environ` and `os.environb`. All their methods go through these."""
+
+    def __getitem__(self, key: Any) -> Any:
+        name = os.fsdecode(self.encodekey(key))
+        if name not in _sent and name not in _assigned and name not in _listed and _reader(_PROXIES)[0]:
+            _notices.add("variable", name)
+        return super().__getitem__(key)
+
+    def __iter__(self) -> Iterator[Any]:
+        is_own, frame = _reader(_PROXIES | _READERS_OF_ALL)
+        if is_own:
+            # Reads of a copy cannot be seen, but the code probably spells the names or their prefix.
+            _notices.add("environment", " ".join(sorted(set(_words(frame and frame.f_code)) - _sent)))
+            _listed.update(_Environ.__iter__(os.environ))
+        return super().__iter__()  # type: ignore[no-any-return]
+
+    def __len__(self) -> int:
+        iter(self)
+        return super().__len__()  # type: ignore[no-any-return]
+
+    def __repr__(self) -> str:
+        iter(self)
+        return super().__repr__()  # type: ignore[no-any-return]
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        super().__setitem__(key, value)
+        self._assign(os.fsdecode(key))
+
+    def __delitem__(self, key: Any) -> None:
+        self.__getitem__(key)
+        super().__delitem__(key)
+        self._assign(os.fsdecode(key))
+
+    def _assign(self, name: str) -> None:
+        # After `setdefault`, later calls read a value that the caller's variable would have replaced.
+        if not _notices.has("variable", name):
+            _assigned.add(name)
+
+
+class Environment(Concern):
+    """Watches `os.environ`."""
+
+    def begin_item(self, item: Item) -> None:  # noqa: ARG002
+        for variables in os.environ, getattr(os, "environb", None):
+            if type(variables) is _Environ:
+                variables.__class__ = _Watched
+
+    def begin_call(self) -> None:
+        _listed.clear()

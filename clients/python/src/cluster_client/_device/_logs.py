@@ -1,0 +1,118 @@
+"""The caller's logging configuration, and the records for its handlers.
+
+A logger that has handlers at the caller gets a forwarding one here. So `basicConfig` and the handler of last resort
+behave as in a forked process.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+from . import _notices
+from ._concern import Concern, Item
+
+#: Of the records of one item, as JSON.
+MAX_CHARACTERS = 4 << 20
+#: The threshold of a logger that has only a `NullHandler`.
+_NEVER = 10**9
+#: The key of `logging.disable`. The others are the name of a logger ("" for the root) and one of `_DEFAULTS`.
+DISABLED = ("", "disable")
+_DEFAULTS = {"level": logging.NOTSET, "propagate": True, "disabled": False, "handlers": None}
+_STANDARD_FIELDS = frozenset((*vars(logging.LogRecord("", 0, "", 0, "", (), None)), "message", "asctime"))
+_formatter = logging.Formatter(logging.BASIC_FORMAT)
+
+
+class _Forwarder(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            logs.add(record)
+        except Exception:
+            self.handleError(record)
+
+
+def read(_: object, kind: type[logging.Handler] = _Forwarder) -> dict[tuple[str, str], Any]:
+    """The attributes of loggers that are not the default. `handlers` is the lowest level of those of this `kind`."""
+    values: dict[tuple[str, str], Any] = {DISABLED: logging.root.manager.disable}
+    for name, logger in [("", logging.root), *logging.root.manager.loggerDict.copy().items()]:
+        if not isinstance(logger, logging.Logger):
+            continue
+        if logger.level or not name:
+            values[name, "level"] = int(logger.level)
+        if not logger.propagate:
+            values[name, "propagate"] = False
+        if logger.disabled:
+            values[name, "disabled"] = True
+        if logger.handlers and (levels := list(_levels(logger, kind))):
+            values[name, "handlers"] = min(levels)
+    return values
+
+
+def _levels(logger: logging.Logger, kind: type[logging.Handler]) -> Iterator[int]:
+    for handler in logger.handlers:
+        if isinstance(handler, kind):
+            yield _NEVER if type(handler) is logging.NullHandler else int(handler.level)
+
+
+def write(_: object, values: dict[tuple[str, str], Any], before: dict[tuple[str, str], Any]) -> None:
+    """Applies the result of `read`."""
+    for (name, attribute), value in ({key: _DEFAULTS.get(key[1]) for key in before} | values).items():
+        logger = logging.getLogger(name)
+        if attribute == "handlers":
+            logger.handlers = [it for it in logger.handlers if not isinstance(it, _Forwarder)]
+            if value is not None:
+                logger.addHandler(_Forwarder(value))
+        elif attribute in _DEFAULTS:
+            setattr(logger, attribute, value)
+    logging.disable(values[DISABLED])  # Also clears the levels that loggers have cached.
+
+
+def _plain(value: object) -> object:
+    """An extra field as a JSON value, or else as its text."""
+    try:
+        return json.loads(json.dumps(value, default=str))
+    except (TypeError, ValueError, RecursionError):
+        return str(value)
+
+
+class Logs(Concern):
+    """Collects records for the section `logs`, each as the JSON that `_state/_logs.py` reads."""
+
+    def __init__(self) -> None:
+        self._records: list[str] = []
+        self._room = 0
+        self._latest: logging.LogRecord | None = None
+        self._is_checked = False
+
+    def begin_item(self, item: Item) -> None:
+        self._records, self._room, self._is_checked = [], MAX_CHARACTERS, item.is_checked
+
+    def end_item(self, item: Item) -> None:
+        self._latest = None
+        if self._records:
+            item.sections["logs"] = self._records
+
+    def add(self, record: logging.LogRecord) -> None:
+        """Keeps a record once, however many forwarders it passes."""
+        if record is self._latest or self._room < 0:
+            return
+        self._latest = record
+        if self._is_checked:  # Messages may differ from run to run.
+            sys.stderr.write(f"{_formatter.format(record)}\n")
+            return
+        exception = _formatter.formatException(record.exc_info) if record.exc_info else record.exc_text
+        extra = {name: _plain(it) for name, it in vars(record).items() if name not in _STANDARD_FIELDS}
+        place = [record.pathname, record.lineno, record.funcName]
+        texts = [record.getMessage(), exception, record.stack_info]
+        text = json.dumps([record.name, record.levelno, record.created, place, texts, extra], ensure_ascii=False)
+        self._room -= len(text)
+        if self._room < 0:
+            _notices.add("logs")
+        else:
+            self._records.append(text)
+
+
+logs = Logs()

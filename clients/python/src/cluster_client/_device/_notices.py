@@ -1,0 +1,39 @@
+"""Notices: reports from a call to the caller, such as that it has read a variable that was not sent.
+
+`_dispatch/_notices.py` words each kind, and makes it a warning or a note on the call's exception.
+
+Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
+time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time
+work of libraries (see `_concern.is_importing`). The runner sees to it that the caller's own caches hide no cause.
+"""
+
+from __future__ import annotations
+
+#: Of each kind, in one call.
+MAX_NOTICES = 50
+MAX_CHARACTERS = 1000
+
+Notice = tuple[str, str]
+
+_texts: dict[str, set[str]] = {}
+
+
+def add(kind: str, text: str = "") -> None:
+    """Adds a notice to the running call, unless it has the same one."""
+    texts = _texts.setdefault(kind, set())
+    if len(texts) < MAX_NOTICES:
+        texts.add(text[:MAX_CHARACTERS])
+
+
+def has(kind: str, text: str) -> bool:
+    """Whether the running call has this notice."""
+    return text in _texts.get(kind, ())
+
+
+def taken() -> list[Notice]:
+    """The notices since the last time, sorted."""
+    if not _texts:
+        return []
+    notices = sorted((kind, text) for kind, texts in _texts.items() for text in texts)
+    _texts.clear()
+    return notices

@@ -1,0 +1,92 @@
+"""Records the output and the warnings of an item for the caller."""
+
+from __future__ import annotations
+
+import io
+import sys
+import warnings
+from typing import Any
+
+from ._concern import Concern, Item, is_importing, module_of, stack
+
+_MAX_OUTPUT_BYTES = 1 << 20
+_MAX_WARNINGS = 100
+
+#: The instance, its text, file and line, and the module that filters know it by.
+Warned = tuple[Warning, str, str, int, str | None]
+
+
+class _Tee(io.RawIOBase):
+    """Standard output or error, recorded for the caller and passed on to the job's log."""
+
+    def __init__(self, output: Output, number: int) -> None:
+        self._output, self._number = output, number
+        self.log: Any = None
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, content: Any) -> int:
+        content = bytes(content)
+        self._output.record(self._number, content)
+        self.log.write(content.decode("utf-8", "replace"))
+        return len(content)
+
+
+class Output(Concern):
+    """Redirects both streams and the display of warnings. Its streams outlive an item, because handlers keep them.
+
+    Text may differ from run to run, so checked jobs return only the warnings of an overflow. The rest is in their log.
+    """
+
+    def __init__(self) -> None:
+        self._tees = [_Tee(self, 1), _Tee(self, 2)]
+        self._streams: list[Any] = [None, None]
+        self._output: list[tuple[int, bytearray]] = []
+        self._size = 0
+        self._is_checked = False
+        self._before: tuple[Any, Any, Any] = (None, None, None)
+        self.warnings: list[Warned] = []
+
+    def begin_item(self, item: Item) -> None:
+        self._is_checked = item.is_checked
+        self._before = sys.stdout, sys.stderr, warnings.showwarning
+        self._output, self.warnings, self._size = [], [], 0
+        with warnings.catch_warnings():  # Forgets which warnings were shown, so each item reports its own.
+            pass
+        warnings.showwarning = self._warn  # type: ignore[assignment]
+        if item.is_checked:
+            return
+        for number, tee in enumerate(self._tees):
+            if self._streams[number] is None or tee.closed:
+                tee = self._tees[number] = _Tee(self, number + 1)
+                self._streams[number] = io.TextIOWrapper(tee, "utf-8", "backslashreplace", "\n", write_through=True)  # type: ignore[type-var]
+            tee.log = self._before[number]
+        sys.stdout, sys.stderr = self._streams
+
+    def end_item(self, item: Item) -> None:  # noqa: ARG002
+        sys.stdout, sys.stderr, warnings.showwarning = self._before
+
+    def record(self, number: int, content: bytes) -> None:
+        """Adds bytes of standard output (1) or error (2)."""
+        if self._size > _MAX_OUTPUT_BYTES:
+            return
+        room = _MAX_OUTPUT_BYTES - self._size
+        self._size += len(content)
+        if len(content) > room:
+            content = content[:room] + b"\n[output beyond 1 MiB is omitted]\n"
+        if not self._output or self._output[-1][0] != number:
+            self._output.append((number, bytearray()))
+        self._output[-1][1].extend(content)
+
+    def pieces(self) -> list[tuple[int, str]]:
+        """The item's output, with the number of its stream."""
+        return [(number, content.decode("utf-8", "replace")) for number, content in self._output]
+
+    def _warn(self, message: Any, category: Any, file: str, line: int, *others: Any) -> None:
+        text = str(message)
+        if self._is_checked and not (category is RuntimeWarning and text.startswith("overflow") and not is_importing()):
+            self._before[2](message, category, file, line, *others)
+        elif len(self.warnings) < _MAX_WARNINGS:
+            module = next((module_of(it) for it in stack() if it.f_code.co_filename == file), None)
+            self.warnings.append((message, text, file, line, module))

@@ -1,0 +1,271 @@
+"""The caller's settings: how each is read from its module, there and here, and how it is applied here.
+
+As in a worker process, a change that a call makes stays, until the caller changes that setting. A change that the
+initializer makes always stays.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import pickle
+import re
+import sys
+import warnings
+import zlib
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from . import _environment, _logs, _notices, _remote, _time_zone
+from ._concern import Concern, Item
+from ._import_hooks import when_imported
+
+#: The state of one module. The order matters for warning filters.
+Values = dict[Any, Any]
+
+#: Imports and the runtime need this much depth, so a lower limit only holds during calls.
+_MIN_RECURSION_LIMIT = 1000
+_DECIMAL_FIELDS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
+#: Options of Matplotlib that describe the caller's screen and programs.
+_OF_THE_MACHINE = re.compile(
+    r"backend|interactive|toolbar|webagg\.|tk\.|macosx\.|keymap\.|savefig\.directory|figure\.hooks|animation\.\w+_path"
+)
+_REMOVED = object()
+
+
+class Setting(NamedTuple):
+    """A row of `SETTINGS`."""
+
+    #: Gets the module.
+    read: Callable[[Any], Values]
+    #: Gets the module, the new values, and those of the last time. Keys that have gone return to their defaults.
+    write: Callable[[Any, Values, Values], None]
+    #: For messages.
+    title: str
+
+
+class Pickled(NamedTuple):
+    """A value that is not plain data, such as a function. It is only loaded if its module is imported here."""
+
+    payload: bytes
+
+    def loaded(self) -> Any:
+        """The value, with a scope of its own."""
+        active, scope = _remote._active, _remote.Scope()
+        try:
+            scope.load(self.payload)
+        finally:
+            active.activate()
+        return scope.definitions[0]
+
+
+def _read_decimal(decimal: Any) -> Values:
+    context = decimal.getcontext()
+    traps = sorted(signal.__name__ for signal, is_trapped in context.traps.items() if is_trapped)
+    return {**{name: getattr(context, name) for name in _DECIMAL_FIELDS}, "traps": traps}
+
+
+def _write_decimal(decimal: Any, values: Values, _: Values) -> None:
+    # The limits are lower with 32 bits. Programs choose the highest ones to mean "unlimited".
+    limited = {
+        "prec": min(values["prec"], decimal.MAX_PREC),
+        "Emax": min(values["Emax"], decimal.MAX_EMAX),
+        "Emin": max(values["Emin"], decimal.MIN_EMIN),
+        "traps": [getattr(decimal, name) for name in values["traps"]],
+    }
+    decimal.setcontext(decimal.Context(**values | limited, flags=[]))
+
+
+def _read_numpy(numpy: Any) -> Values:
+    modes: Values = numpy.geterr()
+    return modes | {"call": numpy.geterrcall()} if {"call", "log"} & set(modes.values()) else modes
+
+
+def _write_numpy(numpy: Any, values: Values, _: Values) -> None:
+    numpy.seterrcall(values.get("call"))
+    numpy.seterr(**{name: mode for name, mode in values.items() if name != "call"})
+
+
+class _ByName(type):
+    """The class of stand-ins for warning categories, which match by name because their modules may not be loaded."""
+
+    def __subclasscheck__(cls, category: type) -> bool:
+        return any(_name_of(it) == _name_of(cls) for it in category.__mro__)
+
+
+def _name_of(category: type) -> tuple[str, str]:
+    """Packages move their classes between modules, and `_pickler` adds a number to the module of a local class."""
+    return re.sub(r"(_\d+)?(\..*)?$", "", category.__module__, count=1), category.__name__
+
+
+@functools.lru_cache(maxsize=1024)
+def _described(entry: Any) -> tuple[Any, ...]:
+    action, message, category, module, line = entry
+    message, module = ((it.pattern, it.flags) if isinstance(it, re.Pattern) else it for it in (message, module))
+    return action, message, tuple(map(_name_of, category if isinstance(category, tuple) else [category])), module, line
+
+
+def _filters(described: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+    action, message, categories, module, line = described
+    message, module = (re.compile(*it) if isinstance(it, tuple) else it for it in (message, module))
+    for package, name in categories:
+        category = getattr(sys.modules["builtins"], name, None) if package == "builtins" else None
+        yield action, message, category or _ByName(name, (Warning,), {"__module__": package}), module, line
+
+
+def _write_filters(module: Any, values: Values, before: Values) -> None:
+    # The filters of libraries that only this interpreter has imported go last. Python's defaults are the caller's.
+    others = [
+        it
+        for it in module.filters
+        if (it[1] or it[2].__module__ != "builtins") and _described(it) not in values and _described(it) not in before
+    ]
+    module.resetwarnings()
+    module.filters.extend([*(it for described in values for it in _filters(described)), *others])
+
+
+def _is_changed(value: Any, default: Any) -> bool:
+    try:
+        return value is not default and bool(value != default)
+    except (TypeError, ValueError):  # An array, or `pandas.NA`.
+        return True
+
+
+def _pandas_defaults() -> Values:
+    return {name: it.defval for name, it in sys.modules["pandas._config.config"]._registered_options.items()}
+
+
+def _read_pandas(_: Any) -> Values:
+    # `get_option` is slow, and warns of deprecated options.
+    root_of = sys.modules["pandas._config.config"]._get_root
+    found = ((name, default, *root_of(name)) for name, default in _pandas_defaults().items())
+    return {name: root[key] for name, default, root, key in found if _is_changed(root[key], default)}
+
+
+def _write_pandas(pandas: Any, values: Values, before: Values) -> None:
+    _write_options(pandas.set_option, _pandas_defaults(), values, before)
+
+
+def _read_matplotlib(matplotlib: Any) -> Values:
+    # The methods of `RcParams` are slow, and choose a backend.
+    defaults = dict(dict.items(matplotlib.rcParamsDefault))
+    changed = (it for it in dict.items(matplotlib.rcParams) if _is_changed(it[1], defaults.get(it[0])))
+    return {name: value for name, value in changed if not _OF_THE_MACHINE.match(name)}
+
+
+def _write_matplotlib(matplotlib: Any, values: Values, before: Values) -> None:
+    _write_options(matplotlib.rcParams.__setitem__, dict(dict.items(matplotlib.rcParamsDefault)), values, before)
+
+
+def _write_options(write: Callable[[str, Any], None], defaults: Values, values: Values, before: Values) -> None:
+    rejected = []
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # The caller was told of deprecated options when it set them.
+        for name, value in ({name: defaults[name] for name in before if name in defaults} | values).items():
+            try:
+                write(name, value)
+            except Exception as error:
+                rejected.append(f"{name} ({error})")
+    if rejected:
+        raise ValueError(", ".join(rejected))
+
+
+#: By the name of the module.
+SETTINGS = {
+    "os": Setting(_environment.read, _environment.write, "environment variables"),
+    "sys": Setting(
+        lambda module: {"limit": module.getrecursionlimit()},
+        lambda module, values, _: module.setrecursionlimit(max(values["limit"], _MIN_RECURSION_LIMIT)),
+        "recursion limit",
+    ),
+    "time": Setting(lambda _: {}, _time_zone.write, "time zone"),
+    "warnings": Setting(lambda it: dict.fromkeys(map(_described, list(it.filters))), _write_filters, "warning filters"),
+    "logging": Setting(_logs.read, _logs.write, "logging levels"),
+    "decimal": Setting(_read_decimal, _write_decimal, "decimal context"),
+    "numpy": Setting(_read_numpy, _write_numpy, "numpy.errstate"),
+    "pandas": Setting(_read_pandas, _write_pandas, "options of pandas"),
+    "matplotlib": Setting(_read_matplotlib, _write_matplotlib, "options of Matplotlib"),
+}
+
+
+class Settings(Concern):
+    """Applies the state of an item, which is a compressed pickle of `Values` by the names in `SETTINGS`."""
+
+    def __init__(self) -> None:
+        self._state = b""
+        self._is_checked = False
+        self._wanted: dict[str, Values] = {}
+        self._written: dict[str, Values] = {}
+        #: The initializer's changes, and the values before it ran.
+        self._pinned: dict[str, Values] = {}
+        self._uninitialized: dict[str, Values] = {}
+        self._awaited: set[str] = set()
+        self._modules = 0
+        self._is_limit_lowered = False
+
+    def begin_item(self, item: Item) -> None:
+        self._is_checked = item.is_checked
+        # A new program has imported libraries, whose own filters and levels must not replace the caller's.
+        has_imported = len(sys.modules) != self._modules
+        if item.state == self._state and not has_imported:
+            return
+        before, self._state = self._wanted, item.state
+        self._wanted = pickle.loads(zlib.decompress(item.state))
+        for name, values in self._wanted.items():
+            is_stale = has_imported and name in ("warnings", "logging")
+            is_changed = name not in before or list(values.items()) != list(before[name].items())
+            if (is_stale or is_changed) and name not in self._awaited:
+                self._awaited.add(name)
+                when_imported(name, functools.partial(self._write, name))
+
+    def begin_initializer(self) -> None:
+        self._uninitialized = self._read()
+
+    def end_initializer(self) -> None:
+        for name, after in self._read().items():
+            before = self._uninitialized.get(name, self._written.get(name, {}))
+            changed = {key: it for key, it in after.items() if _is_changed(it, before.get(key, _REMOVED))}
+            self._pinned[name] = changed | dict.fromkeys(before.keys() - after.keys(), _REMOVED)
+
+    def begin_call(self) -> None:
+        limit = self._written.get("sys", {}).get("limit", _MIN_RECURSION_LIMIT)
+        self._is_limit_lowered = limit < _MIN_RECURSION_LIMIT and not self._pinned.get("sys")
+        if self._is_limit_lowered:
+            sys.setrecursionlimit(limit)
+
+    def end_call(self, error: BaseException | None) -> None:  # noqa: ARG002
+        if self._is_limit_lowered and sys.getrecursionlimit() < _MIN_RECURSION_LIMIT:
+            sys.setrecursionlimit(_MIN_RECURSION_LIMIT)
+
+    def end_item(self, item: Item) -> None:  # noqa: ARG002
+        self._modules = len(sys.modules)
+
+    def _read(self) -> dict[str, Values]:
+        found = {}
+        for name in SETTINGS.keys() & sys.modules.keys():
+            with self._reporting(name):
+                found[name] = SETTINGS[name].read(sys.modules[name])
+        return found
+
+    def _write(self, name: str, module: Any) -> None:
+        self._awaited.discard(name)
+        pinned = self._pinned.get(name, {})
+        values = {}
+        for key, value in (pinned | self._wanted.get(name, {}) | pinned).items():
+            with self._reporting(name):
+                if value is not _REMOVED:
+                    values[key] = value.loaded() if isinstance(value, Pickled) else value
+        before, self._written[name] = self._written.get(name, {}), values
+        with self._reporting(name):
+            SETTINGS[name].write(module, values, before)
+
+    @contextlib.contextmanager
+    def _reporting(self, name: str) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            text = f"{SETTINGS[name].title}: {error}"
+            if self._is_checked:  # Only the first item that uses the module gets here.
+                sys.stderr.write(f"Cannot apply the caller's {text}\n")
+            else:
+                _notices.add("setting", text)

@@ -1,0 +1,87 @@
+"""Turns the notices of calls (see `_device/_notices.py`) into warnings, or into notes on their exceptions."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from .._codec._exceptions import printable
+from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
+from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
+from .._device._sandbox import ADVICE
+from .._errors import DeviceDiffers
+from ._outcomes import Outcome
+
+#: Gets the untrusted text of a notice. Returns a sentence without its subject, the function, or None to say nothing.
+Explain = Callable[[str], str | None]
+
+#: The kinds that need nothing but their text. `ClusterExecutor._tasks` adds those that depend on the submission.
+KINDS: Mapping[str, Explain] = {
+    "logs": lambda _: (
+        f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
+        "Raise the logging level, or lower chunksize"
+    ),
+    "sandbox": lambda kind: f"tried something that a browser cannot do. {ADVICE[kind]}" if kind in ADVICE else None,
+    "setting": lambda text: f"ran without your {text}. Install the devices' version here, or use initializer=",
+}
+
+
+class Origin(NamedTuple):
+    """The function of some calls, and the line that submitted them."""
+
+    name: str
+    file: str
+    line: int
+    module: str
+
+    @classmethod
+    def here(cls, name: str = "") -> Origin:
+        """With the innermost line outside this package."""
+        frame = sys._getframe()
+        while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] == "cluster_client":
+            frame = frame.f_back
+        return cls(name, frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__")))
+
+
+class Notices:
+    """Gives each warning once for an executor, and at most `MAX_NOTICES` of a kind."""
+
+    def __init__(self) -> None:
+        self._given: dict[str, dict[str, object]] = {}
+
+    def read(self, origin: Origin, kinds: Mapping[str, Explain], notices: object, outcomes: list[Outcome]) -> None:
+        """The reader of the section `notices`. A warning that a filter makes an error fails its call."""
+        counts: dict[tuple[int, str], int] = {}
+        for notice in notices if isinstance(notices, list) else ():
+            match notice:
+                case (int(position), str(kind), str(text)) if kind in kinds and 0 <= position < len(outcomes):
+                    count = counts[position, kind] = counts.get((position, kind), 0) + 1
+                    # The first call also has the notices of the initializer and of the definitions.
+                    if count <= 3 * MAX_NOTICES and (sentence := kinds[kind](printable(text[:MAX_CHARACTERS]))):
+                        outcomes[position] = self._with(outcomes[position], origin, kind, sentence)
+
+    def warn(self, origin: Origin, kind: str, sentence: str) -> None:
+        """Warns, unless that was done before."""
+        given, turn = self._given.setdefault(kind, {}), object()
+        if len(given) >= MAX_NOTICES or given.setdefault(sentence, turn) is not turn:
+            return
+        try:
+            warnings.warn_explicit(f"{origin.name} {sentence}", DeviceDiffers, origin.file, origin.line, origin.module)
+        except DeviceDiffers:
+            del given[sentence]  # Later calls must fail too.
+            raise
+
+    def _with(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
+        error = outcome[1]
+        if error is not None:
+            notes = vars(error).setdefault("__notes__", [])
+            if (note := f"{origin.name} {sentence}.") not in notes:
+                notes.append(note)
+        if error is None or sys.version_info < (3, 11):  # Python 3.10 does not show notes.
+            try:
+                self.warn(origin, kind, sentence)
+            except DeviceDiffers as raised:
+                return None, error or raised
+        return outcome

@@ -1,0 +1,99 @@
+"""Log records of devices, rebuilt from untrusted text and passed to this process's handlers."""
+
+from __future__ import annotations
+
+import json
+import logging
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .._codec._exceptions import printable
+from .._device._logs import DISABLED, MAX_CHARACTERS
+
+_MAX_NAME_CHARACTERS = 300
+_MAX_EXTRA_FIELDS = 100
+_MAX_NUMBER = 10**9
+
+
+class Logs:
+    """The logging configuration at one submission."""
+
+    def __init__(self, configuration: Mapping[tuple[str, str], Any]) -> None:
+        self._configuration = configuration
+        self._submitted = time.time()
+
+    def handle(self, texts: object, places: Mapping[str, str]) -> str | None:
+        """Handles the valid records. Returns the name of a logger whose level has rejected one."""
+        room, rejecting = MAX_CHARACTERS, None
+        for text in texts if isinstance(texts, list) else ():
+            if not isinstance(text, str) or (room := room - len(text)) < 0:
+                continue
+            if record := self._record(text, places):
+                if self._is_enabled(record):
+                    _nearest_logger(record.name).handle(record)
+                else:
+                    rejecting = record.name
+        return rejecting
+
+    def _is_enabled(self, record: logging.LogRecord) -> bool:
+        levels = (self._configuration.get((name, "level")) for name in _lineage(record.name))
+        level = next(filter(None, levels), logging.NOTSET)
+        return bool(record.levelno >= level and record.levelno > self._configuration[DISABLED])
+
+    def _record(self, text: str, places: Mapping[str, str]) -> logging.LogRecord | None:
+        try:
+            fields = json.loads(text)
+        except (ValueError, RecursionError):
+            return None
+        match fields:
+            case [
+                str(name),
+                int(level),
+                int() | float() as created,
+                [str(file), int(line), str() | None as function],
+                [str(message), str() | None as exception, str() | None as stack],
+                dict(extra),
+            ] if 0 <= level <= _MAX_NUMBER and 0 <= line <= _MAX_NUMBER:
+                pass
+            case _:
+                return None
+        path, function = places.get(file) or _name(file), function and _name(function)
+        # Without arguments, `%` in the message is not interpreted.
+        record = logging.root.makeRecord(_name(name), level, path, line, _text(message), (), None, function)
+        record.exc_text, record.stack_info = _traceback(exception, places), _traceback(stack, places)
+        if self._submitted <= created <= record.created:  # The clock of a device may be wrong.
+            record.relativeCreated -= (record.created - created) * 1000
+            record.created, record.msecs = created, float(int(created % 1 * 1000))
+        for key, value in list(extra.items())[:_MAX_EXTRA_FIELDS]:
+            if key == _name(key) and key not in ("message", "asctime") and key[:2] != "__" and not hasattr(record, key):
+                vars(record)[key] = _text(value) if isinstance(value, str) else value
+        return record
+
+
+def _text(text: str) -> str:
+    """Without control characters, and without the lone surrogates that handlers cannot encode."""
+    return printable(text).encode("utf-8", "backslashreplace").decode()
+
+
+def _name(text: str) -> str:
+    return _text(text[:_MAX_NAME_CHARACTERS]).replace("\n", " ")
+
+
+def _traceback(text: str | None, places: Mapping[str, str]) -> str | None:
+    for name, file in places.items():
+        text = text and text.replace(f'  File "{name}", line', f'  File "{file}", line')
+    return text and _text(text)
+
+
+def _lineage(name: str) -> Iterator[str]:
+    while name:
+        yield name
+        name = name.rpartition(".")[0]
+    yield ""
+
+
+def _nearest_logger(name: str) -> logging.Logger:
+    """`getLogger` would create a logger for each name that a device invents, and never free it."""
+    known = map(logging.root.manager.loggerDict.get, _lineage(name))
+    return next((it for it in known if isinstance(it, logging.Logger)), logging.root)

@@ -1,0 +1,76 @@
+"""The caller's state at one submission."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import io
+import logging
+import pickle
+import sys
+import zlib
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from .._device import _logs
+from .._device._settings import SETTINGS, Pickled, Values
+from .._errors import CannotTravel
+from .._pickling._program import packed_all
+from . import _time_zone
+from ._environment import Environment, Variables
+from ._logs import Logs
+
+_ATOMS = (str, int, float, bool, type(None))
+#: Modules whose settings may hold any object.
+_WITH_OBJECTS = ("numpy", "pandas", "matplotlib")
+
+
+class Snapshot:
+    """The settings of the modules that this process has imported, as the submitting thread sees them."""
+
+    def __init__(self, variables: Variables) -> None:
+        self.environment = Environment(variables)
+        #: Messages about settings that cannot be sent, with their modules.
+        self.problems: list[tuple[str, str]] = []
+        readers: dict[str, Callable[[Any], Values]] = {
+            "os": lambda _: self.environment.sent,
+            "time": _time_zone.read,
+            "logging": functools.partial(_logs.read, kind=logging.Handler),
+        }
+        settings: dict[str, Values] = {}
+        for name, setting in SETTINGS.items():
+            if module := sys.modules.get(name):
+                try:
+                    values = readers.get(name, setting.read)(module)
+                except Exception as error:  # Another thread is importing the module, or its internals have changed.
+                    self._report(name, f"Cannot read the {setting.title} for devices: {error!r}")
+                else:
+                    settings[name] = dict(self._portable(name, values)) if name in _WITH_OBJECTS else values
+        file = io.BytesIO()
+        pickler = pickle.Pickler(file, 5)
+        pickler.fast = True  # Without references to earlier objects, equal settings give equal bytes.
+        pickler.dump(settings)
+        #: The input of `_settings.Settings`, and its hash.
+        self.payload, self.key, shared = _prepared(file.getvalue())
+        self.logs = Logs(shared["logging"])
+
+    def _portable(self, module: str, values: Values) -> Iterator[tuple[str, Any]]:
+        for name, value in values.items():
+            try:
+                yield name, value if _is_plain(value) else Pickled(packed_all([value]).payload)
+            except CannotTravel as error:
+                self._report(module, f"Devices do not get {name!r} of the {SETTINGS[module].title}: {error}")
+
+    def _report(self, module: str, text: str) -> None:
+        self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))
+
+
+def _is_plain(value: Any) -> bool:
+    return type(value) in _ATOMS or (type(value) in (list, tuple) and all(map(_is_plain, value)))
+
+
+@functools.lru_cache(maxsize=4)
+def _prepared(content: bytes) -> tuple[bytes, str, dict[str, Values]]:
+    """Equal states share one copy, because very many submissions may be waiting."""
+    payload = zlib.compress(content)
+    return payload, hashlib.sha256(payload).hexdigest(), pickle.loads(content)

@@ -1,0 +1,190 @@
+"""Notices of calls: environment variables, and functions that cannot work in a browser."""
+
+import _thread
+import base64
+import contextlib
+import functools
+import getpass
+import json
+import multiprocessing
+import os
+import re
+import signal
+import socket
+import string
+import subprocess
+import tempfile
+import threading
+import time
+import urllib.request
+import warnings
+import zlib
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from cluster_client import ClusterExecutor, DeviceDiffers
+from cluster_client._dispatch._notices import KINDS, Notices, Origin
+
+
+@contextlib.contextmanager
+def differences():
+    """Yields a list, which then gets the texts of the `DeviceDiffers` warnings."""
+    texts = []
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        yield texts
+    texts += [str(it.message) for it in caught if it.category is DeviceDiffers]
+
+
+def test_env_sends_only_the_named_variables(state, monkeypatch):
+    def read(name):
+        return os.environ.get(name)
+
+    monkeypatch.setenv("UNSENT_NAME", "unsent value")
+    with ClusterExecutor(env=["SCALE"]) as pool, differences() as said:
+        futures = []
+        for value in "1", "2":
+            monkeypatch.setenv("SCALE", value)
+            futures.append(pool.submit(read, "SCALE"))
+        assert [it.result() for it in futures] == ["1", "2"]
+        assert list(pool.map(read, ["LONG"], env={"LONG": (long := os.urandom(20_000).hex())})) == [long]
+        monkeypatch.delenv("SCALE")
+        assert list(pool.map(read, ["SCALE", "LONG"])) == [None, None]
+    assert said == []
+    states = [job.fields["args"]["calls"]["state"] for job in state.jobs]
+    sent = [zlib.decompress(base64.b64decode(text) if text else state.files[key]) for key, text in states]
+    sent += [*state.files.values(), *(json.dumps(job.fields).encode() for job in state.jobs)]
+    assert not any(b"UNSENT_NAME" in it or b"unsent value" in it for it in sent)
+
+
+@pytest.mark.parametrize("env", ["NAME", 3, [1], ["A=secret"], [""], {"A": 1}, {"A": None}, {"A": "secret\0"}])
+def test_invalid_env_is_refused(env):
+    with pytest.raises((TypeError, ValueError), match="env") as error:
+        ClusterExecutor(env=env)
+    assert "secret" not in str(error.value)
+
+
+def read_by_all_routes():
+    os.environ.get("BY_GET")
+    os.getenv("BY_GETENV")
+    os.environb.get(b"BY_BYTES")
+    os.environ.setdefault("BY_DEFAULT", "1")
+    os.environ.pop("BY_POP", None)
+    os.path.expandvars("$BY_EXPANSION")
+    string.Template("$BY_TEMPLATE").safe_substitute(os.environ)
+    Path("~").expanduser()
+    os.environ["ASSIGNED"] = "1"
+    tempfile._candidate_tempdir_list()
+    return "BY_IN" in os.environ, os.environ["ASSIGNED"], os.getenv("NOT_SET_HERE")
+
+
+def test_each_unsent_variable_is_named_once(account, monkeypatch):
+    names = ["BY_BYTES", "BY_DEFAULT", "BY_EXPANSION", "BY_GET", "BY_GETENV", "BY_IN", "BY_POP", "BY_TEMPLATE", "HOME"]
+    with ClusterExecutor(1, **account, progress=False) as pool:
+        pool.submit(abs, 1).result()  # A device on this machine must not inherit the variables.
+        for name in *names, "ASSIGNED", "TEMP", "APP_A", "APP_B", "DIRECT":
+            monkeypatch.setenv(name, "/tmp")
+        with differences() as said:
+            for _ in range(2):
+                pool.submit(read_by_all_routes).result()
+        assert [re.search(r'env=\["(\w+)"\]$', it)[1] for it in said] == names
+        with differences() as said:
+            pool.submit(lambda: [name for name in os.environ if name.startswith("APP_")]).result()
+            pool.submit(lambda: dict(os.environ).get("APP_B")).result()
+            pool.submit(lambda: len(os.environ.copy())).result()
+        assert [it.partition("env=")[2] for it in said] == ['["APP_A", "APP_B"]', '["APP_B"]', '["NAME"]']
+        error = pool.submit(lambda: os.environ["APP_A"]).exception()
+        assert type(error) is KeyError and 'env=["APP_A"]' in error.__notes__[0]
+        with pytest.warns(DeviceDiffers, match="variable DIRECT") as caught:
+            pool.submit(os.getenv, "DIRECT").result()
+        assert caught[0].filename == __file__
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", DeviceDiffers)
+            assert [type(pool.submit(os.getenv, "APP_A").exception()) for _ in range(2)] == [DeviceDiffers] * 2
+
+
+@functools.cache
+def cached_setting():
+    warnings.warn("overflow encountered in add", RuntimeWarning, stacklevel=1)
+    return os.environ.setdefault("CACHED", "1")
+
+
+def checked(_):
+    print(time.time())
+    warnings.warn(f"at {time.time()}", stacklevel=1)
+    return cached_setting()
+
+
+def test_notices_of_checked_jobs_do_not_depend_on_earlier_calls(state, monkeypatch):
+    monkeypatch.setenv("CACHED", "1")
+    monkeypatch.setenv("AT_START", "1")
+    options = {"redundancy": "quorum", "initializer": os.getenv, "initargs": ["AT_START"]}
+    with ClusterExecutor(**options) as pool, pytest.warns(Warning) as caught:
+        assert list(pool.map(checked, range(3))) == ["1"] * 3
+    assert len({json.dumps(it["value"]) for it in state.jobs[0].results}) == 1
+    said = " ".join(str(it.message) for it in caught)
+    assert "overflow encountered" in said and '["AT_START"]' in said and '["CACHED"]' in said
+
+
+def test_hostile_notices_are_bounded_and_harmless():
+    malformed = [None, (0, "unknown", ""), (1, "setting", ""), (-1, "setting", ""), (0, "sandbox", "x"), (0, [], 1)]
+    notices = [*malformed, *((0, "setting", f"\x1b{it}{'x' * 5000}") for it in range(1000))]
+    failed = [(None, ValueError())]
+    with differences() as said:
+        Notices().read(Origin.here("f()"), KINDS, notices, [(1, None)])
+    with differences():
+        Notices().read(Origin.here("f()"), KINDS, notices, failed)
+    assert (len(said), len(failed[0][1].__notes__)) == (50, 150)
+    assert all(len(it) < 1200 and "\x1b" not in it for it in said)
+
+
+def shared_memory():
+    from multiprocessing.shared_memory import SharedMemory
+
+    SharedMemory(create=True, size=1)
+
+
+def test_impossible_functions_name_an_alternative(account, real_pool):
+    url = account["url"]
+    port = int(url.rstrip("/").rpartition(":")[2])
+    attempts = [
+        ("timeout_ms=", lambda: signal.alarm(1)),
+        ("timeout_ms=", lambda: signal.setitimer(signal.ITIMER_REAL, 1)),
+        ("timeout_ms=", lambda: signal.pause()),
+        ("no threads", lambda: threading.Timer(1, print).start()),
+        ("no threads", lambda: _thread.start_new_thread(print, ())),
+        ("no threads", lambda: ThreadPoolExecutor().submit(print)),
+        ("WASI", lambda: os.system("true")),
+        ("WASI", lambda: os.popen("true")),
+        ("WASI", lambda: subprocess.run(["true"], check=False)),
+        ("WASI", lambda: multiprocessing.Process().start()),
+        ("WASI", lambda: multiprocessing.Pool(1)),
+        ("WASI", lambda: ProcessPoolExecutor(1)),
+        ("as an argument", lambda: multiprocessing.Value("i")),
+        ("as an argument", shared_memory),
+        ("files=", lambda: socket.socket().connect(("127.0.0.1", port))),
+        ("files=", lambda: socket.gethostbyname("localhost")),
+        ("files=", lambda: urllib.request.urlopen(url)),
+        ("files=", lambda: urllib.request.urlopen(f"https://127.0.0.1:{port}")),
+        ("as an argument", lambda: input()),
+        ("as an argument", lambda: getpass.getpass()),
+        ("zoneinfo", lambda: time.tzset()),
+    ]
+
+    def text_of(error):
+        return " ".join([str(error), *getattr(error, "__notes__", ())])
+
+    futures = [real_pool.submit(attempt) for _, attempt in attempts]
+    texts = [text_of(it.exception()) for it in futures]
+    assert [(number, text) for number, text in enumerate(texts) if attempts[number][0] not in text] == []
+
+    def swallow():
+        with contextlib.suppress(OSError):
+            urllib.request.urlopen(url)
+        return hasattr(signal, "alarm")
+
+    with differences() as said:
+        assert real_pool.submit(swallow).result() is False
+    assert len(said) == 2 and "no network" in said[0] and "timeout_ms=" in said[1]
