@@ -10,6 +10,7 @@ import pytest
 import server
 
 from cluster_client import ClusterExecutor
+from cluster_client._pickling._modules import Needs
 
 REAL = {"url": os.environ.get("CLUSTER_HOST"), "key": os.environ.get("CLIENT_API_KEY")}
 LOCAL_PACKAGES = {
@@ -87,4 +88,5 @@ def science(account):
     with ClusterExecutor(**account, progress=False, packages=wanted) as pool:
         if lacking := set(wanted) - pool._finder._offer.versions.keys():
             pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
+        pool._finder.check(wanted, Needs())  # Or the first test would get the warning about other versions.
         yield pool

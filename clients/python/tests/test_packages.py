@@ -3,9 +3,10 @@
 import warnings
 import zipfile
 
+import psutil
 import pytest
 
-from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
+from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
 from cluster_client._packages._finder import Finder
 from cluster_client._pickling._modules import Needs
 
@@ -106,17 +107,20 @@ def test_what_devices_will_lack_is_named(find, wanted, modules, words):
         find("numpy")
 
 
-def test_another_version_is_reported_once_before_anything_is_sent(state):
-    state.packages = [{"name": "pytest", "version": "0.1", "imports": ["pytest"]}]
-    with ClusterExecutor() as pool:
-        with warnings.catch_warnings(), pytest.raises(DeviceDiffers, match=r"pip install pytest==0\.1$"):
+@pytest.mark.parametrize(("kind", "module"), [(Cluster, pytest), (ClusterExecutor, psutil)])
+def test_another_version_is_reported_once_before_anything_is_sent(state, kind, module):
+    name = module.__name__
+    state.packages = [{"name": name, "version": "0.1", "imports": [name]}]
+    with kind() as pool:
+        remedy = rf"python -m cluster_client install {name}, or pip install {name}==0\.1$"
+        with warnings.catch_warnings(), pytest.raises(DeviceDiffers, match=remedy):
             warnings.simplefilter("error", DeviceDiffers)
-            pool.submit(lambda: pytest.__name__)
+            pool.submit(lambda: module.__name__)
         assert state.jobs == []
         with warnings.catch_warnings():
             warnings.simplefilter("error", DeviceDiffers)
-            assert pool.submit(lambda: pytest.__name__).result() == "pytest"
-    assert state.jobs[0].fields["packages"] == ["pytest"]
+            assert pool.submit(lambda: module.__name__).result() == name
+    assert state.jobs[0].fields["packages"] == [name]
 
 
 @pytest.mark.slow

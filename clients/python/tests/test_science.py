@@ -70,6 +70,61 @@ def test_joblib_runs_tasks_and_cross_validation_on_devices(science):
     assert [len(it.predict(features)) for it in fitted] == [150] * 3
 
 
+def test_joblib_runs_locally_with_another_minor_version_of_scikit_learn(state):
+    import joblib
+    from sklearn.dummy import DummyClassifier
+    from sklearn.model_selection import cross_val_score
+
+    from cluster_client.joblib import RanLocally
+
+    state.packages = [{"name": "scikit-learn", "version": "0.24.2", "imports": ["sklearn"]}]
+    with ClusterExecutor() as pool, joblib.parallel_config(backend="cluster", executor=pool):
+        with pytest.warns(RanLocally, match=r"and 0\.24\.2 on devices.*cluster_client install scikit-learn") as caught:
+            assert cross_val_score(DummyClassifier(), [[0]] * 4, [0, 1] * 2, cv=2).tolist() == [0.5, 0.5]
+        assert ([it.category for it in caught], state.jobs) == ([RanLocally], [])
+        assert joblib.Parallel()([joblib.delayed(more)(1)]) == [2]
+    assert "packages" not in state.jobs[0].fields
+
+
+FACTOR = 1
+
+
+def set_factor(factor):
+    global FACTOR
+    FACTOR = factor
+
+
+def test_joblib_options_are_honoured_or_refused(state):
+    import joblib
+
+    import cluster_client.joblib  # noqa: F401
+
+    options = {"initializer": set_factor, "initargs": (3,)}
+    assert joblib.Parallel(2, "cluster", **options)([joblib.delayed(lambda n: n * FACTOR)(2)]) == [6]
+    with joblib.parallel_config(backend="cluster", executor=ClusterExecutor()):
+        with pytest.raises(ValueError, match="pass initializer and initargs to that executor"):
+            joblib.Parallel(2, **options)([])
+        with pytest.warns(UserWarning, match="does not support timeout"):
+            joblib.Parallel(1, timeout=5)([])
+
+
+def test_failed_joblib_task_cancels_the_running_ones(state):
+    import joblib
+
+    import cluster_client.joblib  # noqa: F401
+
+    def tasks():
+        yield joblib.delayed(more)(1)
+        yield joblib.delayed(more)(2)
+        state.wait_for(lambda: any(job.started for job in state.jobs))
+        raise KeyError
+
+    state.set(is_finishing=False)
+    with ClusterExecutor() as pool, joblib.parallel_config(backend="cluster", executor=pool), pytest.raises(KeyError):
+        joblib.Parallel(2, batch_size=1, pre_dispatch="all")(tasks())
+    assert len(state.cancelled) == len(state.jobs) > 0
+
+
 def more(number):
     return number + 1
 

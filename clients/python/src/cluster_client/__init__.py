@@ -23,6 +23,7 @@ from ._executor import ClusterExecutor
 from ._job import Job, LogLine, Result
 from ._local import LocalCluster
 from ._options import CallOptions, Checks, JobOptions, WrongResults
+from ._packages._messages import PackageUpload
 from ._storage import DataSet
 from ._values import ValueChanged
 
@@ -44,6 +45,7 @@ __all__ = [
     "KeyRefused",
     "LocalCluster",
     "LogLine",
+    "PackageUpload",
     "Refused",
     "RemoteError",
     "RemoteTraceback",

@@ -18,6 +18,7 @@ from ._dispatch._packing import ExactPacker, Packer, Part
 from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
 from ._options import ExecutorOptions, MapOptions
+from ._packages._missing import import_kinds
 from ._pickling._program import Packed, packed
 from ._session import NewTask, Session
 from ._state._environment import Env, variables_of
@@ -51,7 +52,7 @@ class ClusterExecutor(Session):
     fields of every submission, such as `redundancy="quorum"`.
     """
 
-    _shows_output = True
+    _shows_output = _sends_installed = True
 
     def __init__(
         self,
@@ -142,6 +143,7 @@ class ClusterExecutor(Session):
         # Readers outlive the submission, so they refer to neither the executor nor the whole state.
         notices, logs, environment = self._notices, state.logs, state.environment
         kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
+        kinds |= import_kinds(self._finder, sending.options.packages)
 
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
             places, classes, imports = definitions.places, definitions.classes, definitions.needs.imports

@@ -52,6 +52,8 @@ class Session(Executor, ABC):
 
     #: Whether the output of calls is shown here.
     _shows_output = False
+    #: Whether pure-Python packages come from this machine instead of the package index.
+    _sends_installed = False
     #: The default of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -69,7 +71,7 @@ class Session(Executor, ABC):
     ) -> None:
         found = account(url, key)
         self._calls = Calls(Http(found.url, found.key, connection_check(found, key)))
-        self._finder = Finder(self._calls)
+        self._finder = Finder(self._calls, sends_installed=self._sends_installed)
         self._uploads = Uploads(self._calls)
         self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)
         fields = {"session": uuid.uuid4().hex, **_camel(fields)}
@@ -156,10 +158,10 @@ class Session(Executor, ABC):
     def _check(self, options: Options, definitions: Packed) -> None:
         """Fails for packages that devices cannot have, and warns of differences, before anything is sent."""
         for packed in (options.initializer, definitions):
-            if packed and (packed.needs.modules or options.packages):
-                differences = self._finder.differences(options.packages, packed.needs)
-                for text in (*differences, *([_32_BITS] if "numpy" in packed.needs.modules else ())):
-                    self._warn_once(text)
+            if packed:
+                self._finder.check(options.packages, packed.needs)
+                if "numpy" in packed.needs.modules:
+                    self._warn_once(_32_BITS)
 
     def _warn_once(self, text: str) -> None:
         if text not in self._warned:

@@ -10,17 +10,22 @@ from __future__ import annotations
 
 import copy
 import functools
+import os
+import threading
 import warnings
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from joblib import register_parallel_backend
-from joblib.parallel import AutoBatchingMixin, ParallelBackendBase
+from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
-from ._device import _remote
+from ._device._batches import run_batch
+from ._dispatch._sending import Task
 from ._errors import CannotTravel
 from ._executor import ClusterExecutor
+from ._packages._messages import INSTALL_COMMAND
+from ._packages._missing import missing_module_note
 from ._pickling._program import name_of
 from ._transport._settings import Account, account
 
@@ -31,12 +36,15 @@ _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
 
 
 class RanLocally(UserWarning):
-    """Tasks ran on this machine, because they or their results cannot travel."""
+    """Tasks ran on this machine, because they or their results cannot travel, or devices lack their packages."""
 
 
 @functools.cache
-def _shared_executor(_server: Account) -> ClusterExecutor:
-    """One for each server, so that devices stay warm from one `Parallel` to the next."""
+def _shared_executor(_server: Account, _process: int) -> ClusterExecutor:
+    """One for each server, so that devices stay warm from one `Parallel` to the next.
+
+    A forked child has none of its parent's threads, so it needs its own.
+    """
     return ClusterExecutor(progress=False)
 
 
@@ -49,9 +57,26 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(**options)
-        self._executor = executor or _shared_executor(account(None, None))
+        self._options, self._is_given = options, executor is not None
+        self._usual = self._executor = executor or _shared_executor(account(None, None), os.getpid())
+        #: The `initializer` and `initargs` of the current `Parallel`.
+        self._initialization: dict[str, Any] = {}
         self._futures: set[Future[Any]] = set()
+        self._lock = threading.Lock()
         self._local: ThreadPoolExecutor | None = None
+
+    def configure(self, n_jobs: int | None = 1, parallel: Any = None, **options: Any) -> int:
+        """Begins a `Parallel` call, or its `with` block."""
+        if self.effective_n_jobs(n_jobs) == 1:  # joblib then runs the tasks itself, and warns of an unused timeout.
+            raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
+        self.parallel = parallel
+        options = self._options | options
+        if options.get("initializer") is not None:
+            if self._is_given:
+                raise ValueError("With executor=…, pass initializer and initargs to that executor instead of joblib")
+            self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
+            self._executor = ClusterExecutor(progress=False, **self._initialization)
+        return self.effective_n_jobs(n_jobs)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """A negative number stands for the whole cluster."""
@@ -67,11 +92,17 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             outcome.add_done_callback(callback)
         if self._local:
             self._follow(self._local.submit(func), outcome, None)
-        else:
-            calls = [(_portable(function), arguments, named) for function, arguments, named in func.items]
-            batch = functools.partial(_remote.call_each)
-            batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
-            self._follow(self._executor.submit(batch, calls), outcome, func)
+            return outcome
+        calls = [(_portable(function), arguments, named) for function, arguments, named in func.items]
+        batch = functools.partial(run_batch, (self.nesting_level or 0) + 1)
+        batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+        try:
+            self._check_scikit_learn(batch, calls)
+            future = self._executor.submit(batch, calls)
+        except Exception as error:  # Raised in a callback of joblib, it would be lost, and `Parallel` would wait.
+            future = Future()
+            future.set_exception(error)
+        self._follow(future, outcome, func)
         return outcome
 
     #: The name before joblib 1.5.
@@ -82,16 +113,34 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         return out.result()
 
     def abort_everything(self, ensure_ready: bool = True) -> None:  # noqa: ARG002
-        """Cancels the batches that have not started."""
-        for future in list(self._futures):
+        """Cancels all batches, as joblib's own backends kill their processes."""
+        futures = list(self._futures)
+        for future in futures:
             future.cancel()
+        self._executor._dispatcher.abandon(it for it in futures if isinstance(it, Task))
 
     def terminate(self) -> None:
         """Ends one `Parallel` call; the next one tries devices again."""
         local, self._local = self._local, None
         if local:
             local.shutdown(wait=False)
+        if self._executor is not self._usual:
+            self._executor.shutdown(wait=False)
+            self._executor, self._initialization = self._usual, {}
         self.reset_batch_stats()
+
+    def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
+        """Its tasks are private functions and pickled estimators, and both change with each minor version."""
+        versions = self._executor._finder.versions(self._executor._options.packages, "scikit-learn")
+        if not versions or versions[0].split(".")[:2] == versions[1].split(".")[:2]:
+            return
+        packer = self._executor._packer(batch)
+        packer.call((calls,), {})
+        if "sklearn" in packer.definitions().needs.modules:
+            raise CannotTravel(
+                f"scikit-learn is {versions[0]} on this machine and {versions[1]} on devices, whose tasks differ. "
+                f"To use the cluster: {INSTALL_COMMAND} scikit-learn, or pip install scikit-learn=={versions[1]}"
+            )
 
     def _follow(self, future: Future[Any], outcome: Future[Any], batch: Any) -> None:
         self._futures.add(future)
@@ -102,23 +151,25 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         try:
             try:
                 result = future.result()
-            except CannotTravel as error:
-                if batch is None:
+            except Exception as error:
+                reason = error if isinstance(error, CannotTravel) else missing_module_note(error)
+                if batch is None or reason is None:
                     raise
-                self._follow(self._fall_back(batch, error), outcome, None)
+                self._follow(self._fall_back(batch, str(reason)), outcome, None)
                 return
         except BaseException as error:
             outcome.set_exception(error)
         else:
             outcome.set_result(result)
 
-    def _fall_back(self, batch: Any, error: CannotTravel) -> Future[Any]:
-        if self._local is None:
-            # One thread, because the tasks were written for separate processes.
-            self._local = ThreadPoolExecutor(1, "cluster-joblib")
-            text = f"{name_of(batch.items[0][0])} runs on this machine instead of the cluster. {error}"
-            warnings.warn(RanLocally(text), stacklevel=1)
-        return self._local.submit(batch)
+    def _fall_back(self, batch: Any, reason: str) -> Future[Any]:
+        with self._lock:
+            if self._local is None:
+                text = f"{name_of(batch.items[0][0])} runs on this machine instead of the cluster. {reason}"
+                warnings.warn(RanLocally(text), stacklevel=1)
+                # One thread, because the tasks were written for separate processes.
+                self._local = ThreadPoolExecutor(1, "cluster-joblib", **self._initialization)
+            return self._local.submit(batch)
 
 
 def _portable(function: Any) -> Any:

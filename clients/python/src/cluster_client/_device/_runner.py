@@ -23,6 +23,7 @@ from .._codec._format import Unsupported
 from . import _notices
 from ._concern import Concern, Item
 from ._environment import Environment
+from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
@@ -36,7 +37,7 @@ _MAX_SCOPES = 8
 _MAX_KEPT_BYTES = 16 << 20
 
 _output = Output()
-_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), Settings())
+_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), Settings(), Imports())
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}

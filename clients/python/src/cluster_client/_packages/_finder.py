@@ -1,4 +1,4 @@
-"""Packages for devices: those that the server offers, and wheels that pip finds for the devices' platform."""
+"""The packages that a session's functions need on devices."""
 
 from __future__ import annotations
 
@@ -11,9 +11,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .._errors import CannotTravel, Refused
-from .._pickling._modules import Needs, distribution_of, installed_version
+from .._pickling._modules import Needs, is_own
 from .._transport._calls import Calls
-from ._wheels import Resolver, Wheel, normalized, read_wheel
+from ._environment import Environment
+from ._index import Index, temporary_directory
+from ._installed import Installed, locations_of
+from ._messages import Messages, missing_module, version_of
+from ._resolver import Offer, Resolution, Resolver, Source
+from ._wheels import Wheel, normalized, read_wheel, without_demands
+
+#: Devices need it for time zones, even if this machine has them in its operating system.
+_TIME_ZONES = "tzdata"
 
 
 class Packages(NamedTuple):
@@ -25,124 +33,198 @@ class Packages(NamedTuple):
     wheels: Sequence[Path]
 
 
-class _Offer(NamedTuple):
-    versions: Mapping[str, str]
-    #: Packages by the top-level modules that they provide.
-    providers: Mapping[str, str]
-
-
-class _Resolved(NamedTuple):
+class _Found(NamedTuple):
     packages: Packages
-    #: The name of the package and its version on devices, by the modules that were asked for.
-    versions: Mapping[str, tuple[str, str]]
+    resolution: Resolution
+    #: The packages that functions import themselves, each with the name that it has on this machine.
+    used: Mapping[str, str]
+
+
+_NOTHING = _Found(Packages([], []), Resolution({}, {}), {})
+
+
+def offer_of(calls: Calls) -> Offer:
+    """Asks the server for its packages."""
+    try:
+        packages = calls.get("/api/packages")["packages"]
+    except Refused as error:
+        if error.status != 404:  # an older server
+            raise
+        packages = []
+    # Several packages may share a namespace, such as `google`.
+    owners: dict[str, list[str]] = {}
+    for package in packages:
+        for module in {re.split(r"[./]", it)[0] for it in package.get("imports", ())}:
+            owners.setdefault(module, []).append(normalized(package["name"]))
+    return Offer(
+        {normalized(it["name"]): it["version"] for it in packages},
+        {module: names[0] for module, names in owners.items() if len(names) == 1},
+    )
 
 
 class Finder:
     """Finds the packages of one session. Threads may share it."""
 
-    def __init__(self, calls: Calls) -> None:
-        self._calls = calls
-        self._lock = threading.Lock()
-        self._resolved: dict[object, _Resolved] = {}
-        self._differences: dict[object, list[str]] = {}
+    def __init__(self, calls: Calls, *, sends_installed: bool = False) -> None:
+        """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
+        self._calls, self._sends_installed = calls, sends_installed
+        self._lock = threading.RLock()
+        self._found: dict[object, _Found] = {}
         #: For each list of requested packages, the modules used so far. Devices start a new interpreter for each set
         #: of packages, so the set only grows.
         self._used: dict[tuple[str, ...], Needs] = {}
+        self._index = Index()
+        self._built: dict[Installed | Path, Path] = {}
+        self._snapshot: Environment | None = None
+        self._messages = Messages()
+        self._checked: _Found | None = None
 
     def find(self, wanted: Sequence[str | Path], needs: Needs | None = None) -> Packages:
         """The packages for requirements or paths of wheels, and for the modules that functions import.
 
         Raises `CannotTravel` for one that devices cannot have.
         """
-        return self._resolve(wanted, needs).packages
+        return self._with_earlier(wanted, needs).packages
 
-    def differences(self, wanted: Sequence[str | Path], needs: Needs) -> list[str]:
-        """Warnings about the used packages whose versions on this machine and on devices differ."""
-        versions = self._resolve(wanted, needs).versions
-        used = frozenset(versions[module] for module in needs.modules if module in versions)
-        if used not in self._differences:
-            local = ((name, there, installed_version(name)) for name, there in sorted(used))
-            self._differences[used] = [
-                f"{name} is {here} on this machine and {there} on devices, so calls may fail or give other results. "
-                f"To use the same version: pip install {name}=={there}"
-                for name, there, here in local
-                if here not in (None, there)
-            ]
-        return self._differences[used]
+    def check(self, wanted: Sequence[str | Path], needs: Needs) -> None:
+        """The same before anything is sent. Warns of packages that differ on devices, and of private ones."""
+        with self._lock:
+            found = self._with_earlier(wanted, needs)
+            if found is self._checked or found is _NOTHING:
+                return
+            sources = found.resolution.sources
+            if not self._sends_installed:
+                sources = {name: sources[name] for name in found.used}
+            self._messages.warn_of_differences(sources, found.used, self._environment, self._sends_installed)
+            self._messages.announce_uploads(sources)
+            self._checked = found
 
-    def _resolve(self, wanted: Sequence[str | Path], needs: Needs | None) -> _Resolved:
-        if isinstance(wanted, str):
-            raise TypeError(f"packages must be a list: [{wanted!r}]")
-        asked = tuple(map(str, wanted))
+    def versions(self, wanted: Sequence[str | Path], name: str) -> tuple[str, str] | None:
+        """The versions of a package here and on devices, if both have it. Asks no package index."""
+        with self._lock:
+            here, there = self._environment.packages.get(name), self._offer.versions.get(name)
+            if here and (source := self._exactly(_asked(wanted), Needs()).resolution.sources.get(name)):
+                there = version_of(source)
+            return (here.version, there) if here and there else None
+
+    def explain(self, wanted: Sequence[str | Path], module: str, *, is_optional: bool = False) -> str | None:
+        """Why a device lacks a module that this machine has, and the remedy. None if there is no such difference."""
+        with self._lock:
+            asked = _asked(wanted)
+            resolution = self._exactly(asked, self._used.get(asked, Needs())).resolution
+            top = module.partition(".")[0]
+            if is_optional and not (top in self._environment.modules or self._environment.providers(top)):
+                return None
+            return missing_module(module, resolution, self._offer, self._environment)
+
+    def _with_earlier(self, wanted: Sequence[str | Path], needs: Needs | None) -> _Found:
+        asked = _asked(wanted)
         with self._lock:
             used = Needs()
             if needs:
                 used.update(self._used.get(asked, used))
                 used.update(needs)
-            if not (asked or used.modules or used.optional):
-                return _Resolved(Packages([], []), {})
-            key = asked, frozenset(used.modules), frozenset(used.optional)
-            if key not in self._resolved:
-                self._resolved[key] = self._search(asked, used)
+            found = self._exactly(asked, used)
             if needs:
-                used.imports.clear()
                 self._used[asked] = used
-            return self._resolved[key]
+            return found
 
-    def _search(self, asked: Sequence[str], needs: Needs) -> _Resolved:
-        own = [read_wheel(Path(it)) for it in asked if it.endswith(".whl")]
-        requirements = [it for it in asked if not it.endswith(".whl")]
-        names, wheels = self._resolver.resolve(requirements, own)
-        users = {}
+    def _exactly(self, asked: tuple[str, ...], needs: Needs) -> _Found:
+        if not (asked or needs.modules or needs.optional):
+            return _NOTHING
+        key = asked, frozenset(needs.modules), frozenset(needs.imports), frozenset(needs.optional)
+        if key not in self._found:
+            if self._environment.is_outdated():
+                self._snapshot = None
+                self._index.failures.clear()
+            self._found[key] = self._search(asked, needs)
+        return self._found[key]
+
+    def _search(self, asked: Sequence[str], needs: Needs) -> _Found:
+        resolver = Resolver(self._offer, self._index, self._environment, sends_installed=self._sends_installed)
+        own = [read_wheel(Path(it), is_given=True) for it in asked if it.endswith(".whl")]
+        required = {name: "" for it in asked if not it.endswith(".whl") for name in self._meant_by(it)}
+        named = resolver.resolve(required, (), own).sources
+        used: dict[str, str] = {}
+        unverified: dict[str, str] = {}
         for module, user in needs.modules.items():
             if module in sys.stdlib_module_names:
                 raise CannotTravel(f"{user} uses the module {module}, which Python in browsers does not have")
-            if not _wheel_with(module, wheels):
-                users[self._package_of(module)] = f"{user} uses the module {module}. "
-        optional = {self._package_of(module) for module in needs.optional} & self._offer.versions.keys()
-        if users or optional:
-            names, wheels = self._resolver.resolve([*requirements, *users, *optional], own, users)
-        versions = {}
-        for module, user in needs.modules.items():
-            if wheel := _wheel_with(module, wheels):
-                versions[module] = wheel.name, wheel.version
-            elif (name := self._package_of(module)) in names:
-                versions[module] = name, self._offer.versions[name]
+            owners = self._environment.owners(module, needs.imports)
+            if wheel := _wheel_with(module, named):
+                used[wheel.name] = wheel.name
+                continue
+            if owners and self._sends_installed:
+                names = {resolver.name_of(it): it.name for it in owners}
             else:
+                name = unverified[module] = self._package_of(module, owners)
+                names = {name: name}
+            used |= names
+            required |= dict.fromkeys(names, f"{user} uses the module {module}. ")
+        resolution = resolver.resolve(required, self._optional(needs, resolver), own)
+        for module, name in unverified.items():
+            if not (_wheel_with(module, resolution.sources) or isinstance(resolution.sources[name], str)):
                 raise CannotTravel(
-                    f"{user} uses the module {module}, which the package {name} does not have: "
+                    f"{needs.modules[module]} uses the module {module}, which the package {name} does not have: "
                     "name the package that has it in packages=[…]"
                 )
-        return _Resolved(Packages(sorted(names), [it.path for it in wheels]), versions)
+        sources = resolution.sources
+        wheels = [self._file_of(it, resolution) for it in sources.values() if not isinstance(it, str)]
+        return _Found(Packages([name for name, it in sources.items() if isinstance(it, str)], wheels), resolution, used)
 
-    def _package_of(self, module: str) -> str:
+    def _meant_by(self, text: str) -> list[str]:
+        """`packages=` may also name a top-level module of this machine, including one of the caller's own."""
+        if not (self._sends_installed and text.isidentifier()) or text in sys.stdlib_module_names:
+            return [text]
+        if normalized(text) in self._offer.versions or normalized(text) in self._environment.packages:
+            return [text]
+        # A directory without modules is more likely data that happens to have a package's name.
+        is_here = text in self._environment.modules or self._environment.providers(text)
+        return [it.name for it in (self._environment.owners(text) if is_here else ())] or [text]
+
+    def _optional(self, needs: Needs, resolver: Resolver) -> list[str]:
+        """Code that can do without a package takes the path that it takes here."""
+        if not self._sends_installed:
+            return sorted({self._package_of(it, []) for it in needs.optional} & self._offer.versions.keys())
+        modules = sorted(it for it in needs.optional if it not in sys.stdlib_module_names and not is_own(it))
+        names = [resolver.name_of(it) for module in modules for it in self._environment.owners(module)]
+        if _TIME_ZONES in modules and _TIME_ZONES in self._offer.versions and not locations_of(_TIME_ZONES):
+            names.append(_TIME_ZONES)
+        return names
+
+    def _package_of(self, module: str, owners: Sequence[Installed]) -> str:
         if name := self._offer.providers.get(module):
             return name
-        name = normalized(module)
-        return name if name in self._offer.versions else normalized(distribution_of(module))
+        owners = owners or self._environment.providers(module)
+        return owners[0].name if owners and normalized(module) not in self._offer.versions else normalized(module)
+
+    def _file_of(self, source: Wheel | Installed, resolution: Resolution) -> Path:
+        if isinstance(source, Installed):
+            if source not in self._built:
+                self._built[source] = source.build(temporary_directory(self))
+            return self._built[source]
+        dependencies = {normalized(re.split(r"[^\w.-]", it)[0]) for it in source.requirements}
+        if not self._sends_installed or dependencies.isdisjoint(resolution.absent):
+            return source.path
+        if source.path not in self._built:
+            self._built[source.path] = without_demands(source, temporary_directory(self))
+        return self._built[source.path]
+
+    @property
+    def _environment(self) -> Environment:
+        self._snapshot = self._snapshot or Environment()
+        return self._snapshot
 
     @cached_property
-    def _resolver(self) -> Resolver:
-        return Resolver(self._offer.versions)
-
-    @cached_property
-    def _offer(self) -> _Offer:
-        try:
-            packages = self._calls.get("/api/packages")["packages"]
-        except Refused as error:
-            if error.status != 404:  # an older server
-                raise
-            packages = []
-        # Several packages may share a namespace, such as `google`.
-        owners: dict[str, list[str]] = {}
-        for package in packages:
-            for module in {re.split(r"[./]", it)[0] for it in package.get("imports", ())}:
-                owners.setdefault(module, []).append(normalized(package["name"]))
-        return _Offer(
-            {normalized(it["name"]): it["version"] for it in packages},
-            {module: names[0] for module, names in owners.items() if len(names) == 1},
-        )
+    def _offer(self) -> Offer:
+        return offer_of(self._calls)
 
 
-def _wheel_with(module: str, wheels: Sequence[Wheel]) -> Wheel | None:
-    return next((it for it in wheels if module in it.modules), None)
+def _asked(wanted: Sequence[str | Path]) -> tuple[str, ...]:
+    if isinstance(wanted, str):
+        raise TypeError(f"packages must be a list: [{wanted!r}]")
+    return tuple(map(str, wanted))
+
+
+def _wheel_with(module: str, sources: Mapping[str, Source]) -> Wheel | None:
+    return next((it for it in sources.values() if isinstance(it, Wheel) and module in it.modules), None)

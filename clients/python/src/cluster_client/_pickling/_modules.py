@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import importlib.metadata
+import contextlib
 import importlib.util
 import site
 import sys
@@ -75,22 +75,18 @@ def _package_folders() -> tuple[Path, ...]:
 
 def _is_installed(file: str) -> bool:
     path = Path(file).resolve()
-    return any(folder in path.parents or folder == path for folder in _package_folders())
+    if any(folder in path.parents or folder == path for folder in _package_folders()):
+        return True
+    # `pip install --target` and `uv run --with` put packages into other directories of `sys.path`.
+    roots = (Path(it).resolve() for it in sys.path)
+    return any(_is_recorded(path, root) for root in roots if root in path.parents)
 
 
-@lru_cache(maxsize=256)
-def distribution_of(module: str) -> str:
-    """The package to ask for in order to import `module`."""
-    known = importlib.metadata.packages_distributions().get(module)
-    return known[0] if known else module
-
-
-def installed_version(package: str) -> str | None:
-    """The version of a package on this machine."""
-    try:
-        return importlib.metadata.version(package)
-    except importlib.metadata.PackageNotFoundError:
-        return None
+def _is_recorded(path: Path, root: Path) -> bool:
+    start = f"\n{path.relative_to(root).as_posix()}{'/' if path.is_dir() else ','}".encode()
+    with contextlib.suppress(OSError):
+        return any(start in b"\n" + it.read_bytes() for it in root.glob("*.dist-info/RECORD"))
+    return False
 
 
 class Needs:

@@ -1,0 +1,123 @@
+"""`python -m cluster_client install`: installs the versions of packages that devices have."""
+
+from __future__ import annotations
+
+import argparse
+import importlib.util
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+
+from ._errors import ClusterError
+from ._local._managed import ManagedProcess
+from ._packages._environment import Environment
+from ._packages._finder import offer_of
+from ._packages._resolver import Offer
+from ._packages._wheels import _MARKERS, normalized
+from ._transport._calls import Calls
+from ._transport._http import Http
+from ._transport._settings import account, connection_check
+
+_ALWAYS = ("numpy", "pandas", "scikit-learn", "scipy")
+#: Matplotlib and its compiled dependencies. Pure-Python packages need no match, since they are sent as installed.
+_IF_INSTALLED = ("contourpy", "fonttools", "kiwisolver", "matplotlib", "pillow")
+#: The server's text becomes an argument of the installer, which also takes options, paths and URLs.
+_PIN = re.compile(r"[a-z0-9][a-z0-9-]*==[0-9][A-Za-z0-9.!+]*")
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Returns the exit status."""
+    parser = argparse.ArgumentParser(prog="python -m cluster_client")
+    about = "Installs the versions of packages that devices have into this Python environment, with pip or uv."
+    install = parser.add_subparsers(required=True, dest="command").add_parser("install", help=about, description=about)
+    usual = f"default: {', '.join(_ALWAYS)}, and Matplotlib if it is installed"
+    install.add_argument("packages", nargs="*", metavar="PACKAGE", help=usual)
+    install.add_argument("--print", action="store_true", help="only print the versions, as a requirements file")
+    install.add_argument("--url", help="the server (default: that of ClusterExecutor(), else that of LocalCluster())")
+    install.add_argument("--key", help="its API key (default: CLIENT_API_KEY, or that of `cluster login`)")
+    options = parser.parse_args(arguments)
+    try:
+        pins = _pins(_read_offer(options.url, options.key), options.packages)
+        if options.print:
+            sys.stdout.writelines(f"{it}\n" for it in pins)
+        else:
+            _install(pins)
+    except ClusterError as error:
+        sys.stderr.write(f"error: {error}\n")
+        return 1
+    return 0
+
+
+def _read_offer(url: str | None, key: str | None) -> Offer:
+    """Without a configured server, asks the one that `LocalCluster` would start."""
+    try:
+        found = account(url, key)
+    except ClusterError as missing:
+        if url or key or os.environ.get("CLUSTER_HOST") or os.environ.get("CLIENT_API_KEY"):
+            raise
+        try:
+            process = ManagedProcess(["--no-worker", "--local-only"])
+        except ClusterError as error:
+            raise ClusterError(f"{missing}. {error}") from None
+        try:
+            return _ask(Http(process.announced.url, process.announced.key))
+        finally:
+            process.stop()
+    return _ask(Http(found.url, found.key, connection_check(found, key)))
+
+
+def _ask(http: Http) -> Offer:
+    try:
+        return offer_of(Calls(http))
+    finally:
+        http.close()
+
+
+def _pins(offer: Offer, asked: Sequence[str]) -> list[str]:
+    versions = offer.versions
+    names = [normalized(it) if normalized(it) in versions else offer.providers.get(it, it) for it in asked]
+    if unknown := [it for it in names if it not in versions]:
+        raise ClusterError(
+            f"The server does not offer {', '.join(unknown)}. Devices get a pure-Python package in the version that "
+            "you have, so install it as usual"
+        )
+    if not asked:
+        installed = Environment().packages
+        names = [it for it in (*_ALWAYS, *filter(installed.__contains__, _IF_INSTALLED)) if it in versions]
+    if not names:
+        raise ClusterError(f"The server offers none of {', '.join(_ALWAYS)}. Check its setting PYTHON_PACKAGES_URL")
+    pins = sorted({f"{name}=={versions[name]}" for name in names})
+    if invalid := [it for it in pins if not _PIN.fullmatch(it)]:
+        raise ClusterError(f"The server lists {invalid[0]!r}, which is not a name and a version")
+    return pins
+
+
+def _install(pins: Sequence[str]) -> None:
+    if importlib.util.find_spec("pip"):
+        installer = [sys.executable, "-m", "pip", "install"]
+    elif uv := os.environ.get("UV") or shutil.which("uv"):
+        installer = [uv, "pip", "install", "--python", sys.executable]
+    else:
+        raise ClusterError(f"Neither pip nor uv was found. Install these with your package manager: {' '.join(pins)}")
+
+    def run(*some: str) -> bool:
+        # A version without a wheel for this Python would compile for minutes, and then usually fail.
+        wheels_only = [f"--only-binary={it.partition('==')[0]}" for it in some]
+        return subprocess.run([*installer, *wheels_only, *some], check=False).returncode == 0
+
+    if run(*pins):
+        return
+    if failed := [it for it in pins if len(pins) == 1 or not run(it)]:
+        others = "The others are installed. " if len(failed) < len(pins) else ""
+        raise ClusterError(
+            f"Cannot install {', '.join(failed)}; the installer's output has the reason. {others}A newer Python may "
+            f"be needed: this is {sys.version_info[0]}.{sys.version_info[1]}, and devices run "
+            f"{_MARKERS['python_version']}"
+        )
+
+
+if __name__ == "__main__":
+    sys.exit(main())

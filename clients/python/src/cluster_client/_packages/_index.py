@@ -1,0 +1,77 @@
+"""Wheels for the devices' platform from the caller's package index.
+
+pip evaluates markers for the machine that it runs on and does not know the server's packages, so it only downloads
+single wheels, and `_resolver` follows their dependencies.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import weakref
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from ._wheels import Wheel, normalized, read_wheel
+
+_DOWNLOAD = (
+    *("-m", "pip", "download", "--quiet", "--no-deps", "--disable-pip-version-check", "--only-binary=:all:"),
+    *("--platform=pyemscripten_2026_0_wasm32", "--implementation=cp", "--python-version=3.14", "--abi=cp314"),
+)
+_NOT_FOUND = re.compile(r"No matching distribution found for ([\w.-]+)")
+#: pip also finds "no matching distribution" if it cannot reach the index.
+_UNREACHABLE = "Retrying (Retry("
+#: After this long pip may run again, because the network or the index may have recovered.
+_FAILURE_SECONDS = 300.0
+
+
+def temporary_directory(owner: object) -> Path:
+    """A new directory that is deleted with `owner`."""
+    directory = Path(tempfile.mkdtemp(prefix="cluster-client-"))
+    weakref.finalize(owner, _remove, directory, os.getpid())
+    return directory
+
+
+def _remove(directory: Path, process: int) -> None:
+    if os.getpid() == process:  # A forked child must leave it to its parent.
+        shutil.rmtree(directory, ignore_errors=True)
+
+
+class Index:
+    """Remembers what pip has found, and what it has not."""
+
+    def __init__(self) -> None:
+        self.wheels: list[Wheel] = []
+        #: Why pip failed, by requirement. Empty if the index has no such wheel.
+        self.failures: dict[str, str] = {}
+        self._failed_at = 0.0
+
+    def download(self, wanted: Mapping[str, Sequence[str]]) -> None:
+        """For each package, downloads the first of its requirements that has a wheel."""
+        if time.monotonic() > self._failed_at + _FAILURE_SECONDS:
+            self.failures.clear()
+        while untried := {name: it for name, texts in wanted.items() if (it := self._untried(texts))}:
+            directory = temporary_directory(self)
+            command = [sys.executable, *_DOWNLOAD, f"--dest={directory}", "--", *untried.values()]
+            done = subprocess.run(command, capture_output=True, errors="replace", check=False)
+            if done.returncode == 0:
+                self.wheels += map(read_wheel, sorted(directory.glob("*.whl")))
+                return
+            self._failed_at = time.monotonic()
+            found = _NOT_FOUND.search(done.stderr)
+            if found and normalized(found[1]) in untried and _UNREACHABLE not in done.stderr:
+                self.failures[untried[normalized(found[1])]] = ""
+                continue
+            for name in untried:
+                problem = f"pip cannot get {wanted[name][-1]}: {done.stderr.strip()}"
+                if "No module named pip" in done.stderr:
+                    problem = f"Finding {wanted[name][-1]} for devices needs pip: run python -m ensurepip"
+                self.failures |= dict.fromkeys(wanted[name], problem)
+
+    def _untried(self, requirements: Sequence[str]) -> str | None:
+        return next((it for it in requirements if it not in self.failures), None)

@@ -1,0 +1,111 @@
+"""Warnings and notes about packages that devices have in another form than this machine, or not at all."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Mapping
+
+from .._errors import DeviceDiffers
+from .._values import warn
+from ._environment import Environment, records_module
+from ._installed import Installed
+from ._resolver import Offer, Resolution, Source
+from ._wheels import Wheel, normalized
+
+INSTALL_COMMAND = "python -m cluster_client install"
+_PRERELEASE = re.compile(r"\d(a|b|rc|\.dev)\d")
+
+
+class PackageUpload(UserWarning):
+    """A package that did not come from an index is about to be sent to devices, which can read it."""
+
+
+def version_of(source: Source) -> str:
+    """The version that devices get."""
+    return source if isinstance(source, str) else source.version
+
+
+class Messages:
+    """Mentions each package once."""
+
+    def __init__(self) -> None:
+        self._differing: set[tuple[str, str]] = set()
+        self._announced: set[tuple[str, str]] = set()
+
+    def warn_of_differences(
+        self, sources: Mapping[str, Source], used: Mapping[str, str], environment: Environment, is_thorough: bool
+    ) -> None:
+        """`used` has the local names of the packages that functions import. The others share one warning."""
+        indirect: dict[str, str] = {}
+        for name, source in sources.items():
+            there = version_of(source)
+            if isinstance(source, Installed) or (name, there) in self._differing:
+                continue
+            here = environment.packages.get(used.get(name, name))
+            if here and here.info and here.version != there:
+                text = f"{here.name} is {here.version} on this machine and {there} on devices"
+                if name not in used and isinstance(source, str):
+                    self._differing.add((name, there))
+                    indirect[name] = text
+                    continue
+                remedy = f"{INSTALL_COMMAND} {name}, or " if isinstance(source, str) else ""
+                text += ", so calls may fail or give other results. "
+                text += f"To use the same version: {remedy}pip install {name}=={there}"
+            elif not is_thorough or (isinstance(source, Wheel) and source.is_given):
+                continue
+            elif here and here.peculiarity:
+                origin = "the server's" if isinstance(source, str) else "the package index's"
+                text = (
+                    f"{here.name} {here.peculiarity}, but is compiled for this machine, so devices get {origin} "
+                    f"{name} {there} instead. To use yours, give the path of a wheel for Pyodide in packages=[…]"
+                )
+            elif not here and isinstance(source, Wheel) and _PRERELEASE.search(there):
+                text = f"Devices get the pre-release {there} of {name}. To choose a version, pin it in packages=[…]"
+            else:
+                continue
+            self._differing.add((name, there))
+            warn(DeviceDiffers(text))
+        if indirect:
+            text = f"Calls may fail or give other results, because {'; '.join(indirect.values())}"
+            warn(DeviceDiffers(f"{text}. To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}"))
+
+    def announce_uploads(self, sources: Mapping[str, Source]) -> None:
+        """A filter that turns the warning into an error prevents the upload for good."""
+        for it in sources.values():
+            if isinstance(it, Installed) and (it.name, it.version) not in self._announced and it.peculiarity:
+                has_data = it.info and not it.is_editable
+                content = "its modules and data files" if has_data else "its modules, without data files,"
+                warn(PackageUpload(f"The package {it.name} {it.peculiarity}: {content} are sent to the devices"))
+                self._announced.add((it.name, it.version))
+
+
+def missing_module(module: str, resolution: Resolution, offer: Offer, environment: Environment) -> str | None:
+    """A device chose `module`, so it is only compared with the names that this machine has."""
+    top = module.partition(".")[0]
+    if top in sys.stdlib_module_names:
+        return None
+    providers = environment.providers(top)
+    # Of a namespace, devices may have some packages and lack others.
+    lacking = [it for it in providers if it.name not in resolution.sources]
+    lacking = [it for it in lacking if top == module or records_module(it, module)]
+    name = lacking[0].name if lacking else normalized(top)
+    if name in resolution.absent:
+        return f"Devices lack {name}. {resolution.absent[name]}"
+    if lacking and lacking[0].is_compiled and name not in offer.versions and top not in offer.providers:
+        return (
+            f"{name} is compiled for this machine, and the server has no build of it for browsers. "
+            f'packages=["{name}"] looks for one in your package index'
+        )
+    if lacking:
+        return f'{name} is installed here, but no function imports it by name. Send it with packages=["{name}"]'
+    for it in providers if top != module else ():
+        # Pyodide's builds leave out tests, and another version may have other modules.
+        if not isinstance(source := resolution.sources.get(it.name, it), Installed) and records_module(it, module):
+            return f"Their build of {it.name} {version_of(source)} lacks it. Give the path of a wheel in packages=[…]"
+    if not providers and top in environment.modules and name not in resolution.sources:
+        return (
+            f"Devices have only the parts of {top} that functions name. "
+            f'Import {module} with an import statement, or send all modules of {top} with packages=["{top}"]'
+        )
+    return None

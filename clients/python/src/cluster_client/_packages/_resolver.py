@@ -1,0 +1,240 @@
+"""The choice of a source for each package and its dependencies: this machine, the server, or the package index."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from .._errors import CannotTravel
+from .._pickling._modules import PACKAGE, is_own
+from ._environment import Environment, records_module
+from ._index import Index
+from ._installed import Installed
+from ._wheels import Requirement, Wheel, installed_requirement, normalized, requirement
+
+_MAX_ROUNDS = 50
+
+#: A wheel, an installed package, or the version that the server offers.
+Source = Wheel | Installed | str
+
+
+class Offer(NamedTuple):
+    """The server's packages."""
+
+    versions: Mapping[str, str]
+    #: Packages by the top-level modules that they provide.
+    providers: Mapping[str, str]
+
+
+class Resolution(NamedTuple):
+    """The packages that devices get, and the dependencies that they do not."""
+
+    sources: Mapping[str, Source]
+    #: The reason for each, by name.
+    absent: Mapping[str, str]
+
+
+class _Demand:
+    """All requirements on one package."""
+
+    def __init__(self, reason: str) -> None:
+        self.reason = reason
+        #: Whether devices cannot do without it.
+        self.is_required = False
+        #: Each with the installed package that states it. Those only express a preference, since this machine may not
+        #: meet them either.
+        self.specifiers: list[tuple[Any, Installed | None]] = []
+        self.extras: set[str] = set()
+        #: Those that must exist. Installers accept a dependency on one that does not.
+        self.required_extras: set[str] = set()
+
+    def allows(self, version: str) -> bool:
+        return all(_contains(it, version) for it, _ in self.specifiers)
+
+    def tolerates(self, version: str) -> bool:
+        return all(_contains(it, version) for it, user in self.specifiers if user is None)
+
+    def text(self) -> str:
+        return ",".join(dict.fromkeys(str(it) for it, _ in self.specifiers))
+
+
+def _contains(specifier: Any, version: str) -> bool:
+    with contextlib.suppress(ValueError):  # The version does not follow PEP 440.
+        return bool(specifier.contains(version, prereleases=True))
+    return False
+
+
+class Resolver:
+    """Chooses the server's version of a package where it fits, else the one installed here, else the newest.
+
+    With `sends_installed`, a pure-Python package comes from this machine, unless the server has the same. Dependencies
+    that devices cannot have are then left out.
+    """
+
+    def __init__(self, offer: Offer, index: Index, environment: Environment, *, sends_installed: bool) -> None:
+        self._offer, self._offered = offer, offer.versions
+        self._index, self._environment, self._sends_installed = index, environment, sends_installed
+        self._demands: dict[str, _Demand] = {}
+        #: Installed packages for which the server's version stands in, because that fits the server's other packages.
+        self._replaced: set[str] = set()
+
+    def resolve(self, required: Mapping[str, str], optional: Sequence[str], own: Sequence[Wheel]) -> Resolution:
+        """`required` has requirements, each with the beginning of its error messages."""
+        given = {wheel.name: wheel for wheel in own}
+        demands = self._demands = {name: _Demand("") for name in (*given, *optional)}
+        for text, reason in required.items():
+            self._demand(requirement(text), reason, is_required=True)
+        for _ in range(_MAX_ROUNDS):
+            chosen = {name: self._choose(name, demand, given) for name, demand in demands.items()}
+            missing = [name for name, it in chosen.items() if it is None]
+            self._index.download({name: self._candidates(name) for name in missing})
+            for name in missing:
+                chosen[name] = self._choose(name, demands[name], given)
+                if chosen[name] is None and self._replace_users_of(name):
+                    return self.resolve(required, optional, own)
+            absent = {name: self._failure(name) for name in missing if not (chosen[name] or self._fallback(name))}
+            for name, failure in absent.items():
+                if demands[name].is_required:
+                    raise CannotTravel(f"{demands[name].reason}{failure}")
+            sources = {name: it for name in sorted(chosen) if (it := chosen[name] or self._fallback(name))}
+            before = _summary(demands)
+            for name, source in sources.items():
+                self._demand_dependencies(name, source)
+            if _summary(demands) == before:
+                return Resolution(sources, absent)
+        raise CannotTravel(f"The versions that {', '.join(required)} need do not settle: pin them in packages=[…]")
+
+    def name_of(self, package: Installed) -> str:
+        """A compiled package may have another name on the server, as `opencv-python-headless` has."""
+        if package.name in self._offered or not package.is_compiled:
+            return package.name
+        # A namespace such as `google` has no source, and says nothing about the package.
+        names = (self._offer.providers.get(it) for it in sorted(package.modules) if records_module(package, it))
+        return next(filter(None, names), package.name)
+
+    def _installed(self, name: str) -> Installed | None:
+        return self._environment.packages.get(name)
+
+    def _demand(
+        self, wanted: Requirement | None, reason: str, *, is_required: bool = False, user: Installed | None = None
+    ) -> None:
+        if wanted is None or (self._sends_installed and wanted.name == normalized(PACKAGE)):
+            return
+        if wanted.url and not (self._sends_installed and (user or self._installed(wanted.name))):
+            raise CannotTravel(
+                f"{reason}{wanted.name} @ {wanted.url} names an address: "
+                "download the wheel, and give its path in packages=[…]"
+            )
+        here = self._installed(wanted.name) if self._sends_installed and (user or not wanted.specifier) else None
+        if here and self.name_of(here) != wanted.name:
+            wanted = Requirement(self.name_of(here), frozenset())
+        demand = self._demands.setdefault(wanted.name, _Demand(reason))
+        if is_required and not demand.is_required:
+            demand.is_required, demand.reason = True, reason
+        demand.extras |= wanted.extras
+        if user is None:
+            demand.required_extras |= wanted.extras
+        if wanted.specifier and (wanted.specifier, user) not in demand.specifiers:
+            demand.specifiers.append((wanted.specifier, user))
+
+    def _choose(self, name: str, demand: _Demand, given: Mapping[str, Wheel]) -> Source | None:
+        """None if a wheel must be downloaded."""
+        if name in given:
+            if not demand.tolerates(given[name].version):
+                raise CannotTravel(f"{demand.reason}{given[name].path.name} does not satisfy {name}{demand.text()}")
+            return given[name]
+        offered = self._offered.get(name)
+        here = self._installed(name) if self._sends_installed and name not in self._replaced else None
+        if here and not here.is_compiled and demand.tolerates(here.version):
+            is_equal = offered == here.version and not here.peculiarity
+            return offered if offered and (is_equal or (here.is_of_system and demand.allows(offered))) else here
+        if offered and demand.allows(offered):
+            return offered
+        downloaded = (it for it in self._index.wheels if it.name == name)
+        return next((it for it in downloaded if demand.allows(it.version)), None)
+
+    def _candidates(self, name: str) -> list[str]:
+        """The requirements with which pip looks for a wheel, best first."""
+        demand, here = self._demands[name], self._installed(name)
+        same = [f"{name}=={here.version}"] if here and demand.allows(here.version) else []
+        return same if self._fallback(name) else [*same, f"{name}{demand.text()}"]
+
+    def _fallback(self, name: str) -> str | None:
+        """The server's version, if only installed packages would like another."""
+        offered = self._offered.get(name)
+        return offered if offered and self._demands[name].tolerates(offered) else None
+
+    def _replace_users_of(self, name: str) -> bool:
+        """pydantic, for one, runs only with its own version of pydantic-core."""
+        if not (offered := self._fallback(name)):
+            return False
+        users = (user for it, user in self._demands[name].specifiers if user and not _contains(it, offered))
+        replaceable = {it.name for it in users if self._fallback(it.name) and not it.peculiarity} - self._replaced
+        self._replaced |= replaceable
+        return bool(replaceable)
+
+    def _failure(self, name: str) -> str:
+        wanted = self._candidates(name)[-1]
+        offer = f"offers only {self._offered[name]}" if name in self._offered else "does not offer it"
+        return self._index.failures.get(wanted) or (
+            f"There is no wheel of {wanted} that runs in browsers, and the server {offer}. "
+            "Give the path of a wheel in packages=[…], or do without it"
+        )
+
+    def _demand_dependencies(self, name: str, source: Source) -> None:
+        demand = self._demands[name]
+        extras = ["", *demand.extras]
+        if isinstance(source, Installed):
+            self._check_extras(name, source.extras)
+            for wanted in (*self._declared(source, extras), *self._undeclared(source)):
+                self._demand(wanted, f"{demand.reason}{name} needs {wanted.name}. ", user=source)
+        for text in () if isinstance(source, Installed) else self._requirements_of(name, source):
+            if dependency := requirement(text, extras):
+                # The caller's own wheels may do without a dependency.
+                is_required = demand.is_required and not (isinstance(source, Wheel) and source.is_given)
+                is_required &= not self._sends_installed or dependency.name in self._offered
+                reason = f"{demand.reason}{name} needs {text.partition(';')[0].strip()}. "
+                self._demand(dependency, reason, is_required=is_required)
+        if self._sends_installed and name in self._offered and (here := self._installed(name)):
+            # The server adds these by itself, but the caller's may differ. Its networkx includes the extra `default`.
+            for wanted in self._declared(here, ["", "default"]):
+                if wanted.name in self._offered and self._installed(wanted.name):
+                    self._demand(Requirement(wanted.name, frozenset()), demand.reason)
+
+    def _declared(self, package: Installed, extras: Sequence[str]) -> Iterator[Requirement]:
+        parsed = (installed_requirement(it, extras, self._environment.packages) for it in package.requirements)
+        # The index may have an unrelated package under the name of one that is declared by its URL.
+        return (it for it in parsed if it and (not it.url or self._installed(it.name)))
+
+    def _undeclared(self, package: Installed) -> Iterator[Requirement]:
+        for module in sorted({it.partition(".")[0] for it in package.imports} - sys.stdlib_module_names - {"__main__"}):
+            for owner in self._environment.owners(module, package.imports):
+                if owner is not package and (owner.info or not is_own(module)):
+                    yield Requirement(owner.name, frozenset())
+
+    def _requirements_of(self, name: str, source: Wheel | str) -> Sequence[str]:
+        """The server adds the dependencies of its own packages, but not for their extras."""
+        if isinstance(source, Wheel):
+            self._check_extras(name, source.extras)
+            return source.requirements
+        if not self._demands[name].extras:
+            return ()
+        here = self._installed(name)
+        if here and (here.version == source or self._sends_installed):
+            self._check_extras(name, here.extras)
+            return [it for it in here.requirements if "extra" in it.partition(";")[2]]
+        raise CannotTravel(
+            f"{self._demands[name].reason}The extras of the server's {name} {source} are not known here: "
+            f"run pip install {name}=={source}, or list their packages instead"
+        )
+
+    def _check_extras(self, name: str, extras: frozenset[str]) -> None:
+        demand = self._demands[name]
+        if unknown := demand.required_extras - extras:
+            raise CannotTravel(f"{demand.reason}{name} has no extra named {min(unknown)}")
+
+
+def _summary(demands: Mapping[str, _Demand]) -> dict[str, tuple[int, int, bool]]:
+    return {name: (len(it.specifiers), len(it.extras), it.is_required) for name, it in demands.items()}

@@ -1,0 +1,296 @@
+"""Pure-Python packages reach devices as they are installed, and each other difference is reported."""
+
+import importlib
+import os
+import subprocess
+import sys
+import warnings
+import zipfile
+
+import pytest
+from environment import COMPILED, Site
+
+from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers, PackageUpload
+from cluster_client.__main__ import main
+from cluster_client._packages import _index, _wheels
+from cluster_client._packages._finder import Finder
+from cluster_client._pickling._modules import Needs
+
+FORK = '{"url": "https://user:secret@example.org/fork.git", "vcs_info": {}}'
+EDITABLE = '{"url": "file:///project", "dir_info": {"editable": true}}'
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    site = Site(tmp_path / "target")
+    site.directory.mkdir()
+    monkeypatch.syspath_prepend(site.directory)
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
+    yield site
+    site.forget()
+
+
+@pytest.fixture
+def searches(monkeypatch):
+    """The requirements of each run of pip, which finds nothing. `test_packages` runs the real one."""
+    runs = []
+
+    def run(command, **_):
+        runs.append(command[command.index("--") + 1 :])
+        return subprocess.CompletedProcess(command, 1, "", f"No matching distribution found for {runs[-1][0]}")
+
+    monkeypatch.setattr(_index.subprocess, "run", run)
+    return runs
+
+
+class Session:
+    """A finder for a server that offers these versions, and the warnings that it has given."""
+
+    def __init__(self, **versions):
+        self.offered = [{"name": name, "version": it, "imports": [name]} for name, it in versions.items()]
+        self.finder = Finder(self, sends_installed=True)
+        self.warnings = []
+
+    def get(self, _path):
+        return {"packages": self.offered}
+
+    def find(self, *modules, wanted=(), optional=()):
+        """The server's names, and the files of each wheel by its name."""
+        needs = Needs()
+        needs.optional.update(optional)
+        for module in modules:
+            needs.note(module, "f()")
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            self.finder.check(wanted, needs)
+        self.warnings += [f"{it.category.__name__}: {it.message}" for it in caught]
+        names, self.wheels = self.finder.find(wanted, needs)
+        return names, {it.name.partition("-")[0]: content(it) for it in self.wheels}
+
+
+def content(path):
+    with zipfile.ZipFile(path) as archive:
+        return {name: archive.read(name).decode() for name in archive.namelist()}
+
+
+def code(files):
+    return sorted(name for name in files if ".dist-info/" not in name)
+
+
+def test_wheel_has_modules_and_recorded_data_and_nothing_private(site, searches):
+    files = {"acme/__init__.py": "", "acme/rates.json": "{}", "acme/.env": "secret", "acme/.git/config": "secret"}
+    files |= {"acme/__pycache__/a.cpython-311.pyc": "secret", "../bin/acme": "secret"}
+    site.install("acme", files, "acme-other @ git+https://user:secret@example.org/other.git", url=FORK)
+    site.write({"acme/added.py": "", "acme/token.txt": "secret"})
+    session = Session()
+    names, wheels = session.find("acme")
+    assert (names, code(wheels["acme"])) == ([], ["acme/__init__.py", "acme/added.py", "acme/rates.json"])
+    assert "secret" not in str(wheels) and "direct_url" not in str(wheels)
+    assert session.warnings == [
+        "PackageUpload: The package acme was installed from a directory, a file or a URL: "
+        "its modules and data files are sent to the devices"
+    ]
+    os.utime(site.directory / "acme/rates.json", (1e9, 1e9))
+    again = Session()
+    again.find("acme")
+    assert again.wheels[0].read_bytes() == session.wheels[0].read_bytes()
+    assert searches == []
+
+
+@pytest.mark.parametrize(
+    ("options", "change", "is_sent", "notice"),
+    [
+        ({}, {}, False, None),
+        ({"version": "2"}, {}, True, None),
+        ({"url": FORK}, {}, True, "installed from"),
+        ({}, {"acme/__init__.py": "RATE = 19"}, True, "has changed since it was installed (acme/__init__.py)"),
+        ({}, {"acme/added.py": ""}, True, "has changed since it was installed (acme/added.py)"),
+        ({}, {"acme-1.dist-info/INSTALLER": ""}, True, "no record"),
+        ({"url": FORK}, {"acme-1.dist-info/INSTALLER": "conda"}, False, None),
+    ],
+)
+@pytest.mark.parametrize("used", ["acme", "acme_compiled"])
+def test_servers_package_is_used_only_if_it_is_the_installed_one(site, used, options, change, is_sent, notice):
+    site.install("acme", {"acme/__init__.py": "RATE = 16"}, **options)
+    site.install("acme_compiled", {"acme_compiled/__init__.py": "", f"acme_compiled/{COMPILED}": ""}, "acme")
+    site.write(change)
+    session = Session(acme="1", acme_compiled="1")
+    names, wheels = session.find(used)
+    assert ("acme" in wheels, "acme" in names) == (is_sent, not is_sent)
+    assert [notice in it for it in session.warnings] == ([True] if notice else [])
+
+
+def test_requested_version_wins_and_is_reported(site):
+    site.install("acme", {"acme.py": ""}, version="2")
+    session = Session(acme="1")
+    assert session.find("acme", wanted=["acme==1"]) == (["acme"], {})
+    assert "acme is 2 on this machine and 1 on devices" in session.warnings[0]
+
+
+def test_namespace_sends_only_the_portions_in_use(site):
+    for name in ("prices", "taxes", "secrets"):
+        site.install(f"acme_{name}", {f"acme/{name}/__init__.py": ""})
+    session = Session()
+    assert list(session.find("acme", "acme.prices")[1]) == ["acme_prices"]
+    assert 'packages=["acme-taxes"]' in session.finder.explain((), "acme.taxes")
+    assert session.finder.explain((), "acme.nowhere") is None
+    assert list(session.find("acme.taxes")[1]) == ["acme_prices", "acme_taxes"]
+
+
+def test_editable_dependency_and_named_own_package_are_sent_without_data(site, tmp_path, monkeypatch):
+    project = Site(tmp_path / "project")
+    project.write({"acme_lib/__init__.py": "", "acme_lib/keys.json": "", "acme_own/__init__.py": "", "other.py": ""})
+    monkeypatch.syspath_prepend(project.directory)
+    site.install("acme_lib", {"_acme_lib.pth": str(project.directory)}, url=EDITABLE)
+    site.install("acme", {"acme.py": ""}, "acme-lib")
+    session = Session(acme_lib="1")
+    names, wheels = session.find("acme", wanted=["acme_own"])
+    assert names == []
+    assert [code(it) for it in wheels.values()] == [["acme.py"], ["acme_lib/__init__.py"], ["acme_own/__init__.py"]]
+    assert ["without data files" in it for it in session.warnings] == [True, True]
+
+
+def test_undeclared_import_is_sent_if_this_machine_has_run_it(site):
+    lazy = "import acme_graph, json\n\ndef later():\n    import acme_lazy\n"
+    site.install("acme", {"acme/__init__.py": lazy, "acme/plots.py": "import acme_lazy"})
+    site.install("acme_graph", {"acme_graph.py": ""})
+    site.install("acme_lazy", {"acme_lazy.py": ""})
+    importlib.import_module("acme")
+    assert list(Session().find("acme")[1]) == ["acme", "acme_graph"]
+
+
+def test_optional_import_follows_this_machine(site):
+    site.install("acme_here", {"acme_here.py": ""})
+    names, wheels = Session(acme_there="1").find(optional=["acme_here", "acme_there", "json"])
+    assert (names, list(wheels)) == ([], ["acme_here"])
+
+
+def test_missing_compiled_package_is_searched_once_and_fails_only_its_users(site, searches):
+    site.install("acme", {"acme.py": ""}, "acme-fast>=1")
+    site.install("acme_fast", {"acme_fast/__init__.py": "", f"acme_fast/{COMPILED}": ""})
+    session = Session()
+    for _ in range(3):
+        with pytest.raises(CannotTravel, match="There is no wheel of acme-absent that runs in browsers"):
+            session.find("acme_absent")
+        assert list(session.find("acme")[1]) == ["acme"]
+    assert searches == [["acme-absent"], ["acme-fast==1"], ["acme-fast>=1"]]
+    assert "Devices lack acme-fast" in session.finder.explain((), "acme_fast")
+    site.install("acme_absent", {"acme_absent.py": ""})
+    assert list(session.find("acme_absent")[1]) == ["acme", "acme_absent"]
+
+
+@pytest.mark.parametrize(("url", "expected"), [(None, ["acme", "acme-core"]), (FORK, ["acme-core"])])
+def test_package_that_pins_a_compiled_one_comes_from_the_server_unless_forked(site, searches, url, expected):
+    site.install("acme", {"acme.py": ""}, "acme-core==2", version="2", url=url)
+    site.install("acme_core", {"acme_core/__init__.py": "", f"acme_core/{COMPILED}": ""}, version="2")
+    session = Session(acme="1", acme_core="1")
+    assert session.find("acme")[0] == expected
+    assert searches == [["acme-core==2"]]
+    assert all(f"{it} is 2 on this machine and 1 on devices" in str(session.warnings) for it in expected)
+
+
+def test_compiled_fork_is_not_replaced_silently(site):
+    site.install("acme", {"acme/__init__.py": "", f"acme/{COMPILED}": ""}, url=FORK)
+    session = Session(acme="1")
+    assert session.find("acme") == (["acme"], {})
+    assert "so devices get the server's acme 1 instead" in session.warnings[0]
+
+
+@pytest.mark.slow
+def test_other_version_from_the_index_is_reported_for_a_dependency_too(site, tmp_path):
+    site.install("acme", {"acme.py": ""}, "acme-fast")
+    site.install("acme_fast", {"acme_fast/__init__.py": "", f"acme_fast/{COMPILED}": ""})
+    with zipfile.ZipFile(tmp_path / "acme_fast-2rc1-cp314-cp314-pyemscripten_2026_0_wasm32.whl", "w") as wheel:
+        wheel.writestr("acme_fast-2rc1.dist-info/METADATA", "Metadata-Version: 2.1\nName: acme-fast\nVersion: 2rc1\n")
+        wheel.writestr("acme_fast-2rc1.dist-info/WHEEL", "Wheel-Version: 1.0\n")
+    session = Session()
+    assert list(session.find("acme")[1]) == ["acme", "acme_fast"]
+    assert ["acme-fast is 1 on this machine and 2rc1 on devices" in it for it in session.warnings] == [True]
+
+
+def test_installed_packages_need_neither_pip_nor_packaging(site, monkeypatch, searches):
+    monkeypatch.setattr(_wheels, "_packaging", lambda: None)
+    needs = "acme-base[all]>=1", "acme-windows; os_name == 'nt'", "acme-docs; extra == 'docs'"
+    site.install("acme", {"acme.py": ""}, *needs)
+    site.install("acme_base", {"acme_base.py": ""}, 'acme-more; extra == "all"')
+    for name in ("acme_docs", "acme_more"):
+        site.install(name, {f"{name}.py": ""})
+    assert (list(Session().find("acme")[1]), searches) == (["acme", "acme_base", "acme_more"], [])
+
+
+def test_notice_as_an_error_prevents_the_upload(site, state):
+    site.install("acme", {"acme.py": "def f(): pass"}, url=FORK)
+    with ClusterExecutor() as pool, warnings.catch_warnings():
+        warnings.simplefilter("error", PackageUpload)
+        for function in (importlib.import_module("acme").f, int):
+            with pytest.raises(PackageUpload):
+                pool.submit(function)
+    assert (state.jobs, state.files) == ([], {})
+
+
+LIBRARY = """
+import importlib.metadata, importlib.resources
+try:
+    import acme_speedup
+except ImportError:
+    acme_speedup = None
+
+def rate():
+    return importlib.resources.files("acme").joinpath("rate.txt").read_text(), importlib.metadata.version("acme")
+
+def fast():
+    import acme_fast
+
+def load(name):
+    return importlib.import_module(name).__name__
+
+def plot():
+    try:
+        import acme_plots
+    except ImportError:
+        raise ImportError("plots need another package") from None
+"""
+
+
+@pytest.mark.slow
+def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, account):
+    site.install("acme", {"acme/__init__.py": LIBRARY, "acme/rate.txt": "19"}, "acme-fast", url=FORK)
+    site.install("acme_fast", {"acme_fast/__init__.py": "", f"acme_fast/{COMPILED}": ""})
+    for name in ("acme_speedup", "acme_plugin", "acme_plots"):
+        site.install(name, {f"{name}.py": ""})
+    acme = importlib.import_module("acme")
+    with ClusterExecutor(**account, progress=False) as pool:
+        with pytest.warns(PackageUpload), pytest.warns(DeviceDiffers, match=r'packages=\["acme-speedup"\]'):
+            assert pool.submit(acme.rate).result() == ("19", "1")
+        calls = (acme.fast,), (acme.load, "acme_plugin"), (acme.plot,), (acme.load, "acme_nowhere")
+        errors = [pool.submit(*it).exception() for it in calls]
+        assert all(isinstance(it, ImportError) for it in errors)
+        notes = [" ".join(getattr(it, "__notes__", ())) for it in errors]
+        assert "There is no wheel of acme-fast that runs in browsers" in notes[0]
+        assert 'packages=["acme-plugin"]' in notes[1] and 'packages=["acme-plots"]' in notes[2] and not notes[3]
+        assert list(pool.map(acme.load, ["acme_plugin"], packages=["acme-plugin"])) == ["acme_plugin"]
+
+
+def test_install_command_prints_the_servers_versions(state, capsys):
+    versions = {"numpy": "2.4.6", "scikit-learn": "1.8.0", "lxml": "6.1", "bad": "1 --index-url=x"}
+    state.packages = [{"name": name, "version": it, "imports": [name]} for name, it in versions.items()]
+    state.packages[1]["imports"] = ["sklearn"]
+    for names, expected in (([], "numpy==2.4.6\nscikit-learn==1.8.0\n"), (["sklearn"], "scikit-learn==1.8.0\n")):
+        assert (main(["install", "--print", *names]), capsys.readouterr().out) == (0, expected)
+    for name, words in (("nothing", "does not offer nothing"), ("bad", "not a name and a version")):
+        assert main(["install", name]) == 1
+        assert words in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_install_command_installs_what_it_can(state, site, tmp_path):
+    state.packages = [{"name": "acme", "version": "1"}, {"name": "acme-new", "version": "1"}]
+    site.install("acme", {"acme.py": ""})
+    session = Session()
+    session.find("acme")
+    environment = {**os.environ, "PIP_FIND_LINKS": str(session.wheels[0].parent), "PIP_TARGET": str(tmp_path / "new")}
+    command = [sys.executable, "-m", "cluster_client", "install", "acme", "acme-new"]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert (done.returncode, (tmp_path / "new/acme.py").exists()) == (1, True)
+    assert "Cannot install acme-new==1" in done.stderr
