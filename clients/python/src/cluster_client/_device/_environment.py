@@ -5,6 +5,7 @@ Devices do not know which variables the caller has. They report each name, and t
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 from collections.abc import Iterator
@@ -48,6 +49,23 @@ def write(_: object, values: dict[str, str | None], __: object = None) -> None:
     _assigned.difference_update(_sent)
     _sent.clear()
     _sent.update(values)
+
+
+def import_with(variables: dict[str, str], modules: list[str]) -> None:
+    """Imports packages ahead of the calls. Many read their variables only then."""
+    before = read(os)
+    try:
+        for name, value in variables.items():
+            _Environ.__setitem__(os.environ, name, value)
+        for name in modules:
+            with contextlib.suppress(Exception):  # A call reports those that fail.
+                __import__(name)
+    finally:
+        for name in variables:
+            if name in before:
+                _Environ.__setitem__(os.environ, name, before[name])
+            elif name in read(os):
+                _Environ.__delitem__(os.environ, name)
 
 
 def _reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:

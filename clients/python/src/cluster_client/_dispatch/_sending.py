@@ -155,6 +155,7 @@ class Batch:
         self._initializer = initializer and self._entry(initializer)
         self._state: tuple[str, str | None] | None = None
         self._session: str | None = None
+        self._variables: tuple[tuple[str, str], ...] = ()
 
     def add(self, task: Task) -> bool:
         """Adds a task, unless it needs another job."""
@@ -178,7 +179,10 @@ class Batch:
         ):
             return False
         if not self.tasks:
-            self._state, self._session = self._entry(task.state) if task.state else None, task.session
+            self._session = task.session
+            if task.state:
+                self._state = self._entry(task.state)
+                self._variables = tuple((k, v) for k, v in task.state.environment.sent.items() if v is not None)
         if is_new:
             self._numbers[definitions.key] = len(self._entries)
             self._entries.append(self._entry(definitions))
@@ -215,7 +219,8 @@ class Batch:
         found = sending.finder.find(options.packages, self._needs)
         wheels = [sending.uploads.blob(path) for path in found.wheels]
         files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
-        code = _program_blob(frozenset(self._needs.imports), self._needs.uses_job)
+        variables = self._variables if self._needs.modules else ()
+        code = _program_blob(frozenset(self._needs.imports), self._needs.uses_job, variables)
         names = list(dict.fromkeys(task.name for task in self.tasks))
         calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
         job = {
@@ -233,6 +238,10 @@ class Batch:
 
 
 @lru_cache(maxsize=32)
-def _program_blob(imports: frozenset[str], uses_job: bool) -> Blob:
-    content = program(imports, uses_job=uses_job).encode()
+def _program_blob(imports: frozenset[str], uses_job: bool, variables: tuple[tuple[str, str], ...]) -> Blob:
+    text = program(frozenset() if variables else imports, uses_job=uses_job)
+    if variables:
+        text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
+        text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
+    content = text.encode()
     return Blob(hashlib.sha256(content).hexdigest(), content)
