@@ -13,6 +13,7 @@ import signal
 import socket
 import string
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -180,6 +181,8 @@ def test_impossible_functions_name_an_alternative(account, real_pool):
     texts = [text_of(it.exception()) for it in futures]
     assert [(number, text) for number, text in enumerate(texts) if attempts[number][0] not in text] == []
 
+    assert real_pool.submit(lambda: sys.stdin.read()).result() == ""
+
     def swallow():
         with contextlib.suppress(OSError):
             urllib.request.urlopen(url)
@@ -188,3 +191,27 @@ def test_impossible_functions_name_an_alternative(account, real_pool):
     with differences() as said:
         assert real_pool.submit(swallow).result() is False
     assert len(said) == 2 and "no network" in said[0] and "timeout_ms=" in said[1]
+
+
+def test_variables_are_set_while_packages_are_imported(account, science):
+    import numpy as np
+
+    def huge_pages():
+        return np._core.multiarray._get_madvise_hugepage(), os.getenv("NUMPY_MADVISE_HUGEPAGE")
+
+    with ClusterExecutor(1, **account, env={"NUMPY_MADVISE_HUGEPAGE": "0"}, progress=False) as pool:
+        assert pool.submit(huge_pages).result() == (False, "0")
+        assert next(pool.map(lambda _: huge_pages(), [0], env=[]))[1] is None
+
+
+def test_floating_point_errors_that_devices_miss_are_announced(real_pool, science):
+    import numpy as np
+
+    def strict():
+        with np.errstate(divide="raise"):
+            return np.zeros(1).size
+
+    with pytest.warns(DeviceDiffers, match=r"strict\(\) tried .* np\.isfinite"):
+        science.submit(strict).result()
+    with np.errstate(invalid="raise"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
+        science.submit(np.zeros, 1).result()

@@ -6,12 +6,13 @@ Each error has the class that Pyodide would raise, because libraries catch it to
 from __future__ import annotations
 
 import functools
+import io
 import sys
 from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from . import _notices
+from . import _floating_point, _notices
 from ._concern import Concern, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
@@ -28,6 +29,7 @@ ADVICE = {
     "input": "Devices have no terminal to read from. Ask on this machine, and pass the answer as an argument",
     "loop": "Devices have no asyncio event loop. Use regular functions, and submit the parts as calls of their own",
     "zone": "Devices cannot change their time zone. Set it on this machine before submitting, or use zoneinfo",
+    "errstate": _floating_point.EXPLANATION,
 }
 #: Libraries have no equivalent fallback for these, so they are reported even if a library catches the error.
 _WITHOUT_FALLBACK = ("timer", "network")
@@ -116,6 +118,8 @@ class Sandbox(Concern):
         self._is_checked = item.is_checked
         if not self._is_installed and sys.platform == "emscripten":
             self._is_installed = True
+            sys.stdin = io.TextIOWrapper(io.BytesIO(), "utf-8")  # Empty, as in a worker process. Pyodide's fails.
+            when_imported("numpy", _floating_point.watch)
             for limit in _LIMITS:
                 for name in limit.modules.split():
                     when_imported(name, functools.partial(self._install, limit))

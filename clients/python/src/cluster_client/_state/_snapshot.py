@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._device import _logs
+from .._device import _floating_point, _logs
 from .._device._settings import SETTINGS, Pickled, Values
 from .._errors import CannotTravel
 from .._pickling._program import packed_all
@@ -30,7 +30,7 @@ class Snapshot:
 
     def __init__(self, variables: Variables) -> None:
         self.environment = Environment(variables)
-        #: Messages about settings that cannot be sent, with their modules.
+        #: Messages about settings that will not apply, each with a module whose users it concerns.
         self.problems: list[tuple[str, str]] = []
         readers: dict[str, Callable[[Any], Values]] = {
             "os": lambda _: self.environment.sent,
@@ -46,6 +46,8 @@ class Snapshot:
                     self._report(name, f"Cannot read the {setting.title} for devices: {error!r}")
                 else:
                     settings[name] = dict(self._portable(name, values)) if name in _WITH_OBJECTS else values
+        if _relies_on_floating_point_errors(settings):
+            self.problems += [(name, _floating_point.EXPLANATION) for name in ("numpy", "pandas", "scipy")]
         file = io.BytesIO()
         pickler = pickle.Pickler(file, 5)
         pickler.fast = True  # Without references to earlier objects, equal settings give equal bytes.
@@ -63,6 +65,12 @@ class Snapshot:
 
     def _report(self, module: str, text: str) -> None:
         self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))
+
+
+def _relies_on_floating_point_errors(settings: dict[str, Values]) -> bool:
+    modes = settings.get("numpy", {}).values()
+    is_raised = any(it[:3] == ("error", None, (("builtins", "RuntimeWarning"),)) for it in settings.get("warnings", ()))
+    return _floating_point.is_acting(modes) or (is_raised and "warn" in modes)
 
 
 def _is_plain(value: Any) -> bool:
