@@ -278,7 +278,7 @@ def test_what_cannot_travel_is_named() -> None:
         (lambda: SETTINGS, "uses `SETTINGS`, which uses ['databases'], which uses [1], a database connection"),
         (lambda: lock, "`lock`, a lock"),
         (later, "asynchronous"),
-        (eval("lambda: 1"), "source"),
+        (eval("adbmal"[::-1] + ": 1"), "source"),
     ]:
         with pytest.raises(CannotTravel) as caught:
             packed(function)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._comparison import Comparison, compared
+from ._dispatch._globals import lookups_of
 from ._dispatch._notices import KINDS, Notices, Origin
 from ._dispatch._outcomes import Outcome, SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer, Part
@@ -19,7 +20,8 @@ from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
 from ._options import ExecutorOptions, MapOptions
 from ._packages._missing import import_kinds
-from ._pickling._program import Packed, packed
+from ._pickling._program import Packed, packed_initializer
+from ._pickling._statements import Statements
 from ._session import NewTask, Session
 from ._state._environment import Env, variables_of
 from ._state._snapshot import Snapshot
@@ -83,13 +85,14 @@ class ClusterExecutor(Session):
             raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
         variables = variables_of(env)
-        prepared = None if initializer is None else packed(partial(initializer, *initargs))
+        prepared = None if initializer is None else packed_initializer(initializer, initargs)
         super().__init__(
             url, key, packages or (), files or {}, progress, submission_fields, max_workers, prepared, variables
         )
         self._max_tasks, self._chunksize = max_tasks_per_child, max_tasks_per_child and 1
         self._task_numbers, self._session_prefix = itertools.count(), uuid.uuid4().hex
         self._notices = Notices()
+        self._statements = Statements()
         #: The registry of the `warnings` module for the warnings of devices.
         self._shown: dict[Any, Any] = {}
 
@@ -154,13 +157,16 @@ class ClusterExecutor(Session):
                     self._warn_once(problem)
             if "logging" in imports and not sending.options.is_captured:
                 self._warn_once(_CHECKED_LOGS)
+            if text := self._statements.warning(definitions, initializer):
+                self._warn_once(text)
             origin = submitter._replace(name=name)
+            explained = {**kinds, "global": lookups_of(definitions, initializer)}
 
             def read_logs(records: object, _: list[Outcome]) -> None:
                 if logger := logs.handle(records, places):
                     notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
 
-            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, kinds)}
+            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, explained)}
             read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
             task = Task(sending, name, definitions, parts, partial(read, shown=self._shown, readers=readers))
             task.state = state

@@ -7,6 +7,8 @@ each set of definitions has modules of its own, and only those of the active set
 from __future__ import annotations
 import __future__
 
+import ast
+import collections
 import contextlib
 import functools
 import importlib
@@ -14,14 +16,25 @@ import io
 import linecache
 import pickle
 import sys
+import threading
 import types
+import typing
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from .. import _current
+from . import _annotations, _lookups
+from ._concern import Concern
 
-#: File, first line and text of a definition.
-Source = tuple[str, int, str]
+#: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
+Source = tuple[str, int, str, bool]
+#: Containers in which definitions may register themselves.
+REGISTRIES = (dict, list, set, collections.defaultdict, collections.OrderedDict)
+_P = typing.ParamSpec("_P")
+
+
+class Absent:
+    """Stands for an optional value that could not be sent or loaded."""
 
 
 class Scope:
@@ -30,6 +43,11 @@ class Scope:
     def __init__(self, initialized: Scope | None = None) -> None:
         """With an initializer, all scopes share its modules and classes, as the calls in one process would."""
         self.modules: dict[str, types.ModuleType] = initialized.modules if initialized else {}
+        #: Globals that are no module's, as after `exec`, by their `id` at the caller.
+        self.detached: dict[int, types.ModuleType] = initialized.detached if initialized else {}
+        #: The variables of the function around a class, by the `id` of the class.
+        self.cells: dict[int, dict[str, types.CellType]] = dict(initialized.cells) if initialized else {}
+        self.singletons: dict[tuple[type, str], object] = initialized.singletons if initialized else {}
         #: Classes by the `id` that they have at the caller.
         self.shared: dict[int, type] = dict(initialized.shared) if initialized else {}
         #: Variables that the initializer changed, as the `id` of their module or class, and their name.
@@ -37,13 +55,26 @@ class Scope:
         self.sources: list[Source] = []
         self.definitions: list[Any] = []
         self.classes: list[type] = []
+        self.annotators: list[_annotations.Annotator] = []
+        #: Whether the definitions that are being loaded may fail.
+        self.is_optional = False
 
     def load(self, payload: bytes) -> None:
-        """Rebuilds the definitions that `_pickler.Pickler.pickled` wrote."""
+        """Rebuilds the definitions that `_payload.Payload` wrote."""
         self.activate()
         reader = pickle.Unpickler(io.BytesIO(payload))
         self.definitions = reader.load()
         self.classes = reader.load()
+        # Optional bindings follow until the end. A failure of the unpickler itself leaves the rest unbound.
+        self.is_optional = True
+        with contextlib.suppress(Exception):
+            while True:
+                reader.load()
+                self.classes += reader.load()
+        self.is_optional = False
+        self.classes += [Absent] * (int.from_bytes(payload[-4:], "little") - len(self.classes))
+        while self.annotators:
+            self.annotators.pop().retry()
 
     def activate(self) -> None:
         """Makes this the scope that imports, arguments and tracebacks refer to."""
@@ -56,7 +87,7 @@ class Scope:
         sys.modules.update(self.modules)
         _active = self
         for source in self.sources:
-            _show(*source)
+            _show(*source[:3])
 
     def initialize(self, initializer: Callable[[], object]) -> None:
         """Runs the initializer, and keeps later scopes from overwriting the variables that it changed."""
@@ -64,8 +95,12 @@ class Scope:
         initializer()
         self.pinned.update(key for key, after in self._fingerprints() if before.get(key) != after)
 
+    def owners(self) -> list[Any]:
+        """The modules and classes that hold the caller's variables."""
+        return [*self.modules.values(), *self.detached.values(), *self.shared.values()]
+
     def _fingerprints(self) -> Iterator[tuple[tuple[int, str], object]]:
-        for owner in (*self.modules.values(), *self.shared.values()):
+        for owner in self.owners():
             for name, value in list(vars(owner).items()):
                 yield (id(owner), name), _fingerprint(value)
 
@@ -73,6 +108,8 @@ class Scope:
 _active = Scope()
 #: The interpreter's own modules whose names the caller's have too, such as `__main__`.
 _shadowed: dict[str, types.ModuleType] = {}
+#: Locks and type variables by their number at the caller: definitions and arguments must get the same object.
+_unique: dict[int, Any] = {}
 
 
 def _fingerprint(value: object) -> object:
@@ -84,12 +121,32 @@ def _fingerprint(value: object) -> object:
         return object()
 
 
+def _tolerant(step: Callable[_P, Any]) -> Callable[_P, Any]:
+    """Keeps an optional definition that fails from stopping the unpickler."""
+
+    @functools.wraps(step)
+    def tolerant(*arguments: _P.args, **named: _P.kwargs) -> Any:
+        if not _active.is_optional:
+            return step(*arguments, **named)
+        with contextlib.suppress(Exception):
+            return Absent if arguments[0] is Absent else step(*arguments, **named)
+        return Absent
+
+    return tolerant
+
+
+@_tolerant
+def imported(name: str) -> types.ModuleType:
+    """A module of Python or of a package."""
+    return importlib.import_module(name)
+
+
 def sent(number: int) -> Any:
     """A function or class that an argument refers to."""
     return _active.definitions[number]
 
 
-def home(name: str) -> types.ModuleType:
+def home(name: str, package: str | None = None) -> types.ModuleType:
     """The module in which the definitions of the caller's module `name` live here."""
     if name not in _active.modules:
         if name in sys.modules:
@@ -98,29 +155,116 @@ def home(name: str) -> types.ModuleType:
         around, _, own = name.rpartition(".")
         module.__package__ = around
         if around:
-            setattr(home(around), own, module)
+            setattr(home(around, around), own, module)
+    if package:
+        _active.modules[name].__package__ = package
     return _active.modules[name]
 
 
-def assign(owner: Any, values: dict[str, Any]) -> None:
-    """Sets variables of a module or class."""
-    for name, value in values.items():
-        if (id(owner), name) not in _active.pinned:
-            (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, value)
+def detached(identity: int, name: str, package: str | None) -> types.ModuleType:
+    """The same for globals that belong to no imported module."""
+    module = _active.detached.setdefault(identity, types.ModuleType(name))
+    module.__package__ = package
+    return module
 
 
-def define(source: Source, name: str, module: str, free: Sequence[str], uses: dict[str, Any]) -> Any:
-    """Runs a definition. `uses` must exist before it, and `free` are the variables of the function around it."""
-    assign(home(module), uses)
-    return _evaluate(source, name, home(module), free)
+def watch(module: types.ModuleType) -> None:
+    """Reports the attributes that a module is asked for and lacks."""
+    module.__class__ = _lookups.WatchedModule
 
 
-def define_closure(source: Source, name: str, module: str, cells: dict[str, types.CellType]) -> Any:
-    """The same for an inner function, whose variables other functions may share."""
-    made = _evaluate(source, name, home(module), list(cells))
+def reorder(module: types.ModuleType, names: Sequence[str]) -> None:
+    """Puts variables in the order that they have at the caller, for code that goes through them."""
+    namespace = vars(module)
+    namespace.update([(name, namespace.pop(name)) for name in names if name in namespace])
+
+
+class MissingGlobals(Concern):
+    """Lets the caller explain a `NameError` for one of its globals."""
+
+    def end_call(self, error: BaseException | None) -> None:
+        if error is not None:
+            _lookups.failed(error, lambda namespace: any(vars(it) is namespace for it in _active.owners()))
+
+
+def bind(owner: Any, name: str, value: Any) -> None:
+    """Sets a variable of a module or class."""
+    if value is not Absent and (id(owner), name) not in _active.pinned:
+        (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, value)
+
+
+def reserve(module: types.ModuleType, name: str, empty: object) -> None:
+    """Stands in for a registry while its members are defined, which add themselves to it."""
+    vars(module).setdefault(name, empty)
+
+
+def first(value: Any, *_: object) -> Any:
+    """`value`, once the other arguments have been unpickled for their effects."""
+    return value
+
+
+def last(*values: Any) -> Any:
+    """The last argument, which is unpickled after the others."""
+    return values[-1]
+
+
+def optional(content: bytes, imports: Sequence[str], loaded: Sequence[str]) -> Any:
+    """A value of a library, or `Absent`. It is not worth importing the packages in `loaded` for it."""
+    if not all(it in sys.modules for it in loaded):
+        return Absent
+    for name in imports:
+        with contextlib.suppress(Exception):
+            importlib.import_module(name)
+    try:
+        return pickle.loads(content)
+    except Exception:
+        return Absent
+
+
+@_tolerant
+def define(source: Source, name: str, module: types.ModuleType, free: dict[str, Any], known: dict[Any, Any]) -> Any:
+    """Runs a definition. `free` are the variables of the function around it, `known` is for the `Annotator`."""
+    _active.sources.append(source)
+    _show(*source[:3])
+    free = {key: it for key, it in free.items() if it is not Absent}
+    is_class = name != "_scope" and bool(free)  # The text of an inner function has its own `_scope`.
+    code = _compiled(source, (name, *free) if is_class else ())
+    annotator = _annotations.Annotator(vars(module), free, {k: v for k, v in known.items() if v is not Absent})
+    _active.annotators.append(annotator)
+    found: dict[str, Any] = {}
+    with annotator.installed():
+        exec(code, vars(module), found)
+        made = found["_scope"](*free.values()) if "_scope" in found else found[name]
+    if is_class:
+        made, closure = made
+        _active.cells[id(made)] = dict(zip(closure.__code__.co_freevars, closure.__closure__, strict=True))
+    return made
+
+
+def define_registering(*arguments: Any) -> Any:
+    """The same where decorators or bases run the caller's code, whose effects the sent variables already show."""
+    before = [(it, name, value) for it in _active.owners() for name, value in vars(it).items() if name[:2] != "__"]
+    contents = [(value, value.copy()) for _, _, value in before if type(value) in REGISTRIES]
+    made = define(*arguments)
+    for registry, content in contents:
+        registry.clear()
+        (registry.extend if isinstance(registry, list) else registry.update)(content)
+    for owner, name, value in before:
+        if vars(owner).get(name) is not value:
+            bind(owner, name, value)
+    return made
+
+
+@_tolerant
+def with_closure(made: types.FunctionType, cells: dict[str, types.CellType]) -> Any:
+    """An inner function with variables that other functions may share."""
     own = zip(made.__code__.co_freevars, made.__closure__ or (), strict=True)
     closure = tuple(cells.get(variable, cell) for variable, cell in own)
-    return types.FunctionType(made.__code__, made.__globals__, closure=closure)
+    function = types.FunctionType(made.__code__, made.__globals__, closure=closure)
+    _annotations.annotate(function, made.__annotations__)
+    if hasattr(made, "__type_params__"):
+        function.__type_params__ = made.__type_params__  # type: ignore[attr-defined, unused-ignore]
+    return function
 
 
 def new_cell() -> types.CellType:
@@ -128,14 +272,57 @@ def new_cell() -> types.CellType:
     return types.CellType()
 
 
-def define_in_library(source: Source, name: str, module: str, free: Sequence[str]) -> Any:
-    """The same for a lambda or inner function of an installed package."""
-    return _evaluate(source, name, importlib.import_module(module), free)
+def unique(number: int, make: Callable[[], Any]) -> Any:
+    """The interpreter's one object for the caller's object with this number."""
+    if number not in _unique:
+        _unique[number] = make()
+    return _unique[number]
 
 
-def define_class(identity: int, make: Callable[..., type], *arguments: Any) -> type:
+def singleton(kind: type, name: str) -> object:
+    """The one instance for an object of the caller that is pickled as a name."""
+    return _active.singletons.setdefault((kind, name), object.__new__(kind))
+
+
+def lock(*, is_reentrant: bool) -> Any:
+    """Stands for a lock in `initargs`."""
+    return _Lock(threading.RLock() if is_reentrant else threading.Lock())
+
+
+class _Lock:
+    """Takes the arguments of both `threading` and `multiprocessing`, which name them differently."""
+
+    def __init__(self, inner: Any) -> None:
+        self._inner = inner
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None, *, block: bool = True) -> bool:
+        if self._inner.acquire(False):
+            return True
+        if blocking and block and (timeout is None or timeout < 0):
+            raise RuntimeError("This lock is already held, and a device has no other thread that could release it")
+        return False
+
+    def __enter__(self) -> bool:
+        return self.acquire()
+
+    def __exit__(self, *_: object) -> None:
+        self._inner.release()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "_inner"), name)
+
+
+def new_type(kind: str, module: str, arguments: Sequence[Any], named: dict[str, Any]) -> Any:
+    """A `TypeVar`, `NewType` or the like, which takes its `__module__` from the frame that makes it."""
+    return eval("make()", {"__name__": module, "make": functools.partial(getattr(typing, kind), *arguments, **named)})
+
+
+@_tolerant
+def define_class(identity: int, module: str, make: Callable[..., type], *arguments: Any) -> type:
     """Makes a class, unless the initializer has it."""
     if identity not in _active.shared:
+        if module not in sys.modules:  # `dataclasses` and `typing` look there.
+            home(module)
         _active.shared[identity] = make(*arguments)
     return _active.shared[identity]
 
@@ -150,45 +337,53 @@ def new_class(name: str, bases: tuple[type, ...], members: dict[str, Any]) -> ty
     return types.new_class(name, bases, exec_body=fill)
 
 
-def _evaluate(source: Source, name: str, module: types.ModuleType, free: Sequence[str]) -> Any:
-    _active.sources.append(source)
-    _show(*source)
-    found: dict[str, Any] = {}
-    exec(_compiled(*source), vars(module), found)
-    return found["_scope"](*[None] * len(free)) if "_scope" in found else found[name]
-
-
 @functools.lru_cache(maxsize=512)
-def _compiled(file: str, line: int, text: str) -> types.CodeType:
-    # As text, annotations need nothing that was not sent.
-    flags = __future__.annotations.compiler_flag
-    code: types.CodeType = compile("\n" * (line - 1) + text, file, "exec", flags, dont_inherit=True)
+def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
+    """`enclosed` is the name of a class, followed by the variables of the function to put around it."""
+    file, line, text, is_future = source
+    tree = ast.parse("\n" * (line - 1) + text, file)
+    if enclosed:
+        free = ", ".join(enclosed[1:])
+        around: Any = ast.parse(f"def _scope({free}): return {enclosed[0]}, lambda: [{free}]").body[0]
+        around.body[:0], tree.body = tree.body, [around]
+    if not is_future:
+        ast.fix_missing_locations(_annotations.Rewriter().visit(tree))
+    flags = __future__.annotations.compiler_flag if is_future else 0
+    code: types.CodeType = compile(tree, file, "exec", flags, dont_inherit=True)
     return code
 
 
+@_tolerant
 def complete(function: Any, state: dict[str, Any]) -> None:
-    """Gives a function the variables that it uses when it is called, which may include the function itself."""
-    if state["uses"]:
-        assign(home(state["module"]), state["uses"])
-    while hasattr(function, "__wrapped__"):
+    """Gives a function its attributes and its closure, which may include the function itself."""
+    while state["is_decorated"] and hasattr(function, "__wrapped__"):
         function = function.__wrapped__
     for name, value in state["attributes"].items():
-        setattr(function, name, value)
-    for number, name in enumerate(function.__code__.co_freevars):
+        if value is not Absent:
+            setattr(function, name, value)
+    if state["is_wrapper"]:
+        _annotations.annotate(function, function.__wrapped__.__annotations__)
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         if name in state["free"]:
-            function.__closure__[number].cell_contents = state["free"][name]
+            cell.cell_contents = state["free"][name]
 
 
-def complete_class(kind: type, state: dict[str, Any]) -> None:
+@_tolerant
+def complete_class(kind: Any, state: dict[str, Any]) -> None:
     """Brings a class from the state that its source gives to the one that it has at the caller."""
-    assign(home(state["module"]), state["uses"])
-    assign(kind, state["attributes"])
+    for name, cell in _active.cells.get(id(kind), {}).items():
+        if name in state["free"]:
+            cell.cell_contents = state["free"][name]
+    for name, value in state["attributes"].items():
+        bind(kind, name, value)
     for name in state["deleted"]:
         if name in vars(kind) and (id(kind), name) not in _active.pinned:
             delattr(kind, name)
     for name, defaults in state["defaults"].items():
         method = vars(kind)[name]
         method.__defaults__, method.__kwdefaults__ = defaults
+    for virtual in state["registered"]:
+        kind.register(virtual)
 
 
 def cached(function: Callable[..., Any], parameters: dict[str, Any]) -> object:

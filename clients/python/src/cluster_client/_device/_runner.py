@@ -27,7 +27,7 @@ from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
-from ._remote import Scope
+from ._remote import MissingGlobals, Scope
 from ._sandbox import Sandbox
 from ._settings import Settings
 
@@ -37,7 +37,7 @@ _MAX_SCOPES = 8
 _MAX_KEPT_BYTES = 16 << 20
 
 _output = Output()
-_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), Settings(), Imports())
+_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), MissingGlobals(), Settings(), Imports())
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}

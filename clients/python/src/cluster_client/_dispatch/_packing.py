@@ -11,8 +11,9 @@ from typing import Any, NamedTuple, Protocol
 
 from .._errors import CannotTravel
 from .._pickling._blame import blamed, can_travel
+from .._pickling._definitions import FAILURES, ArgumentPickler
 from .._pickling._modules import Needs
-from .._pickling._pickler import FAILURES, ArgumentPickler
+from .._pickling._payload import is_mentioned
 from .._pickling._program import Packed, check_callable, name_of, packed, packed_all
 from .._storage import Blob, Uploads
 from .._values import Converter, as_base64
@@ -114,6 +115,8 @@ class ExactPacker:
         self._uploads = uploads
         self._pickler = ArgumentPickler()
         self._packed: tuple[int, Packed] | None = None
+        #: The pickles since the last `definitions()`, which may name functions that the code looks up.
+        self._unread: list[bytes | memoryview] = []
         try:
             self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES)
         except FAILURES as error:
@@ -131,14 +134,24 @@ class ExactPacker:
 
     def definitions(self) -> Packed:
         definitions = self._pickler.definitions
-        if self._packed is None or self._packed[0] != len(definitions):
-            self._packed = len(definitions), packed_all(definitions)
+        unread, self._unread = self._unread, []
+        while True:
+            if self._packed is None or self._packed[0] != len(definitions):
+                self._packed = len(definitions), packed_all(definitions)
+            unnamed = self._packed[1].unnamed
+            content = b"".join(unread) if unnamed else b""
+            for name, found in unnamed.items():
+                if is_mentioned(name, content) and can_travel(found):
+                    self._pickler.number_of(found)
+            if self._packed[0] == len(definitions):
+                break
         needs = Needs()
         needs.update(self._packed[1].needs)
         needs.update(self._pickler.needs)
         return self._packed[1]._replace(needs=needs)
 
     def _part(self, pieces: Sequence[bytes | memoryview], inline: int) -> Part:
+        self._unread.append(pieces[0])
         texts, blobs = [], []
         for piece in pieces:
             if len(piece) < inline:

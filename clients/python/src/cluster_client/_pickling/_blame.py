@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator
+from functools import partial
 from types import FunctionType
 from typing import Any
 
 from .._errors import CannotTravel
-from . import _names, _source
-from ._pickler import FAILURES, Pickler
+from . import _definitions, _lookups, _names, _shared, _source
+from ._definitions import FAILURES
+from ._pickler import Pickler
 
 _DEEPEST = 20
 
 
 def blamed(function: object, error: Exception) -> str:
     """Why `function` could not be pickled, which failed with `error`."""
-    way = []
+    way: list[str] = []
     culprit: Any = function
     seen = []
     for _ in range(_DEEPEST):
+        if explanation := _shared.explanation(culprit):
+            return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
         seen.append(culprit)
         unseen = ((how, it) for how, it in _uses(culprit) if not any(it is other for other in seen))
         found = next(((how, it) for how, it in unseen if _failure(it)), None)
@@ -44,7 +49,7 @@ def can_travel(value: object) -> bool:
 
 def _failure(value: object) -> Exception | None:
     try:
-        Pickler().pickled([value])
+        Pickler().dump(value)
     except FAILURES as error:
         return error
     return None
@@ -54,12 +59,18 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
     """What belongs to a value, with words for it."""
     if isinstance(value, FunctionType):
         known = value.__globals__
-        for name in sorted(_names.globals_of(value.__code__) & known.keys()):
+        names = _names.globals_of(value.__code__)
+        with contextlib.suppress(CannotTravel):
+            names = names | _lookups.of_definition(_source.of_function(value).node).names
+        for name in sorted(names & known.keys()):
             yield f"`{name}`", known[name]
-        for name, cell in zip(value.__code__.co_freevars, value.__closure__ or (), strict=True):
-            yield f"`{name}`", cell.cell_contents
+        for name, it in _definitions.free_of(value).items():
+            yield f"`{name}`", it
         for default in (*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()):
             yield "a default value", default
+    elif isinstance(value, partial):
+        yield from ((f"argument {name}", it) for name, it in (*enumerate(value.args, 1), *value.keywords.items()))
+        yield from _uses(value.func)
     elif isinstance(value, dict):
         yield from ((f"[{name!r}]", it) for name, it in value.items())
     elif isinstance(value, list | tuple | set | frozenset):

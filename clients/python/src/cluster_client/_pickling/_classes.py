@@ -1,18 +1,113 @@
-"""The difference between a class as its source defines it and as it is now."""
+"""How a class is made, and the difference between the class that this gives and the class as it is now."""
 
 from __future__ import annotations
 
+import abc
 import ast
+import builtins
+import dataclasses
 import enum
+import inspect
+import sys
+import traceback
+import typing
+from collections import ChainMap, namedtuple
 from collections.abc import Callable
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from types import FunctionType
 from typing import Any
 
-from . import _modules, _source
+from .._device import _remote
+from .._device._annotations import mangled
+from .._errors import CannotTravel
+from . import _definitions, _modules, _source
 
 _LITERALS = (str, int, float, bytes, type(None))
+_DATACLASS_OPTIONS = ("init", "repr", "eq", "order", "unsafe_hash", "frozen")
+_FIELD_OPTIONS = ("default", "default_factory", "init", "repr", "hash", "compare", "metadata", "kw_only")
 _DESCRIPTORS = (FunctionType, property, classmethod, staticmethod, cached_property)
+
+
+def has_source(kind: type) -> bool:
+    """Whether the `class` statement can be found."""
+    try:
+        _source.of_class(kind)
+    except CannotTravel:
+        return False
+    return True
+
+
+def without_source(kind: Any) -> tuple[Any, ...]:
+    """The call that makes a class which was itself made by a call."""
+    if "_fields" in vars(kind) and issubclass(kind, tuple):
+        make: Callable[..., Any] = partial(namedtuple, defaults=tuple(kind._field_defaults.values()), rename=True)
+        return make, kind.__name__, kind._fields
+    if issubclass(kind, enum.Enum):
+        return _remote.new_class, kind.__name__, kind.__bases__, {k: v.value for k, v in kind.__members__.items()}
+    if type(kind) is type and "__dataclass_fields__" in vars(kind):
+        own = inspect.get_annotations(kind)
+        fields = [(name, it.type, _field(it)) for name, it in vars(kind)["__dataclass_fields__"].items() if name in own]
+        options = {it: getattr(vars(kind)["__dataclass_params__"], it) for it in _DATACLASS_OPTIONS}
+        bases = vars(kind).get("__orig_bases__", kind.__bases__)
+        make = partial(dataclasses.make_dataclass, bases=bases, slots="__slots__" in vars(kind), **options)
+        return make, kind.__name__, fields
+    if type(kind) in (type, abc.ABCMeta) and "__slots__" not in vars(kind):
+        return type(kind), kind.__name__, kind.__bases__, {}
+    raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
+
+
+def _field(field: dataclasses.Field[Any]) -> _definitions.Call:
+    options = {it: getattr(field, it) for it in _FIELD_OPTIONS if getattr(field, it) is not dataclasses.MISSING}
+    return _definitions.Call(partial(dataclasses.field, **options))
+
+
+def surroundings(kind: type) -> tuple[dict[str, Any], dict[str, Any]]:
+    """The globals of a class, and the variables that its methods take from the functions around it."""
+    methods = _source.methods_of(kind)
+    free: dict[str, Any] = {}
+    for method in methods:
+        free |= _definitions.free_of(method)
+    own = {"__class__", "__classdict__", *(it.__name__ for it in vars(kind).get("__type_params__", ()))}
+    free = {name: it for name, it in free.items() if name not in own}
+    return methods[0].__globals__ if methods else vars(sys.modules[kind.__module__]), free
+
+
+def enclosed(kind: type, node: ast.AST, names: set[str], namespace: dict[str, Any]) -> dict[str, Any]:
+    """The values that names had in a `class` statement, where the globals do not give them.
+
+    They are variables of a function, or have been bound again since, as in a notebook.
+    """
+    assert isinstance(node, ast.ClassDef)
+    found: dict[str, Any] = {}
+    bases = vars(kind).get("__orig_bases__", kind.__bases__)
+    if "<locals>" in kind.__qualname__:
+        function = kind.__qualname__.split(".<locals>.")[-2].rpartition(".")[2]
+        frames = (it for it, _ in traceback.walk_stack(sys._getframe()) if it.f_code.co_name == function)
+        running = next((dict(it.f_locals) for it in frames if it.f_globals is namespace), {})
+        found = {name: it for name, it in running.items() if name not in namespace}
+        for it in node.body:
+            match it:
+                case ast.Assign([ast.Name(target)], ast.Name(name)) if target in vars(kind) and type(kind) is type:
+                    found[name] = vars(kind)[target]
+        parts = [part for it in bases for part in (typing.get_origin(it), *typing.get_args(it))]
+        found |= {it.__name__: it for it in parts if isinstance(it, type | typing.TypeVar)}
+    found |= {it.__name__: it for it in (type(kind), *kind.__bases__)}
+    if len(bases) == len(node.bases):
+        found |= {it.id: base for it, base in zip(node.bases, bases) if isinstance(it, ast.Name)}
+    known = ChainMap(namespace, vars(builtins))
+    return {name: it for name, it in found.items() if name in names and (name not in known or known[name] is not it)}
+
+
+def has_hooks(kind: type) -> bool:
+    """Whether defining the class runs a metaclass or an `__init_subclass__` of the caller."""
+    hooks = (*type(kind).__mro__, *(it for it in kind.__mro__[1:] if "__init_subclass__" in vars(it)))
+    return any(map(_definitions.is_own_class, hooks))
+
+
+def _registered(kind: type) -> list[type]:
+    """The virtual subclasses of an abstract class, of which `abc` only offers a dump."""
+    references = abc._get_dump(kind)[0] if isinstance(kind, abc.ABCMeta) else ()  # type: ignore[attr-defined]
+    return sorted(filter(None, (it() for it in references)), key=repr)
 
 
 def state_of(kind: type, node: ast.AST | None, is_picklable: Callable[[object], bool]) -> dict[str, Any]:
@@ -21,6 +116,10 @@ def state_of(kind: type, node: ast.AST | None, is_picklable: Callable[[object], 
     blanked = _source.computed_attributes(node, kind) if node else {}
     attributes: dict[str, Any] = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
     defaults = {}
+    # Without a source, no method of a plain class is made again.
+    is_bare = node is None and not issubclass(kind, enum.Enum | tuple) and "__dataclass_fields__" not in vars(kind)
+    if is_bare:
+        attributes["__doc__"] = kind.__doc__
     for name, value in vars(kind).items():
         if name.startswith("__annotate"):
             continue
@@ -30,14 +129,14 @@ def state_of(kind: type, node: ast.AST | None, is_picklable: Callable[[object], 
                 if is_plain and is_picklable(both := (value.__defaults__, value.__kwdefaults__)):
                     defaults[name] = both
         elif isinstance(value, _DESCRIPTORS):
-            if _is_added(kind, value, is_named=name in defined or node is None):
+            if is_bare or _is_added(kind, value, is_named=name in defined or node is None):
                 attributes[name] = value
         elif name in blanked or (_is_data(kind, name, value) and (name not in assigned or is_picklable(value))):
             attributes[name] = value
     # Enums and named tuples keep their members elsewhere, and a dataclass removes defaults that are factories.
     is_plain = not issubclass(kind, enum.Enum | tuple) and type(kind).__module__ in ("builtins", "abc")
     names = (defined.keys() | assigned) - vars(kind).keys() if is_plain else set()
-    return {"attributes": attributes, "defaults": defaults, "deleted": sorted(names)}
+    return {"attributes": attributes, "defaults": defaults, "deleted": sorted(names), "registered": _registered(kind)}
 
 
 @lru_cache(maxsize=256)
@@ -46,13 +145,8 @@ def _names_in(node: ast.ClassDef) -> tuple[dict[str, Any], set[str]]:
     defined = {it.name: it for it in node.body if isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef)}
     statements = (it for it in node.body if not isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef))
     names = (it for statement in statements for it in ast.walk(statement) if isinstance(it, ast.Name))
-    private = f"_{node.name.lstrip('_')}"
-
-    def mangled(name: str) -> str:
-        return private + name if name.startswith("__") and not name.endswith("__") else name
-
-    assigned = {mangled(it.id) for it in names if isinstance(it.ctx, ast.Store)}
-    return {mangled(name): it for name, it in defined.items()}, assigned
+    assigned = {mangled(it.id, node.name) for it in names if isinstance(it.ctx, ast.Store)}
+    return {mangled(name, node.name): it for name, it in defined.items()}, assigned
 
 
 def _is_unchanged(kind: type, value: object, node: ast.FunctionDef) -> bool:
@@ -71,7 +165,7 @@ def _is_added(kind: type, value: object, *, is_named: bool) -> bool:
     if function is None or _source.is_generated(function):
         return False
     if function.__qualname__.startswith(f"{kind.__qualname__}."):
-        return False
+        return not has_source(kind)
     is_own = _modules.is_own(str(function.__globals__.get("__name__")))
     return is_own or (is_named and not issubclass(kind, enum.Enum | tuple))
 

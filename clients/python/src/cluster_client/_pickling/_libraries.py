@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import importlib
+import copyreg
+import functools
 import os
 import pathlib
 import pickle
@@ -15,30 +16,118 @@ from .._codec import _decoder, _encoder
 from .._codec._format import Unsupported
 from .._device import _remote
 from .._errors import CannotTravel
+from . import _modules, _shared
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
+_STREAMS = ("stdout", "stderr")
 #: Modules whose functions are methods of a hidden generator, with its name.
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
 
 
-def reduce(value: Any, needs: Needs) -> Any:
-    """A result for `reducer_override`. Records the modules that the value needs."""
-    if sys.platform == "win32" and (portable := _portable(value)):
-        return portable
-    if isinstance(value, types.ModuleType):
-        needs.note(value.__name__, f"the module {value.__name__}")
-        return importlib.import_module, (value.__name__,)
-    if isinstance(value, typing.TypeVar):
-        return typing.TypeVar, (value.__name__,)
-    if isinstance(value, types.MappingProxyType):
-        return _remote.proxy, (dict(value),)
-    if callable(value):
-        return _callable(value, needs)
-    package = type(value).__module__.partition(".")[0]
-    if package == "pandas":
-        return _pandas(value, needs)
-    return _numpy(value) if package == "numpy" else NotImplemented
+class Reducer:
+    """Records in `needs` the modules that the values need."""
+
+    def __init__(self, needs: Needs) -> None:
+        self._needs = needs
+        self._globals: dict[type, dict[int, tuple[str, str, object]]] = {}
+
+    def reduce(self, value: Any) -> Any:
+        """A result for `reducer_override`."""
+        needs = self._needs
+        kind: type = type(value)
+        if sys.platform == "win32" and (portable := _portable(value)):
+            return portable
+        if isinstance(value, types.ModuleType):
+            needs.note(value.__name__, f"the module {value.__name__}")
+            return _remote.imported, (value.__name__,)
+        if isinstance(value, types.MappingProxyType):
+            return _remote.proxy, (dict(value),)
+        if isinstance(value, property):
+            return property, (value.fget, value.fset, value.fdel, value.__doc__)
+        if isinstance(value, classmethod | staticmethod):
+            return kind, (value.__func__,)
+        if isinstance(value, functools.cached_property):
+            return kind, (value.func,), {"attrname": value.attrname}
+        if kind not in self._globals:
+            self._globals[kind] = globals_of_type(kind)
+        if found := self._globals[kind].get(id(value)):
+            return getattr, (sys.modules[found[0]], found[1])
+        package = str(kind.__module__).partition(".")[0]
+        if reduced := _shared.reduce(value) or (package == "typing" and _typing(value)):
+            return reduced
+        if _is_own_reducer(kind) and kind not in copyreg.dispatch_table:
+            reduced = value.__reduce_ex__(5)
+            # A name means a global of the caller's module, which devices do not have.
+            is_name = isinstance(reduced, str)
+            return (_remote.singleton, (kind, reduced), getattr(value, "__dict__", None)) if is_name else reduced
+        if callable(value):
+            return _callable(value, needs)
+        if package == "pandas":
+            return _pandas(value, needs)
+        return _numpy(value) if package == "numpy" else NotImplemented
+
+
+def globals_of_type(kind: type) -> dict[int, tuple[str, str, object]]:
+    """The instances that the library of a class exports, such as a logger, by `id`, with their module and name.
+
+    A copy would be cut off from the library's own functions. A class that defines how it is pickled knows better.
+    """
+    found = {id(it): ("sys", name, it) for name in _STREAMS if type(it := getattr(sys, name)) is kind}
+    module = str(kind.__module__)
+    if module == "builtins" or _modules.is_own(module) or _has_own_pickling(kind):
+        return found
+    while module:
+        for name, it in list(getattr(sys.modules.get(module), "__dict__", {}).items()):
+            if type(it) is kind and not name.startswith("_"):
+                found[id(it)] = module, name, it
+        module = module.rpartition(".")[0]
+    return found
+
+
+def exporter(name: str, value: object) -> str | None:
+    """The installed module from which a global of the caller was imported, if `globals_of_type` cannot tell."""
+    kind = type(value)
+    is_foreign = kind is object or not (_modules.is_of_python(str(kind.__module__)) or _has_own_pickling(kind))
+    if not is_foreign or kind.__module__.startswith(_modules.PACKAGE) or isinstance(value, type | types.ModuleType):
+        return None
+    modules = [(key, it) for key, it in sys.modules.copy().items() if type(it) is types.ModuleType]
+    found = (key for key, it in modules if vars(it).get(name) is value and not _modules.is_own(key))
+    return min((it for it in found if it != "builtins"), key=len, default=None)
+
+
+@functools.lru_cache(maxsize=256)
+def _is_own_reducer(kind: type) -> bool:
+    owner = next(it for it in kind.__mro__ if {"__reduce__", "__reduce_ex__"} & vars(it).keys())
+    return _modules.is_own(str(owner.__module__)) and not issubclass(kind, type)
+
+
+def _has_own_pickling(kind: type) -> bool:
+    names = {"__reduce__", "__reduce_ex__"}
+    return kind in copyreg.dispatch_table or any(names & vars(it).keys() for it in kind.__mro__[:-1])
+
+
+def _typing(value: Any) -> Any:
+    """Objects of `typing` that `pickle` would look up by name in a module of the caller, or cannot handle."""
+    kind = type(value).__name__
+    if kind == "ForwardRef":
+        return typing.ForwardRef, (value.__forward_arg__,)
+    if kind not in ("NewType", "ParamSpec", "TypeAliasType", "TypeVar", "TypeVarTuple"):
+        return None
+    module = str(value.__module__)
+    if not _modules.is_own(module) and getattr(sys.modules.get(module), value.__name__, None) is value:
+        return None
+    arguments = [getattr(value, it) for it in ("__supertype__", "__value__") if hasattr(value, it)]
+    named = {it: getattr(value, f"__{it}__", None) for it in ("bound", "covariant", "contravariant", "type_params")}
+    arguments = [value.__name__, *arguments, *getattr(value, "__constraints__", ())]
+    make = functools.partial(_remote.new_type, kind, module, arguments, {k: it for k, it in named.items() if it})
+    return _remote.unique, (_number_of(value), make)
+
+
+@functools.cache
+def _number_of(value: object) -> int:
+    """The cache keeps the value alive, so that no other gets its `id`."""
+    return id(value)
 
 
 def _portable(value: Any) -> Any:

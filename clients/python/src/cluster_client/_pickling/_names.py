@@ -38,10 +38,13 @@ def globals_of(code: CodeType) -> set[str]:
 
 
 @_cached
-def of_definition(text: str) -> tuple[set[str], set[str]]:
-    """What must be there to run a definition, and what else is there to be used later."""
-    flags = __future__.annotations.compiler_flag
-    return _split(compile(text, "", "exec", flags, dont_inherit=True))
+def of_definition(text: str, free: tuple[str, ...] = ()) -> tuple[set[str], set[str]]:
+    """The names that a definition needs in order to run, and those that it uses later. Annotations do not count."""
+    tree = ast.parse(text)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Nonlocal) and not set(node.names).isdisjoint(free):
+            node.__class__ = ast.Global  # type: ignore[assignment]  # The function around the text is missing.
+    return _split(compile(tree, "", "exec", __future__.annotations.compiler_flag, dont_inherit=True))
 
 
 def _split(body: CodeType) -> tuple[set[str], set[str]]:
@@ -72,25 +75,29 @@ def _inner(code: CodeType) -> Iterator[CodeType]:
 
 
 @_cached
-def annotations_of(node: ast.AST) -> set[str]:
-    """First names of the annotations of a class: data classes look at theirs."""
-    found = (it.annotation for it in ast.iter_child_nodes(node) if isinstance(it, ast.AnnAssign))
-    return {it.id for annotation in found for it in ast.walk(annotation) if isinstance(it, ast.Name)}
+def variables_of(node: ast.AST) -> set[str]:
+    """The parameters and local variables of the functions in a definition."""
+    functions = (it for it in ast.walk(node) if isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda))
+    inner = [it for function in functions for it in ast.walk(function)]
+    stored = {it.id for it in inner if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Store)}
+    declared = {name for it in inner if isinstance(it, ast.Global) for name in it.names}
+    return {it.arg for it in inner if isinstance(it, ast.arg)} | (stored - declared)
 
 
 @_cached
 def attributes_of(node: ast.AST, name: str) -> set[str] | None:
     """What is used of `name`: of `helpers` in `helpers.clean(helpers.LIMIT)` these two. None if it is used itself."""
     parts = name.split(".")
-    uses = sum(_path(it) == parts for it in ast.walk(node))
-    taken = [it.attr for it in ast.walk(node) if isinstance(it, ast.Attribute) and _path(it.value) == parts]
+    uses = sum(path_of(it) == parts for it in ast.walk(node))
+    taken = [it.attr for it in ast.walk(node) if isinstance(it, ast.Attribute) and path_of(it.value) == parts]
     return set(taken) if uses == len(taken) else None
 
 
-def _path(node: ast.AST) -> list[str] | None:
+def path_of(node: ast.AST) -> list[str] | None:
+    """The parts of a dotted name."""
     if isinstance(node, ast.Name):
         return [node.id]
-    if isinstance(node, ast.Attribute) and (before := _path(node.value)):
+    if isinstance(node, ast.Attribute) and (before := path_of(node.value)):
         return [*before, node.attr]
     return None
 
@@ -98,7 +105,7 @@ def _path(node: ast.AST) -> list[str] | None:
 @_cached
 def paths_of(node: ast.AST, name: str) -> set[tuple[str, ...]]:
     """The chains of attributes below `name`: `("linalg",)` and `("linalg", "norm")` in `np.linalg.norm(x)`."""
-    paths = (_path(it) for it in ast.walk(node) if isinstance(it, ast.Attribute))
+    paths = (path_of(it) for it in ast.walk(node) if isinstance(it, ast.Attribute))
     return {tuple(path[1:]) for path in paths if path and path[0] == name}
 
 

@@ -4,225 +4,359 @@ from __future__ import annotations
 
 import ast
 import contextlib
-import enum
 import importlib
 import io
 import pickle
 import re
 import sys
-from collections import namedtuple
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property, partial
+from collections.abc import Iterable, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
 from .._device import _remote
+from .._device._lookups import BUILTINS
 from .._errors import CannotTravel
-from . import _classes, _libraries, _modules, _names, _source
+from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
+from ._definitions import ArgumentPickler, Call
 from ._modules import Needs
 from ._source import Definition
 
-#: What pickling raises for what it cannot do.
-FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RuntimeError, pickle.PicklingError)
+Namespace = dict[str, Any]
 
 #: `inspect.CO_COROUTINE` and `CO_ASYNC_GENERATOR`
 _ASYNCHRONOUS = 0x80 | 0x200
-#: Smaller buffers stay within the pickle.
-_SEPARATE_BYTES = 16 << 10
+#: Globals that the import system or the compiler maintains.
+_MAINTAINED = frozenset(
+    f"__{it}__" for it in ("annotations", "builtins", "cached", "conditional_annotations", "loader", "name", "spec")
+)
 
 
-class _Part(NamedTuple):
-    """A module of the caller with what is used of it."""
+class Deferred(NamedTuple):
+    """A global that annotations or computed names may need. Calls work without it."""
 
+    namespace: Namespace
     name: str
-    uses: dict[str, Any]
+    #: The expressions that name it, if there are any.
+    node: ast.AST | None = None
 
 
-class ArgumentPickler:
-    """Pickles data. The functions and classes in it are only numbered, and `Pickler` sends them once for all calls."""
+class _Optional:
+    """Is unpickled as its value, or as `_remote.Absent` where that is impossible."""
 
-    def __init__(self) -> None:
-        #: What `_remote.sent()` finds by number.
-        self.definitions: list[Any] = []
-        self.needs = Needs()
-        self._numbers: dict[int, int] = {}
-
-    def pickled(self, value: object) -> list[bytes | memoryview]:
-        """The pickle, followed by its large buffers. Fails with one of `FAILURES`."""
-        file = io.BytesIO()
-        buffers: list[bytes | memoryview] = []
-
-        def is_within(buffer: pickle.PickleBuffer) -> bool:
-            if (view := buffer.raw()).nbytes < _SEPARATE_BYTES:
-                return True
-            buffers.append(view)
-            return False
-
-        pickler = _Overridden(file, 5, buffer_callback=is_within)
-        pickler.reducer_override = self._reduce  # type: ignore[method-assign]
-        pickler.dump(value)
-        return [file.getvalue(), *buffers]
-
-    def _reduce(self, value: Any) -> Any:
-        if not _is_definition(value):
-            return _libraries.reduce(value, self.needs)
-        if id(value) not in self._numbers:
-            self._numbers[id(value)] = len(self.definitions)
-            self.definitions.append(value)
-        return _remote.sent, (self._numbers[id(value)],)
-
-
-class _Overridden(pickle.Pickler):
-    """Unlike its base, it accepts `reducer_override` as an attribute of the instance."""
-
-
-def _is_definition(value: object) -> bool:
-    if isinstance(value, type):
-        return _modules.is_own(value.__module__) or _is_record(value)
-    if isinstance(value, FunctionType):
-        return _modules.is_own(_module_of(value)) or not _is_importable(value) or bool(_wrapped(value))
-    if isinstance(value, ModuleType):
-        return _modules.is_own(value.__name__)
-    return callable(value) and (bool(_decorated_by_others(value)) or _is_cache(value))
-
-
-def _is_record(kind: type) -> bool:
-    """Whether a library's class is an enum or named tuple, which may come back once the caller has sent it."""
-    return issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and "_fields" in vars(kind))
+    def __init__(self, value: object, imports: Iterable[str] = (), *, is_wanted: bool = True) -> None:
+        """`imports` are submodules of the value that are used. Only a wanted value may add packages to the job."""
+        self.value, self.imports, self.is_wanted = value, imports, is_wanted
+        self.is_started = False
 
 
 class Pickler(pickle.Pickler):
     """Pickles definitions for `_remote.Scope.load()`."""
 
-    def __init__(self) -> None:
-        self._file = io.BytesIO()
-        super().__init__(self._file, protocol=5)
+    def __init__(self, parent: Pickler | None = None) -> None:
+        """With a `parent`, it only tries whether that one could pickle a value, and what the value would need."""
+        self.file = io.BytesIO()
+        super().__init__(self.file, protocol=5)
         #: The classes whose instances may come back.
         self.classes: list[type] = []
         #: Where the source files are here, by the names that devices know them by.
         self.places: dict[str, str] = {}
         self.needs = Needs()
-
-    def pickled(self, definitions: Sequence[object]) -> bytes:
-        """Fails with one of `FAILURES`."""
-        self.dump(list(definitions))
-        self.dump(list(self.classes))
-        return self._file.getvalue()
+        #: The definitions so far, with their globals.
+        self.code: list[tuple[Definition, Namespace]] = []
+        #: Names that only the annotations of plain functions have.
+        self.annotated: list[Deferred] = []
+        #: Globals in which code looks up computed names, by `id`, with regular expressions for what it spells out.
+        self.searched: dict[int, tuple[Namespace, set[str]]] = {}
+        #: Whether to send no values, because nothing names the definitions that use them.
+        self.is_code_only: bool = parent.is_code_only if parent else False
+        #: The definitions so far by `id`.
+        self.seen: dict[int, object] = {}
+        self._parent = parent
+        self._libraries = _libraries.Reducer(self.needs)
+        self._homes: dict[int, tuple[Namespace, Call]] = {}
+        #: The optional values that are being pickled, by `id`.
+        self._pending: set[int] = set()
 
     def reducer_override(self, value: Any) -> Any:
         """Called by `pickle` for anything but plain values and containers."""
-        if isinstance(value, _Part):
-            return _remote.home, (value.name,), value.uses, None, None, _remote.assign
+        if isinstance(value, Call):
+            return value.reduced
+        if isinstance(value, _Optional):
+            return self._optional(value)
         if isinstance(value, CellType):
             return _remote.new_cell, ()
-        if isinstance(value, property):
-            return property, (value.fget, value.fset, value.fdel)
-        if isinstance(value, classmethod | staticmethod | cached_property):
-            state = {"attrname": value.attrname} if isinstance(value, cached_property) else None
-            return type(value), (value.func if isinstance(value, cached_property) else value.__func__,), state
-        if not _is_definition(value):
-            return _libraries.reduce(value, self.needs)
+        if _shared.is_view(value):
+            raise TypeError("devices cannot share memory")
+        if not _definitions.is_definition(value):
+            return self._libraries.reduce(value)
+        if self._parent and id(value) in self._parent.seen:
+            return tuple, ()
+        self.seen[id(value)] = value
         if isinstance(value, ModuleType):
-            return self.reducer_override(_part(value, None))
+            bindings = self._bindings(vars(value), self._members(value, None))
+            return _remote.first, (self.home(vars(value)),), bindings, None, None, _remote.first
         if isinstance(value, type):
             return self._class(value)
         if isinstance(value, FunctionType):
             return self._function(value)
-        if original := _decorated_by_others(value):
-            return self._decorated(original)
+        if original := _definitions.decorated_by_others(value):
+            return self._defined(original, is_decorated=True)
         return _remote.cached, (value.__wrapped__, value.cache_parameters())
 
+    @property
+    def namespaces(self) -> list[Namespace]:
+        """The globals of which a part was pickled."""
+        return [namespace for namespace, _ in self._homes.values()]
+
+    def home(self, namespace: Namespace) -> Call:
+        """The module that stands for a function's globals on devices."""
+        if id(namespace) not in self._homes:
+            name, package = _definitions.name_of(namespace), namespace.get("__package__")
+            is_attached = _definitions.is_attached(namespace)
+            call = Call(_remote.home, name, package) if is_attached else None
+            self._homes[id(namespace)] = namespace, call or Call(_remote.detached, id(namespace), name, package)
+        return self._homes[id(namespace)][1]
+
+    def optional_binding(self, deferred: Deferred, *, is_wanted: bool) -> Call:
+        """Binds a global if it can travel."""
+        namespace, name, node = deferred
+        value, imports = namespace[name], set()
+        if isinstance(value, ModuleType) and node:
+            if _definitions.is_own_module(value):
+                value = self._lessened(value, node, name, name)
+            else:
+                imports = _submodules(value, node, name)
+        return Call(_remote.bind, self.home(namespace), name, _Optional(value, imports, is_wanted=is_wanted))
+
+    def _optional(self, optional: _Optional) -> Any:
+        value = optional.value
+        if optional.is_started:  # This is the last argument of the call below, so the value has been pickled.
+            self._pending.discard(id(value))
+            return tuple, ()
+        absent = _remote.first, (_remote.Absent,)
+        # A pending value contains the definition that asks for it. Devices retry its annotations at the end.
+        if self._parent or id(value) in self._pending:
+            return absent
+        try:
+            if not _definitions.is_definition(value) and not isinstance(value, Call):
+                plain = ArgumentPickler()
+                content, *buffers = plain.pickled(value)
+                if not plain.definitions and not buffers and not isinstance(value, _remote.REGISTRIES):
+                    return self._of_library(bytes(content), plain.needs, optional)
+            trial = Pickler(self)
+            trial.dump(value)
+        except Exception:
+            return absent
+        if not optional.is_wanted and trial.needs.modules.keys() - self.needs.modules.keys():
+            return absent
+        self._pending.add(id(value))
+        end = _Optional(value)
+        end.is_started = True
+        return _remote.first, (value, end)
+
+    def _of_library(self, content: bytes, needs: Needs, optional: _Optional) -> Any:
+        if optional.is_wanted:
+            self.needs.optional.update(needs.modules)
+        others = [] if optional.is_wanted else sorted(needs.modules.keys() - self.needs.modules.keys())
+        return _remote.optional, (content, sorted(optional.imports), others)
+
     def _function(self, function: FunctionType) -> Any:
-        module = _module_of(function)
+        module = _definitions.name_of(function.__globals__)
         if isinstance(cases := getattr(function, "registry", None), MappingProxyType):
             return _remote.dispatcher, (), dict(cases), None, None, _remote.dispatch
-        if _modules.is_own(module):
-            if owner := _owner(function):
-                return getattr, (owner, function.__name__)
-            return self._defined(function, _source.of_function(function), None)
-        if original := _decorated_by_others(function):
-            return self._decorated(original)
+        is_own = _definitions.is_own_function(function)
+        if is_own and (owner := _definitions.owner_of(function, module)) and _classes.has_source(owner):
+            return getattr, (owner, function.__name__)
+        if not _modules.is_own(module) and (original := _definitions.decorated_by_others(function)):
+            return self._defined(original, is_decorated=True)
+        if is_own:
+            return self._defined(function, is_decorated=False)
         self.needs.note(module, function.__qualname__)
-        definition = _source.of_function(function)
-        arguments = (self._source(definition), definition.name, module, function.__code__.co_freevars)
-        return _remote.define_in_library, arguments, _state(function, {}), None, None, _remote.complete
+        made = self._define(_source.of_function(function), Call(_remote.imported, module), function, {})
+        return *made.reduced, self._state(function, None, [], is_decorated=False), None, None, _remote.complete
 
-    def _decorated(self, original: FunctionType) -> Any:
-        """By its source with its decorators, as what these made cannot be taken apart."""
-        definition = _source.of_function(original, is_decorated=True)
-        before, _ = _names.of_definition(definition.text)
-        uses = self._used(before, [original.__globals__, _free(original)], definition, original.__qualname__)
-        return self._defined(original, definition, uses)
-
-    def _defined(self, function: FunctionType, definition: Definition, before: dict[str, Any] | None) -> Any:
-        """`before` are the variables of the decorators, if the definition has them."""
-        user = f"{function.__qualname__}()"
+    def _defined(self, function: FunctionType, *, is_decorated: bool) -> Any:
+        """With `is_decorated` it is sent with its decorators, because their result cannot be taken apart."""
+        user, namespace = f"{function.__qualname__}()", function.__globals__
+        definition = _source.of_function(function, is_decorated=is_decorated)
         if function.__code__.co_flags & _ASYNCHRONOUS:
             raise CannotTravel(f"{user} is asynchronous: use a regular function")
-        uses = self._used(_names.globals_of(function.__code__), [function.__globals__], definition, user)
-        free = function.__code__.co_freevars
-        common = self._source(definition), definition.name, _module_of(function)
-        make: tuple[Any, ...] = _remote.define, (*common, free, before or {})
-        if before is None and function.__closure__:
-            make = _remote.define_closure, (*common, dict(zip(free, function.__closure__, strict=True)))
-        return *make, _state(function, uses), None, None, _remote.complete
+        before = self._annotations(definition, namespace, has_hooks=False)
+        if is_decorated:
+            names, _ = _names.of_definition(definition.text)
+            before += self._required(namespace, self._used(names, namespace, definition, user))
+        uses = self._later(_names.globals_of(function.__code__), namespace, definition, user)
+        for name, value in _definitions.free_of(function).items():
+            if isinstance(value, ModuleType) and not _definitions.is_own_module(value):
+                self._lessened(value, definition.node, name, user)
+        made = self._define(definition, self.home(namespace), function, self._known(definition, function, namespace))
+        if function.__closure__ and not is_decorated:
+            cells = dict(zip(function.__code__.co_freevars, function.__closure__, strict=True))
+            made = Call(_remote.with_closure, made, cells)
+        state = self._state(function, definition, uses, is_decorated=is_decorated)
+        return _remote.last, (*before, made), state, None, None, _remote.complete
+
+    def _define(self, definition: Definition, home: Call, function: FunctionType, known: dict[Any, Any]) -> Call:
+        free = dict.fromkeys(function.__code__.co_freevars)
+        return Call(_remote.define, self._source(definition), definition.name, home, free, known)
+
+    def _state(
+        self, function: FunctionType, definition: Definition | None, uses: list[Call], *, is_decorated: bool
+    ) -> dict[str, Any]:
+        """The state for `_remote.complete()`."""
+        attributes = {name: value for name, value in vars(function).items() if not name.startswith("__")}
+        attributes |= {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__}
+        free = _definitions.free_of(function)
+        self._check_code([*attributes.values(), *free.values()], definition)
+        for name in ("__name__", "__qualname__", "__module__", "__doc__"):
+            attributes[name] = getattr(function, name)
+        inner = vars(function).get("__wrapped__")
+        is_wrapper = isinstance(inner, FunctionType) and any(it is inner for it in free.values())
+        if is_wrapper:
+            attributes["__wrapped__"] = inner
+        elif definition and _annotations.are_replaced(definition.node, function):
+            attributes["__annotations__"] = _Optional(_annotations.current(function))
+        if "__signature__" in vars(function):
+            attributes["__signature__"] = _Optional(vars(function)["__signature__"])
+        state = {"uses": uses, "free": free, "attributes": attributes}
+        return state | {"is_decorated": is_decorated, "is_wrapper": is_wrapper}
 
     def _class(self, kind: type) -> Any:
         if kind not in self.classes:
             self.classes.append(kind)
-        if not _modules.is_own(kind.__module__):
-            return _libraries.reduce(kind, self.needs)
+        if not _definitions.is_own_class(kind):
+            return self._libraries.reduce(kind)
         make: tuple[Any, ...]
-        state: dict[str, Any] = {"module": kind.__module__, "uses": {}}
-        try:
-            definition = _source.of_class(kind)
-        except CannotTravel:
-            make = _without_source(kind)
-            if not make:
-                raise
-            state |= _classes.state_of(kind, None, _is_picklable)
+        before: list[Call] = []
+        state: dict[str, Any] = {"uses": [], "free": {}}
+        definition = _source.of_class(kind) if _classes.has_source(kind) else None
+        if definition is None:
+            make = _classes.without_source(kind)
+        elif outer := _definitions.owner_of(kind, kind.__module__):
+            make = getattr, outer, kind.__name__
         else:
-            make = self._with_source(kind, definition, state)
-            state |= _classes.state_of(kind, definition.node, _is_picklable)
-        return _remote.define_class, (id(kind), *make), state, None, None, _remote.complete_class
+            before, make = self._with_source(kind, definition, state)
+        state |= _classes.state_of(kind, definition and definition.node, _definitions.is_picklable)
+        data = [value for name, value in state["attributes"].items() if not name.startswith("__")]
+        self._check_code([*data, *state["free"].values(), *state["defaults"].values()], definition)
+        if "_fields" not in vars(kind) and _annotations.are_replaced(
+            definition.node if definition else ast.Pass(), kind
+        ):
+            state["attributes"]["__annotations__"] = _Optional(_annotations.current(kind))
+        made = Call(_remote.define_class, id(kind), str(kind.__module__), *make)
+        return _remote.last, (*before, made), state, None, None, _remote.complete_class
 
-    def _with_source(self, kind: type, definition: Definition, state: dict[str, Any]) -> tuple[Any, ...]:
-        """The call that makes a class. Adds the variables that its methods use to `state`."""
-        if outer := _outer(kind):
-            return getattr, outer, kind.__name__
-        before, later = _names.of_definition(definition.text)
-        around, free = _around(kind)
-        before = before | {it for it in _names.annotations_of(definition.node) if _is_light(around.get(it))}
+    def _with_source(
+        self, kind: type, definition: Definition, state: dict[str, Any]
+    ) -> tuple[list[Call], tuple[Any, ...]]:
+        """The bindings and the call that make a class. Adds the variables that its methods use to `state`."""
+        namespace, free = _classes.surroundings(kind)
+        before, later = _names.of_definition(definition.text, tuple(free))
         user = f"the class {kind.__qualname__}"
-        if free:
-            state["module"] = f"{kind.__module__}_{id(kind)}"  # Variables of a function, which are nobody else's.
-        # A base may have been defined again since, as in a notebook.
-        places = [free, {base.__name__: base for base in kind.__bases__ if base.__name__ != kind.__name__}, around]
-        bases = {base.__name__: base for base in kind.__bases__}
-        state["uses"] = self._used(later, [free, around, bases], definition, user)
-        uses = self._used(before, [*places, bases], definition, user)
-        return _remote.define, self._source(definition), definition.name, state["module"], (), uses
+        has_hooks = _classes.has_hooks(kind)
+        early = _annotations.of_definition(definition.node, True, has_hooks).early
+        # Libraries look for the names of postponed annotations among the variables around the class.
+        names = before | (_names.loaded_in(early) - {kind.__name__} if definition.is_future else set())
+        enclosed = _classes.enclosed(kind, definition.node, names, namespace)
+        previous = {name: enclosed.pop(name) for name in {kind.__name__} & enclosed.keys()}  # `class Model(Model)`
+        enclosed = {name: it if name in before else _Optional(it) for name, it in enclosed.items()}
+        self._check_code([it for it in enclosed.values() if not isinstance(it, _Optional)], definition)
+        state["free"] = {name: self._lessened(it, definition.node, name, user) for name, it in free.items()}
+        enclosed = {name: it if name in before else None for name, it in state["free"].items()} | enclosed
+        uses = self._used(before - enclosed.keys(), namespace, definition, user) | previous
+        bindings = self._annotations(definition, namespace, has_hooks=has_hooks) + self._required(namespace, uses)
+        state["uses"] = self._later(later - free.keys(), namespace, definition, user)
+        is_registering = has_hooks or any(map(_definitions.is_definition, uses.values()))
+        define = _remote.define_registering if is_registering else _remote.define
+        known = self._known(definition, kind, namespace)
+        return bindings, (define, self._source(definition), definition.name, self.home(namespace), enclosed, known)
 
     def _source(self, definition: Definition) -> _remote.Source:
-        """Devices do not learn the directory of the file."""
+        """Tracebacks of devices have only the last part of the path."""
         name = re.split(r"[/\\]", definition.file)[-1]
         while self.places.setdefault(name, definition.file) != definition.file:
             name = f"{name}'"
-        return name, definition.line, definition.text
+        return name, definition.line, definition.text, definition.is_future
 
-    def _used(
-        self, names: Iterable[str], places: Sequence[Mapping[str, Any]], definition: Definition, user: str
-    ) -> dict[str, Any]:
-        """Values of names by the first place that has them; of the caller's modules only what is used of them."""
+    def _annotations(self, definition: Definition, namespace: Namespace, *, has_hooks: bool) -> list[Call]:
+        """The bindings that must precede a definition for the sake of its annotations. Defers the others."""
+        if self._parent:
+            return []
+        early, late = _annotations.of_definition(definition.node, definition.is_decorated, has_hooks)
+        # Annotations in quotes may be any words, so they do not name values.
+        unquoted = set() if self.is_code_only else _names.loaded_in(definition.node)
+
+        def named_in(node: ast.AST) -> list[Deferred]:
+            names = sorted(_names.loaded_in(node) & namespace.keys())
+            return [Deferred(namespace, it, node) for it in names if it in unquoted or _is_bare_code(namespace[it])]
+
+        self.annotated += named_in(early) + named_in(late)
+        return [self.optional_binding(it, is_wanted=not self.is_code_only) for it in named_in(early)]
+
+    def _known(self, definition: Definition, subject: object, namespace: Namespace) -> dict[Any, _Optional]:
+        found = {} if definition.is_future else _annotations.known_values(definition.node, subject, namespace)
+        self._check_code(list(found.values()), definition)
+        return {key: _Optional(value) for key, value in found.items()}
+
+    def _later(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> list[Call]:
+        """The bindings of the globals that a definition uses when it is called."""
+        self.code.append((definition, namespace))
+        lookups = _lookups.of_definition(definition.node)
+        spelled = lookups.names | {it for it in lookups.called if _is_bare_code(namespace.get(it))}
+        for owner, evaluated in lookups.evaluated.items():
+            spelled |= evaluated if isinstance(namespace.get(owner), ModuleType) else set()
+        dotted = spelled & _names.loaded_in(lookups.paths)
+        uses = self._used(names, namespace, definition, user)
+        for name, value in self._values(dotted, namespace, lookups.paths, user).items():
+            uses[name] = Call(_remote.first, value, uses[name]) if name in uses else value
+        uses |= self._values(spelled - dotted - names, namespace, None, user)
+        uses |= {name: it for name, it in BUILTINS.items() if name in names and name not in namespace}
+        if lookups.is_computed:
+            self.searched.setdefault(id(namespace), (namespace, set()))[1].update(lookups.patterns)
+        watched = [Call(_remote.watch, self.home(namespace))] if lookups.is_computed else []
+        return watched + self._bindings(namespace, uses)
+
+    def _required(self, namespace: Namespace, uses: dict[str, Any]) -> list[Call]:
+        """The bindings without which a definition does not run."""
+        self._check_code([it for it in uses.values() if not isinstance(it, Call)], None)
+        return [Call(_remote.bind, self.home(namespace), name, value) for name, value in uses.items()]
+
+    def _bindings(self, namespace: Namespace, uses: dict[str, Any]) -> list[Call]:
+        """Each name is bound as soon as its value exists, since a decorator may run while its registry is unpickled."""
+        home = self.home(namespace)
+        if self.is_code_only:
+            uses = {name: it for name, it in uses.items() if name == "__file__" or _is_bare_code(it)}
+        registries = {name: it for name, it in uses.items() if type(it) in _remote.REGISTRIES}
+        others = {name: it for name, it in uses.items() if name not in registries}
+        return [
+            *(Call(_remote.reserve, home, name, _emptied(it)) for name, it in registries.items()),
+            *(Call(_remote.bind, home, name, it) for name, it in (others | registries).items()),
+        ]
+
+    def _check_code(self, values: Sequence[object], definition: Definition | None) -> None:
+        if self.is_code_only and not _definitions.is_code(values, definition.text if definition else ""):
+            raise CannotTravel("It holds values that nothing names")
+
+    def _values(self, names: set[str], namespace: Namespace, node: ast.AST | None, user: str) -> dict[str, Any]:
+        """The values of globals; of the caller's modules only the parts that `node` uses."""
         found: dict[str, Any] = {}
-        for name in sorted(names):
-            place = next((place for place in places if name in place), None)
-            if place is not None and not (name.startswith("__") and name != "__version__" and name.endswith("__")):
-                found[name] = self._lessened(place[name], definition.node, name, user)
-        package = str(next((place["__package__"] for place in places if "__package__" in place), None) or "")
+        for name in sorted((names - _MAINTAINED) & namespace.keys()):
+            found[name] = self._lessened(_portable(name, namespace[name]), node, name, user)
+            if source := _libraries.exporter(name, found[name]):
+                self.needs.note(source, user)
+                found[name] = Call(getattr, sys.modules[source], name)
+        return found
+
+    def _used(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> dict[str, Any]:
+        """The same with the modules that the definition imports."""
+        found = self._values(names, namespace, definition.node, user)
+        if "__file__" in definition.text and "__file__" in namespace:
+            found["__file__"] = _portable("__file__", namespace["__file__"])
+        package = str(namespace.get("__package__") or "")
         for module, names_there, is_optional in _names.imports_of(definition.node, package):
             if _modules.is_own(module):
-                found[f"import {module}"] = self._imported(module, names_there, definition.node, user)
+                imported = self._imported(module, names_there, definition.node, user)
+                found[f"import {module}"] = Call(_remote.first, _remote.Absent, imported)
             elif is_optional:
                 self.needs.optional.add(module.partition(".")[0])
             else:
@@ -236,146 +370,59 @@ class Pickler(pickle.Pickler):
         module = importlib.import_module(name)
         if not names:
             return self._lessened(module, node, _names.alias_of(node, name), user)
-        part = _part(module, None if "*" in names else set(names))
-        for inner, member in part.uses.items():
-            part.uses[inner] = self._lessened(member, node, names.get(inner, inner), user)
-        return part
+        members = self._members(module, None if "*" in names else set(names))
+        return self._part(module, {k: self._lessened(it, node, names.get(k, k), user) for k, it in members.items()})
 
-    def _lessened(self, value: Any, node: ast.AST, name: str, user: str) -> Any:
+    def _lessened(self, value: Any, node: ast.AST | None, name: str, user: str) -> Any:
+        """Without a `node` it is unknown which attributes of a module are used."""
         if not isinstance(value, ModuleType):
             return value
-        if not _modules.is_own(value.__name__):
-            self.needs.note(value.__name__, user)
-            # After `import xml.dom`, the function only names `xml`.
-            for path in _names.paths_of(node, name):
-                inner = ".".join((value.__name__, *path))
-                if inner in sys.modules or (len(path) == 1 and _modules.is_submodule(value.__name__, path[0])):
-                    self.needs.note(inner, user)
+        if not _definitions.is_own_module(value):
+            for inner in (value.__name__, *(_submodules(value, node, name) if node else ())):
+                self.needs.note(inner, user)
             return value
-        part = _part(value, _names.attributes_of(node, name))
-        for inner, member in part.uses.items():
-            part.uses[inner] = self._lessened(member, node, f"{name}.{inner}", user)
-        return part
+        members = self._members(value, _names.attributes_of(node, name) if node else None)
+        inner = node or ast.Pass()
+        return self._part(value, {k: self._lessened(it, inner, f"{name}.{k}", user) for k, it in members.items()})
+
+    def _part(self, module: ModuleType, members: dict[str, Any]) -> Call:
+        """A module of the caller with some of its variables."""
+        return Call(_remote.first, self.home(vars(module)), *self._bindings(vars(module), members))
+
+    def _members(self, module: ModuleType, names: set[str] | None) -> dict[str, Any]:
+        """`names` None stands for all that it has, except for the script, whose values must be named."""
+        known = vars(module)
+        if names is None and module.__name__ == "__main__":
+            self.searched.setdefault(id(known), (known, set()))
+            return {}
+        if names is None:
+            names = {name for name in known if not name.startswith("__") or name in ("__file__", "__getattr__")}
+        for name in names - known.keys():
+            with contextlib.suppress(ModuleNotFoundError):
+                importlib.import_module(f"{module.__name__}.{name}")
+        if names - known.keys():
+            names = names | {"__getattr__"}
+        return {name: _portable(name, known[name]) for name in sorted(names - _MAINTAINED) if name in known}
 
 
-def _is_picklable(value: object) -> bool:
-    try:
-        ArgumentPickler().pickled(value)
-    except FAILURES:
-        return False
-    return True
+def _submodules(module: ModuleType, node: ast.AST, name: str) -> set[str]:
+    """The modules that code reaches through a package: after `import xml.dom`, it only names `xml`."""
+    paths = {".".join((module.__name__, *it)): it for it in _names.paths_of(node, name)}
+    lazy = {inner for inner, it in paths.items() if len(it) == 1 and _modules.is_submodule(module.__name__, it[0])}
+    return lazy | (paths.keys() & sys.modules.keys())
 
 
-def _without_source(kind: Any) -> tuple[Any, ...]:
-    """The call that makes a class which was itself made by a call; empty if there is none."""
-    if "_fields" in vars(kind) and issubclass(kind, tuple):
-        make: Callable[..., Any] = partial(namedtuple, defaults=tuple(kind._field_defaults.values()), rename=True)
-        return make, kind.__name__, kind._fields
-    if issubclass(kind, enum.Enum):
-        return _remote.new_class, kind.__name__, kind.__bases__, {k: v.value for k, v in kind.__members__.items()}
-    if type(kind) is type and not vars(kind).keys() & {"__dataclass_fields__", "__slots__"}:
-        return _remote.new_class, kind.__name__, kind.__bases__, {}
-    return ()
+def _is_bare_code(value: object) -> bool:
+    """Unlike `is_code`, it is false for None and for containers."""
+    is_data = value is None or isinstance(value, tuple | list | set | frozenset | dict)
+    return isinstance(value, Call) or (not is_data and _definitions.is_code(value))
 
 
-def _part(module: ModuleType, names: set[str] | None) -> _Part:
-    """`names` None stands for all that it has."""
-    known = vars(module)
-    if names is None:
-        names = {name for name in known if not name.startswith("__")}
-    for name in names - known.keys():
-        with contextlib.suppress(ModuleNotFoundError):
-            importlib.import_module(f"{module.__name__}.{name}")
-    return _Part(module.__name__, {name: known[name] for name in sorted(names) if name in known})
+def _emptied(registry: Any) -> object:
+    factory = getattr(registry, "default_factory", None)
+    return type(registry)(factory) if factory in _remote.REGISTRIES else type(registry)()
 
 
-def _module_of(function: FunctionType) -> str:
-    """Where its variables are, whatever a decorator says."""
-    return str(function.__globals__.get("__name__", "__main__"))
-
-
-def _named(module: str, path: Sequence[str]) -> Any:
-    found: Any = sys.modules.get(module)
-    for name in path:
-        found = getattr(found, name, None)
-    return found
-
-
-def _is_importable(function: FunctionType) -> bool:
-    return _named(function.__module__, function.__qualname__.split(".")) is function
-
-
-def _wrapped(value: object) -> FunctionType | None:
-    """The caller's function within a wrapper."""
-    original = getattr(value, "__wrapped__", None)
-    while getattr(original, "__wrapped__", None) is not None:
-        original = getattr(original, "__wrapped__")  # noqa: B009
-    return original if isinstance(original, FunctionType) and _modules.is_own(_module_of(original)) else None
-
-
-def _decorated_by_others(value: object) -> FunctionType | None:
-    """The caller's function, if `value` is what the decorators above its definition have made of it."""
-    original = _wrapped(value)
-    if original is None or isinstance(value, _libraries.METHODS):
-        return None
-    if not getattr(_source.of_function(original).node, "decorator_list", None):
-        return None
-    # A library may have wrapped the decorated function once more, as scikit-learn does with each task.
-    decorated = _named(_module_of(original), original.__qualname__.split("."))
-    return None if decorated is not None and getattr(value, "__wrapped__", None) is decorated else original
-
-
-def _is_cache(value: Any) -> bool:
-    return hasattr(type(value), "cache_info") and _wrapped(value) is not None
-
-
-def _owner(function: FunctionType) -> type | None:
-    """The class whose method it is."""
-    *path, name = function.__qualname__.split(".")
-    found = _named(_module_of(function), path)
-    return found if isinstance(found, type) and vars(found).get(name) is function else None
-
-
-def _outer(kind: type) -> type | None:
-    """The class in whose body it is defined."""
-    *path, name = kind.__qualname__.split(".")
-    found = _named(kind.__module__, path)
-    return found if isinstance(found, type) and vars(found).get(name) is kind else None
-
-
-def _free(function: FunctionType) -> dict[str, Any]:
-    """Variables of functions around it. One that is not set yet is left out, and raises there as here."""
-    found = {}
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        try:
-            found[name] = cell.cell_contents
-        except ValueError:
-            continue
-    return found
-
-
-def _state(function: FunctionType, uses: dict[str, Any]) -> dict[str, Any]:
-    """The state for `_remote.complete()`."""
-    attributes = {name: value for name, value in vars(function).items() if not name.startswith("__")}
-    for name in ("__defaults__", "__kwdefaults__", "__name__", "__qualname__"):
-        attributes[name] = getattr(function, name)
-    return {"module": _module_of(function), "uses": uses, "free": _free(function), "attributes": attributes}
-
-
-def _around(kind: type) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Variables of the module of a class, and of the functions around it."""
-    methods = _source.methods_of(kind)
-    free: dict[str, Any] = {}
-    for method in methods:
-        free |= _free(method)
-    free.pop("__class__", None)
-    around = methods[0].__globals__ if methods else vars(sys.modules[kind.__module__])
-    return around, free
-
-
-def _is_light(value: object) -> bool:
-    """Whether an annotation can come along: those of Python, which tell data classes about their fields."""
-    module = getattr(value, "__module__", None)
-    return module in ("typing", "dataclasses") or (
-        isinstance(value, ModuleType) and value.__name__ in ("typing", "dataclasses")
-    )
+def _portable(name: str, value: Any) -> Any:
+    """Devices have POSIX paths, so that of a source file gets slashes, as a `WindowsPath` does."""
+    return value.replace("\\", "/") if name == "__file__" and sys.platform == "win32" and value else value

@@ -7,15 +7,18 @@ source, which any version of Python can run, with their current state pickled.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .._errors import CannotTravel
+from . import _shared
 from ._blame import blamed
+from ._definitions import FAILURES
 from ._modules import PACKAGE, Needs
-from ._pickler import FAILURES, Pickler
+from ._payload import Payload
+from ._source import Definition
 
 #: The parts of this package that also run on devices.
 _DEVICE_MODULES = ("_current", "_errors")
@@ -74,6 +77,12 @@ class Packed(NamedTuple):
     places: Mapping[str, str]
     #: The classes whose instances may come back.
     classes: Sequence[type]
+    #: The definitions with their globals.
+    code: Sequence[tuple[Definition, dict[str, Any]]]
+    #: All globals of which devices get a part.
+    namespaces: Sequence[dict[str, Any]]
+    #: The functions for computed names that come with their values only once an argument names them.
+    unnamed: Mapping[str, object]
 
 
 def packed(function: object) -> Packed:
@@ -82,17 +91,32 @@ def packed(function: object) -> Packed:
     return packed_all([function])
 
 
+def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
+    """The same for an initializer with its arguments, which may hold locks."""
+    with _shared.accepting_locks():
+        return packed(partial(initializer, *arguments))
+
+
 def packed_all(definitions: Sequence[object]) -> Packed:
     """The same for several functions and classes, which then share their modules."""
-    pickler = Pickler()
     try:
-        payload = pickler.pickled(definitions)
+        payload = Payload(definitions)
     except FAILURES as error:
         if len(definitions) > 1:
             for definition in definitions:
                 packed_all([definition])
         raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error)}") from None
-    return Packed(payload, hashlib.sha256(payload).hexdigest(), pickler.needs, pickler.places, pickler.classes)
+    pickler, key = payload.pickler, hashlib.sha256(payload.content).hexdigest()
+    return Packed(
+        payload.content,
+        key,
+        pickler.needs,
+        pickler.places,
+        pickler.classes,
+        payload.code,
+        pickler.namespaces,
+        payload.unnamed,
+    )
 
 
 def check_callable(function: object) -> None:

@@ -13,15 +13,18 @@ import inspect
 import linecache
 import re
 import sys
+import textwrap
 import time
+import traceback
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
+from .._device._annotations import mangled
 from .._errors import CannotTravel
-from . import _names
+from . import _modules, _names
 
 _STARTED = time.time()
 _MAX_CACHED = 4096
@@ -34,13 +37,17 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 class Definition(NamedTuple):
-    """Runs as a module with annotations as text; defines `name`, or `_scope`, which returns it."""
+    """Runs as a module, and defines `name`, or `_scope`, which returns it."""
 
     file: str
     line: int
     text: str
     name: str
     node: ast.AST
+    #: Whether it was compiled with `from __future__ import annotations`.
+    is_future: bool
+    #: Whether the text has the decorators of `node`.
+    is_decorated: bool
 
 
 #: By the `id` of a code object or class, which the entry keeps alive.
@@ -63,7 +70,7 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
     for lines, is_certain in _texts(function):
         has_source = has_source or not code.co_filename.startswith("<")
         with contextlib.suppress(SyntaxError):
-            if node := _node(code, lines, is_certain):
+            if node := node_of(code, lines, is_certain=is_certain):
                 return _remember(code, is_decorated, _of_node(code, lines, node, is_decorated))
     if has_source:
         raise CannotTravel(f"The source of {function.__qualname__}() has changed since it was loaded: load it again")
@@ -73,7 +80,7 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
     raise CannotTravel(f"The source of {function.__qualname__}() is not available: {advice}")
 
 
-def _node(code: CodeType, lines: Sequence[str], is_certain: bool) -> _Function | None:
+def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Function | None:
     """The definition of `code` in a text. Unless the text is certainly its source, they must compile to the same."""
     found = [node for node in _functions(lines) if _begins(node) == code.co_firstlineno]
     if code.co_name == "<lambda>":
@@ -97,33 +104,70 @@ def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
 
 def _of_node(code: CodeType, lines: Sequence[str], node: _Function, is_decorated: bool) -> Definition:
     free = ", ".join(code.co_freevars)
+    flags = _is_future(code), is_decorated
     if isinstance(node, ast.Lambda):
         text = f"def _scope({free}): return ({_text(lines, node, node.lineno)}\n)"
-        return Definition(code.co_filename, node.lineno, text, "_scope", node)
+        return Definition(code.co_filename, node.lineno, text, "_scope", node, *flags)
     first = _begins(node) if is_decorated else node.lineno
     text = _text(lines, node, first)
     indent = text[: len(text) - len(text.lstrip())]
     if not indent:
-        return Definition(code.co_filename, first, text, node.name, node)
+        return Definition(code.co_filename, first, text, node.name, node, *flags)
     # In place of the line above, so that all lines keep their numbers.
     text = f"def _scope({free}):\n{text}\n{indent}return {node.name}"
-    return Definition(code.co_filename, first - 1, text, "_scope", node)
+    return Definition(code.co_filename, first - 1, text, "_scope", node, *flags)
+
+
+def _is_future(code: CodeType) -> bool:
+    return bool(code.co_flags & __future__.annotations.compiler_flag)
 
 
 def of_class(kind: type) -> Definition:
     """A class with its decorators. Computed values of plain attributes are None, because current values follow."""
     if known := _cache.get((id(kind), True)):
         return known[1]
+    found = []
     for file, lines in _files_of(kind):
-        for node in reversed(list(_classes(lines, kind.__qualname__.split(".")))):
-            if not _holds(node, file, kind):
-                continue
-            first = _begins(node)
-            text = _text(lines, node, first, computed_attributes(node, kind).values())
-            if text[:1].isspace():
-                return _remember(kind, True, Definition(file, first - 1, f"if True:\n{text}", node.name, node))
-            return _remember(kind, True, Definition(file, first, text, node.name, node))
-    raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
+        nodes = reversed(list(_classes(lines, kind.__qualname__.split("."))))
+        found += [(_differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, kind)]
+        # Methods tell the file. Without them, the name may have been defined again in a later cell.
+        if found and (methods_of(kind) or not all(it[0] for it in found)):
+            break
+    if not found:
+        raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
+    _, file, lines, node = min(found, key=lambda it: it[0])
+    first = _begins(node)
+    text = _text(lines, node, first, computed_attributes(node, kind).values())
+    if text[:1].isspace():
+        first, text = first - 1, f"if True:\n{text}"
+    return _remember(kind, True, Definition(file, first, text, node.name, node, _has_future(kind, node, lines), True))
+
+
+def _differences(node: ast.ClassDef, kind: type) -> int:
+    """The number of signs that a definition is not that of a class, for choosing among those with its name."""
+    if "__firstlineno__" in vars(kind) and vars(kind)["__firstlineno__"] != _begins(node):
+        return 1000
+    members = vars(kind).get("_member_map_", {})
+    current = {**vars(kind), **{name: it.value for name, it in members.items()}}
+    values = {ast.unparse(it.targets[0]): it.value for it in node.body if isinstance(it, ast.Assign)}
+    values |= {ast.unparse(it.target): it.value for it in node.body if isinstance(it, ast.AnnAssign) and it.value}
+    literals = {name: it.value for name, it in values.items() if name in current and isinstance(it, ast.Constant)}
+    changed = [name for name, it in literals.items() if type(current[name]) is type(it) and current[name] != it]
+    bases = {(_names.path_of(it) or [""])[-1] for it in node.bases} - {it.__name__ for it in kind.__bases__}
+    return len(values.keys() - current.keys()) + len(members.keys() - values.keys()) + len(changed) + len(bases)
+
+
+def _has_future(kind: type, node: ast.ClassDef, lines: Sequence[str]) -> bool:
+    if methods := methods_of(kind):
+        return _is_future(methods[0].__code__)
+    imports = (it for it in parsed("".join(lines)).body if isinstance(it, ast.ImportFrom) and it.module == "__future__")
+    if any(alias.name == "annotations" for it in imports for alias in it.names):
+        return True
+    # An earlier cell may have the import.
+    values = vars(kind).get("__annotations__", {})
+    fields = (it for it in node.body if isinstance(it, ast.AnnAssign) and not isinstance(it.annotation, ast.Constant))
+    found = (values.get(ast.unparse(it.target)) for it in fields)
+    return any(isinstance(getattr(it, "__forward_arg__", it), str) for it in found)
 
 
 def computed_attributes(node: ast.AST, kind: type) -> dict[str, ast.expr]:
@@ -168,6 +212,34 @@ def _texts(function: FunctionType) -> Iterator[tuple[Sequence[str], bool]]:
         yield lines, is_unchanged and file != "<string>"
     if file == "<string>" and "-c" in sys.orig_argv[:-1]:
         yield _command_line(), False
+    if file.startswith("<") or not lines:
+        yield from ((lines, False) for lines in _strings(function.__code__.co_name))
+
+
+def _strings(name: str) -> Iterator[Sequence[str]]:
+    """Strings that the caller may have given to `exec` or `eval`: the variables and literals of its running code."""
+    sign = "lambda" if name == "<lambda>" else f"def {name}"
+    texts: list[object] = []
+    sources = [lines for _, lines in cells()]
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        if _modules.is_own(str(frame.f_globals.get("__name__"))):
+            texts += [*frame.f_locals.values(), *frame.f_globals.values(), *frame.f_code.co_consts]
+            sources.append(linecache.getlines(frame.f_code.co_filename))
+    for source in dict.fromkeys(map("".join, sources)):
+        with contextlib.suppress(SyntaxError):
+            nodes = ast.walk(parsed(source)) if sign in source else ()
+            texts += [it.value for it in nodes if isinstance(it, ast.Constant)]
+    for text in dict.fromkeys(it for it in texts if type(it) is str and sign in it and "\0" not in it):
+        for variant in dict.fromkeys((text, textwrap.dedent(text), textwrap.dedent(text).strip())):
+            yield variant.splitlines(keepends=True)
+
+
+def lines_of(code: CodeType) -> Sequence[str]:
+    """The file, cell or command line that running code comes from, as far as that is known."""
+    if code.co_filename == "<string>":
+        return _command_line() if "-c" in sys.orig_argv[:-1] else ()
+    typed = (lines for file, lines in cells() if file == code.co_filename)
+    return linecache.getlines(code.co_filename) or next(typed, ())
 
 
 def _command_line() -> Sequence[str]:
@@ -175,7 +247,7 @@ def _command_line() -> Sequence[str]:
     return sys.orig_argv[sys.orig_argv.index("-c") + 1].splitlines(keepends=True)
 
 
-def _cells() -> list[tuple[str, Sequence[str]]]:
+def cells() -> list[tuple[str, Sequence[str]]]:
     """The names and lines of a notebook's cells and of the interactive interpreter's entries, the latest first."""
     entries: list[Any] = [*linecache.cache.copy().values(), *getattr(linecache, "_interactive_cache", {}).values()]
     typed = {id(it[2]): (it[3], it[2]) for it in entries if len(it) == 4 and it[1] is None}
@@ -188,9 +260,9 @@ def _magics() -> Iterator[Sequence[str]]:
     if shell is None:
         return
     history = reversed(shell.history_manager.input_hist_parsed) if shell.history_manager else ()
-    for text in (*("".join(lines) for _, lines in _cells()), *history):
+    for text in (*("".join(lines) for _, lines in cells()), *history):
         try:
-            nodes = list(ast.walk(_parsed(text))) if "_magic(" in text else []
+            nodes = list(ast.walk(parsed(text))) if "_magic(" in text else []
         except SyntaxError:
             continue
         for node in nodes:
@@ -202,12 +274,13 @@ def _magics() -> Iterator[Sequence[str]]:
 
 
 @lru_cache(maxsize=32)
-def _parsed(text: str) -> ast.Module:
+def parsed(text: str) -> ast.Module:
+    """The tree is shared, and must not be modified."""
     return ast.parse(text)
 
 
 def _functions(lines: Sequence[str]) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda]:
-    for node in ast.walk(_parsed("".join(lines))):
+    for node in ast.walk(parsed("".join(lines))):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda):
             yield node
 
@@ -288,14 +361,14 @@ def _files_of(kind: type) -> Iterator[tuple[str, Sequence[str]]]:
     module = sys.modules.get(kind.__module__)
     if (path := getattr(module, "__file__", None)) is not None:
         files.append(path)
-    cells = _cells()
+    typed = cells()
     for file in dict.fromkeys(files):
-        yield from (cell for cell in cells if cell[0] == file)
+        yield from (cell for cell in typed if cell[0] == file)
         if file.startswith(_MAGIC_FILES):
             yield from ((file, lines) for lines in _magics())
         elif lines := linecache.getlines(file):
             yield file, lines
-    yield from cells
+    yield from typed
     if "-c" in sys.orig_argv[:-1]:
         yield "<string>", _command_line()
     yield from (("<timed exec>", lines) for lines in _magics())
@@ -312,9 +385,13 @@ def methods_of(kind: type) -> list[FunctionType]:
 
 
 def is_generated(function: FunctionType) -> bool:
-    """Whether a library such as `dataclasses` or `attrs` compiled the method from a template."""
+    """Whether a library such as `dataclasses` or `attrs` made the method."""
     file = function.__code__.co_filename
-    return (file == "<string>" and function.__name__.startswith("_")) or file.startswith("<attrs ")
+    if (file == "<string>" and function.__name__.startswith("_")) or file.startswith("<attrs "):
+        return True
+    # It may also be an inner function of the library, under the name of a method.
+    module = str(function.__globals__.get("__name__", "__main__"))
+    return module != function.__module__ and _modules.is_own(str(function.__module__)) and not _modules.is_own(module)
 
 
 def function_of(member: object) -> FunctionType | None:
@@ -330,23 +407,23 @@ def function_of(member: object) -> FunctionType | None:
 def _classes(lines: Sequence[str], path: Sequence[str]) -> Iterator[ast.ClassDef]:
     """Definitions of a qualified name such as `Outer.Inner` or `make.<locals>.Inner`."""
     try:
-        tree = _parsed("".join(lines))
+        tree = parsed("".join(lines))
     except SyntaxError:
         return
     names = [name for name in path if name != "<locals>"]
     level: list[ast.AST] = [tree]
     for name in names:
-        level = [it for parent in level for it in _below(parent) if it.name == name]
+        level = [it for parent in level for it in below(parent) if it.name == name]
     yield from (it for it in level if isinstance(it, ast.ClassDef))
 
 
-def _below(parent: ast.AST) -> Iterator[ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef]:
+def below(parent: ast.AST) -> Iterator[ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef]:
     """Definitions in a body, also under `if` and the like, but not in further definitions."""
     for node in ast.iter_child_nodes(parent):
         if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             yield node
         else:
-            yield from _below(node)
+            yield from below(node)
 
 
 def _holds(node: ast.ClassDef, file: str, kind: type) -> bool:
@@ -355,6 +432,7 @@ def _holds(node: ast.ClassDef, file: str, kind: type) -> bool:
     if not {it.co_firstlineno for it in methods} <= {_begins(it) for it in ast.walk(node) if isinstance(it, _Function)}:
         return False
     annotated = [it.target.id for it in node.body if isinstance(it, ast.AnnAssign) and isinstance(it.target, ast.Name)]
+    annotated = [mangled(it, node.name) for it in annotated]
     if fields := vars(kind).get("__dataclass_fields__") or vars(kind).get("_fields"):
         inherited = {name for base in kind.__mro__[1:] for name in vars(base).get("__dataclass_fields__", ())}
         is_made_by_call = not annotated and issubclass(kind, tuple)

@@ -1,0 +1,39 @@
+"""Words the notices of `_device/_lookups.py`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from .._device._lookups import ALL
+from .._pickling._definitions import name_of
+from .._pickling._payload import is_candidate
+from .._pickling._program import Packed
+from ._notices import Explain
+
+
+def lookups_of(*parts: Packed | None) -> Explain:
+    """For the notices of calls that have these definitions."""
+    return partial(_explained, [it for part in parts if part for it in part.namespaces])
+
+
+def _explained(namespaces: Iterable[dict[str, Any]], text: str) -> str | None:
+    """The name is only looked for, and its value is never shown."""
+    module, _, name = text.partition(" ")
+    own = [it for it in namespaces if name_of(it) == module]
+    if name == ALL and own:
+        return (
+            f"went through the globals of {module}, of which devices have only functions, classes and the variables "
+            "that its code names. Pass other values as arguments"
+        )
+    for namespace in own:
+        if name in namespace:
+            reason = "only functions and classes are sent for a computed name"
+            if is_candidate(namespace[name]):
+                reason = "it is not named, or it needs a value or package that was not sent"
+            return (
+                f"looked up the global `{name}` of {module}, which devices do not have: {reason}. "
+                "Name it in the function's code, or pass it as an argument"
+            )
+    return None

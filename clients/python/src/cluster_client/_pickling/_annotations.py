@@ -1,0 +1,124 @@
+"""The names that the annotations of a definition need. `_device/_annotations.py` evaluates them."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import contextlib
+import inspect
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from .._device._annotations import of_function
+from . import _names, _source
+
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+#: Decorators that do not read the annotations of functions.
+_PLAIN_DECORATORS = frozenset(
+    ("abstractmethod", "cached_property", "classmethod", "dataclass", "deleter", "property", "setter", "staticmethod")
+)
+
+
+class Annotations(NamedTuple):
+    """Expressions, with those in quotes parsed."""
+
+    #: Those of fields, of decorated functions and of inner definitions, on which results commonly depend.
+    early: ast.Tuple
+    #: Those of other functions. They are not worth a package.
+    late: ast.Tuple
+
+
+@lru_cache(maxsize=1024)
+def of_definition(node: ast.AST, is_decorated: bool, has_hooks: bool) -> Annotations:
+    """`has_hooks` says that a metaclass or `__init_subclass__` sees the methods."""
+    found = Annotations(ast.Tuple([], ast.Load()), ast.Tuple([], ast.Load()))
+    has_hooks = has_hooks or (isinstance(node, ast.ClassDef) and _is_inspected(node))
+    outer = list(_definitions(node))
+    for it in ast.walk(node):
+        if isinstance(it, ast.ClassDef | _Function):
+            is_inspected = _is_inspected(it) and (is_decorated or it is not node)
+            is_early = isinstance(it, ast.ClassDef) or has_hooks or is_inspected or it not in outer
+            variables = set() if it in outer else _names.variables_of(node)
+            for _, annotation in _annotations(it):
+                pieces = [piece for piece in _unquoted(annotation) if not variables & _names.loaded_in(piece)]
+                (found.early if is_early else found.late).elts.extend(pieces)
+    return found
+
+
+def _is_inspected(node: ast.ClassDef | _Function) -> bool:
+    callees = (it.func if isinstance(it, ast.Call) else it for it in node.decorator_list)
+    return any((_names.path_of(it) or [""])[-1] not in _PLAIN_DECORATORS for it in callees)
+
+
+def _definitions(node: ast.AST) -> Iterator[ast.AST]:
+    """A definition, and those that are made together with it."""
+    yield node
+    for it in _source.below(node) if isinstance(node, ast.ClassDef) else ():
+        yield from _definitions(it)
+
+
+def _annotations(node: ast.AST) -> Iterator[tuple[str, ast.expr]]:
+    if isinstance(node, _Function):
+        yield from of_function(node)
+        return
+    for it in ast.iter_child_nodes(node):
+        if isinstance(it, ast.AnnAssign) and isinstance(it.target, ast.Name):
+            yield it.target.id, it.annotation
+        elif isinstance(it, ast.stmt | ast.excepthandler) and not isinstance(it, ast.ClassDef | _Function):
+            yield from _annotations(it)
+
+
+def _unquoted(node: ast.expr, is_type: bool = True) -> Iterator[ast.expr]:
+    """The parts of an annotation. Strings are types, except in `Literal`, in calls and as metadata of `Annotated`."""
+    if isinstance(node, ast.Constant):
+        if is_type and isinstance(node.value, str):
+            with contextlib.suppress(SyntaxError, ValueError):
+                yield from _unquoted(ast.parse(node.value.strip(), mode="eval").body)
+    elif isinstance(node, ast.Subscript):
+        yield node.value
+        generic = (_names.path_of(node.value) or [""])[-1]
+        for number, it in enumerate(node.slice.elts if isinstance(node.slice, ast.Tuple) else [node.slice]):
+            yield from _unquoted(it, is_type and generic != "Literal" and not (generic == "Annotated" and number))
+    elif isinstance(node, ast.BinOp | ast.List | ast.Tuple):
+        for it in (node.left, node.right) if isinstance(node, ast.BinOp) else node.elts:
+            yield from _unquoted(it, is_type)
+    else:
+        yield node
+
+
+def current(subject: Any) -> dict[str, Any]:
+    """The annotations of a function or class; none if Python 3.14 cannot evaluate them."""
+    try:
+        return inspect.get_annotations(subject)
+    except Exception:
+        return {}
+
+
+def are_replaced(node: ast.AST, subject: Any) -> bool:
+    """Whether code has given a function or class other annotations than its source has."""
+    written = {name for name, _ in _annotations(node)} if isinstance(node, ast.ClassDef | _Function) else set()
+    return any("__" not in name for name in current(subject).keys() - written)
+
+
+def known_values(node: ast.AST, subject: Any, namespace: Mapping[str, Any]) -> dict[tuple[str, str], Any]:
+    """Annotations that the globals no longer give: they name a function's variables, or a name that was rebound."""
+    found: dict[tuple[str, str], Any] = {}
+    if not isinstance(node, ast.ClassDef | _Function):
+        return found
+    values = current(subject)
+    for key, annotation in _annotations(node):
+        if key not in values:
+            continue
+        names = _names.loaded_in(annotation)
+        is_lost = any(it not in namespace and not hasattr(builtins, it) for it in names)
+        if isinstance(annotation, ast.Name):
+            is_lost = namespace.get(annotation.id, getattr(builtins, annotation.id, None)) is not values[key]
+        if is_lost or (names and "<locals>" in subject.__qualname__ and "<locals>" in repr(values[key])):
+            found[node.name, key] = values[key]
+    for it in _source.below(node) if isinstance(node, ast.ClassDef) else ():
+        if isinstance(it, _Function) and (method := _source.function_of(vars(subject).get(it.name))):
+            found |= known_values(it, method, namespace)
+    # The body of a class gives its inner classes, which cannot be pickled before it.
+    inner = f"{subject.__qualname__}."
+    return {key: it for key, it in found.items() if not isinstance(node, ast.ClassDef) or inner not in repr(it)}

@@ -1,0 +1,205 @@
+"""Which values are the caller's definitions, where these live, and the pickling of data that refers to them."""
+
+from __future__ import annotations
+
+import enum
+import io
+import pickle
+import sys
+from collections.abc import Callable, Sequence
+from types import FunctionType, GenericAlias, ModuleType, UnionType
+from typing import Any
+
+from .._device import _remote
+from .._errors import CannotTravel
+from . import _libraries, _modules, _source
+from ._modules import Needs
+
+#: What pickling raises for what it cannot do.
+FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RuntimeError, pickle.PicklingError)
+
+#: Smaller buffers stay within the pickle.
+_SEPARATE_BYTES = 16 << 10
+
+
+class Call:
+    """Is unpickled as the result of a call. Its arguments are unpickled first, in order."""
+
+    def __init__(self, function: Callable[..., Any], *arguments: Any) -> None:
+        self.reduced = function, arguments
+
+
+class ArgumentPickler:
+    """Pickles data. The functions and classes in it are only numbered, and `Pickler` sends them once for all calls."""
+
+    def __init__(self) -> None:
+        #: What `_remote.sent()` finds by number.
+        self.definitions: list[Any] = []
+        self.needs = Needs()
+        self._libraries = _libraries.Reducer(self.needs)
+        self._numbers: dict[int, int] = {}
+
+    def pickled(self, value: object) -> list[bytes | memoryview]:
+        """The pickle, followed by its large buffers. Fails with one of `FAILURES`."""
+        file = io.BytesIO()
+        buffers: list[bytes | memoryview] = []
+
+        def is_within(buffer: pickle.PickleBuffer) -> bool:
+            if (view := buffer.raw()).nbytes < _SEPARATE_BYTES:
+                return True
+            buffers.append(view)
+            return False
+
+        pickler = _Overridden(file, 5, buffer_callback=is_within)
+        pickler.reducer_override = self._reduce  # type: ignore[method-assign]
+        pickler.dump(value)
+        return [file.getvalue(), *buffers]
+
+    def number_of(self, definition: object) -> int:
+        """Adds a definition, unless it is known."""
+        if id(definition) not in self._numbers:
+            self._numbers[id(definition)] = len(self.definitions)
+            self.definitions.append(definition)
+        return self._numbers[id(definition)]
+
+    def _reduce(self, value: Any) -> Any:
+        return (_remote.sent, (self.number_of(value),)) if is_definition(value) else self._libraries.reduce(value)
+
+
+class _Overridden(pickle.Pickler):
+    """Unlike its base, it accepts `reducer_override` as an attribute of the instance."""
+
+
+def is_picklable(value: object) -> bool:
+    """Whether data can be pickled, whatever the definitions in it need."""
+    try:
+        ArgumentPickler().pickled(value)
+    except FAILURES:
+        return False
+    return True
+
+
+def is_definition(value: object) -> bool:
+    """Whether devices must be told how to make it."""
+    if isinstance(value, type):
+        return is_own_class(value) or _is_record(value)
+    if isinstance(value, FunctionType):
+        is_own = _modules.is_own(str(value.__module__)) or _modules.is_own(str(value.__globals__.get("__name__")))
+        return is_own or not _is_importable(value) or bool(wrapped(value))
+    if isinstance(value, ModuleType):
+        return is_own_module(value)
+    return callable(value) and (bool(decorated_by_others(value)) or _is_cache(value))
+
+
+def is_own_module(module: ModuleType) -> bool:
+    """Whether it is the caller's, or one that code made and that cannot be imported."""
+    name = module.__name__
+    return _modules.is_own(name) or (name not in sys.modules and vars(module).get("__spec__") is None)
+
+
+def is_own_class(kind: type) -> bool:
+    """Whether it is the caller's, or one that a call or `exec` made, and that its module lacks."""
+    module = str(kind.__module__)
+    if _modules.is_own(module):
+        return True
+    if (module in sys.modules and module not in ("abc", "builtins", "types")) or named(module, [kind.__name__]) is kind:
+        return False
+    if module in ("abc", "types"):
+        return "." not in kind.__qualname__ and bool(kind.__flags__ & 1 << 9)  # Py_TPFLAGS_HEAPTYPE
+    return any(isinstance(it, FunctionType) and not is_attached(it.__globals__) for it in vars(kind).values())
+
+
+def _is_record(kind: type) -> bool:
+    """Whether a library's class is an enum or named tuple, which may come back once the caller has sent it."""
+    return issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and "_fields" in vars(kind))
+
+
+def name_of(namespace: dict[str, Any]) -> str:
+    """The `__name__` of a function's globals."""
+    return str(namespace.get("__name__", "__main__"))
+
+
+def is_attached(namespace: dict[str, Any]) -> bool:
+    """Whether globals are those of an imported module, unlike those that were given to `exec`."""
+    return getattr(sys.modules.get(name_of(namespace)), "__dict__", None) is namespace
+
+
+def is_own_function(function: FunctionType) -> bool:
+    """Whether its globals must be sent, whatever a decorator says about its module."""
+    return _modules.is_own(name_of(function.__globals__)) or not is_attached(function.__globals__)
+
+
+def named(module: str, path: Sequence[str]) -> Any:
+    """The object with a qualified name in an imported module, or None."""
+    found: Any = sys.modules.get(module)
+    for name in path:
+        found = getattr(found, name, None)
+    return found
+
+
+def _is_importable(function: FunctionType) -> bool:
+    return named(function.__module__, function.__qualname__.split(".")) is function
+
+
+def wrapped(value: object) -> FunctionType | None:
+    """The caller's function within a wrapper."""
+    original = getattr(value, "__wrapped__", None)
+    while getattr(original, "__wrapped__", None) is not None:
+        original = getattr(original, "__wrapped__")  # noqa: B009
+    return original if isinstance(original, FunctionType) and _modules.is_own(name_of(original.__globals__)) else None
+
+
+def decorated_by_others(value: object) -> FunctionType | None:
+    """The caller's function, if `value` is what the decorators above its definition have made of it."""
+    original = wrapped(value)
+    if original is None or isinstance(value, _libraries.METHODS):
+        return None
+    if not getattr(_source.of_function(original).node, "decorator_list", None):
+        return None
+    # A library may have wrapped the decorated function once more, as scikit-learn does with each task.
+    decorated = named(name_of(original.__globals__), original.__qualname__.split("."))
+    return None if decorated is not None and getattr(value, "__wrapped__", None) is decorated else original
+
+
+def _is_cache(value: Any) -> bool:
+    return hasattr(type(value), "cache_info") and wrapped(value) is not None
+
+
+def owner_of(member: Any, module: str) -> type | None:
+    """The class in whose body a function or class is defined."""
+    *path, name = member.__qualname__.split(".")
+    found = named(module, path)
+    return found if isinstance(found, type) and vars(found).get(name) is member else None
+
+
+def free_of(function: FunctionType) -> dict[str, Any]:
+    """Variables of functions around it. One that is not set yet is left out, and raises there as here."""
+    found = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        try:
+            found[name] = cell.cell_contents
+        except ValueError:
+            continue
+    return found
+
+
+def is_code(value: object, text: str = "") -> bool:
+    """Whether a value reveals nothing but code: it is a function, class or module, or is spelled out in `text`."""
+    if isinstance(value, tuple | list | set | frozenset):
+        return all(is_code(it, text) for it in value)
+    if isinstance(value, dict):
+        return is_code(list(value.items()), text)
+    if isinstance(value, str | int | float):
+        return bool(text) and str(value) in text
+    if isinstance(value, _libraries.METHODS):
+        return is_code(value.__self__)
+    is_type = type(value).__module__ == "typing" or isinstance(value, GenericAlias | UnionType)
+    is_function = isinstance(value, FunctionType | property | classmethod | staticmethod) or is_definition(value)
+    return value is None or is_type or is_function or isinstance(value, type | ModuleType) or _is_exported(value)
+
+
+def _is_exported(value: Any) -> bool:
+    """Whether it is a library's callable of another type, such as a ufunc."""
+    name = getattr(value, "__name__", None) if callable(value) else None
+    module = str(getattr(value, "__module__", type(value).__module__))
+    return isinstance(name, str) and not _modules.is_own(module) and named(module, [name]) is value

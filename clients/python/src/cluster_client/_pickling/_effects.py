@@ -1,0 +1,83 @@
+"""Whether calling a library's function changes the state of that library, judged by its source or else by its name."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import re
+import textwrap
+from functools import lru_cache
+from types import FunctionType, MethodType, ModuleType
+from typing import Any
+
+from . import _names
+
+#: Words of a name that always mean configuration.
+_CERTAIN = re.compile(r"^set_|^set[A-Z]|(^|_)(un|de)?register|seed$")
+#: Words that mean it if the result is discarded.
+_LIKELY = re.compile(r"^set|(^|_)(config|configure|disable|enable|init|install|limit|patch|reset|setup|use)(_|$)")
+_MUTATORS = frozenset(("add", "append", "clear", "extend", "insert", "pop", "remove", "setdefault", "update"))
+#: State that only makes a library faster.
+_CACHE = re.compile(r"cache|memo|warned", re.IGNORECASE)
+
+
+def configures(name: str, callee: Any, *, is_discarded: bool) -> bool:
+    """`callee` is None if it is unknown. A function whose result is used is taken to be called for that result."""
+    if _CERTAIN.search(name):
+        return True
+    if not is_discarded or isinstance(callee, type):
+        return False
+    owner = getattr(callee, "__self__", None)
+    if _LIKELY.search(name) or (name in _MUTATORS and owner is not None and not isinstance(owner, ModuleType)):
+        return True
+    return writes_state(callee)
+
+
+def writes_state(callee: Any) -> bool:
+    """Whether a function, or one that it calls directly, changes a global or the object that it is bound to."""
+    function = inspect.unwrap(callee.__func__ if isinstance(callee, MethodType) else callee) if callable(callee) else 0
+    return isinstance(function, FunctionType) and _writes(function, isinstance(callee, MethodType), 1)
+
+
+@lru_cache(maxsize=256)
+def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
+    try:
+        tree = ast.parse(textwrap.dedent(inspect.getsource(function)))
+    except (OSError, SyntaxError, TypeError):
+        return False
+    variables = _names.variables_of(tree) - set(function.__code__.co_varnames[:1] if is_bound else ())
+
+    def is_state(node: ast.expr) -> bool:
+        root = _root(node)
+        if not isinstance(root, ast.Name) or root.id in variables or _CACHE.search(ast.unparse(node)):
+            return False
+        # `os.remove(path)` calls a function, whatever its name.
+        return root is not node or not isinstance(function.__globals__.get(root.id), ModuleType)
+
+    for node in ast.walk(tree):
+        match node:
+            case ast.Global(names=names) if not _CACHE.search(" ".join(names)):
+                return True
+            case (
+                (ast.Attribute(ctx=ast.Store()) as target)
+                | (ast.Subscript(ctx=ast.Store()) as target)
+                | ast.Call(func=ast.Name(id="setattr"), args=[target, *_])
+            ) if is_state(target):
+                return True
+            case ast.Expr(ast.Call(func=ast.Attribute(value=owner, attr=method))) if is_state(owner):
+                if method in _MUTATORS or _CERTAIN.search(method):
+                    return True
+                if depth and writes_state(getattr(function.__globals__.get(ast.unparse(owner)), method, None)):
+                    return True
+            case ast.Call(func=ast.Name(id=name)) if depth and name not in variables:
+                inner = function.__globals__.get(name)
+                if isinstance(inner, FunctionType) and _writes(inner, False, depth - 1):
+                    return True
+    return False
+
+
+def _root(node: ast.expr) -> ast.expr:
+    """`a` of `a.b()[0].c`."""
+    while isinstance(node, ast.Attribute | ast.Subscript | ast.Call):
+        node = node.func if isinstance(node, ast.Call) else node.value
+    return node

@@ -1,0 +1,377 @@
+"""Finds the caller's statements that configure a library, such as `mpmath.mp.dps = 40`, and do not run on devices.
+
+They are only reported. Running them again could repeat other effects, and would send values that no function names.
+"""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import inspect
+import linecache
+import re
+import sys
+import threading
+import traceback
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
+from pathlib import PurePath
+from types import CodeType, FrameType, FunctionType, ModuleType
+from typing import Any, NamedTuple
+
+from .._errors import CannotTravel
+from . import _definitions, _effects, _libraries, _modules, _names, _source
+from ._program import Packed
+
+#: Settings that devices get anyway (see `_state`), and statements that only concern this machine.
+_IRRELEVANT = re.compile(
+    r"""(atexit|cluster_client|concurrent|contextlib|faulthandler|gc|logging|multiprocessing|signal|threading|warnings)\b
+    | decimal\.(get|set|local)context | time\.tzset | os\.(environb?|putenv|unsetenv)\b
+    | sys\.(argv|excepthook|dont_write_bytecode|meta_path|path|setrecursionlimit|std(in|out|err))\b
+    | numpy\.(seterr|errstate)$ | pandas\.(options|(re)?set_option|option_context)\b
+    | matplotlib\.(rc|style|use|interactive|set_loglevel|pyplot\.(?!colormaps)) | joblib\.(register_)?parallel_""",
+    re.VERBOSE,
+)
+#: Parts of Python whose settings act on other modules; with none listed, on all code.
+_ACTING_ON = {"builtins": (), "codecs": (), "locale": (), "copyreg": ("copy", "pickle")}
+_MAX_LISTED, _MAX_TEXT = 8, 100
+_Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
+
+
+class _Statement(NamedTuple):
+    #: The dotted name that it calls or assigns.
+    target: str
+    file: str
+    line: int
+    text: str
+    #: The line of the definition that it decorates, or 0.
+    decorated: int = 0
+
+
+class Statements:
+    """Reports each statement once."""
+
+    def __init__(self) -> None:
+        self._checked: set[object] = set()
+        self._reported: set[tuple[str, str]] = set()
+        #: The statements of modules that have run to their end, by the module's name.
+        self._finished: dict[str, tuple[ModuleType, list[_Statement]]] = {}
+
+    def warning(self, definitions: Packed, initializer: Packed | None) -> str | None:
+        """The text for the statements that have run so far, concern `definitions`, and were not reported."""
+        frames = _own_frames()
+        key = (
+            frozenset(definitions.needs.imports),
+            tuple((it.file, it.line, it.text) for it, _ in definitions.code),
+            tuple((it.f_code, it.f_lineno) for it in frames),
+        )
+        if key in self._checked:
+            return None
+        self._checked.add(key)
+        found = [it for it in dict.fromkeys(self._executed(frames)) if (it.target, it.text) not in self._reported]
+        if found:
+            sent = _Sent([definitions, initializer] if initializer else [definitions])
+            found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
+        self._reported.update((it.target, it.text) for it in found)
+        return _worded(found) if found else None
+
+    def _executed(self, frames: Sequence[FrameType]) -> Iterator[_Statement]:
+        running = {it.f_code: it.f_lineno for it in frames}
+        unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
+        for name, module in sys.modules.copy().items():
+            file = vars(module).get("__file__") if type(module) is ModuleType else None
+            if isinstance(file, str) and id(vars(module)) not in unfinished and _is_own(name, file):
+                if self._finished.get(name, (None,))[0] is not module:
+                    self._finished[name] = (
+                        module,
+                        _Scanner(vars(module), running).of_file(file, linecache.getlines(file)),
+                    )
+                yield from self._finished[name][1]
+        files = {it.co_filename for it in running if it.co_name == "<module>"}
+        typed = _Scanner(vars(sys.modules["__main__"]), running)
+        for file, lines in reversed(_source.cells()):
+            if file not in files and not hasattr(sys.modules["__main__"], "__file__"):
+                yield from typed.of_file(file, lines)
+        for frame in frames:
+            scanner = typed if frame.f_globals is typed.namespace else _Scanner(frame.f_globals, running)
+            yield from scanner.of_frame(frame)
+
+
+def _is_own(module: str, file: str) -> bool:
+    """`__main__` may be an installed program, such as pytest."""
+    return _modules.is_own(module) and not (module == "__main__" and _is_installed(file))
+
+
+@lru_cache(maxsize=256)
+def _is_installed(file: str) -> bool:
+    return not {"site-packages", "dist-packages"}.isdisjoint(PurePath(file).parts)
+
+
+def _own_frames() -> list[FrameType]:
+    """The caller's running code, the outermost first. Other threads submit on behalf of the main thread."""
+    tops = (sys._getframe(), sys._current_frames().get(threading.main_thread().ident or 0))
+    frames = (frame for top in tops if top for frame, _ in traceback.walk_stack(top))
+    own = (it for it in frames if _is_own(_definitions.name_of(it.f_globals), it.f_code.co_filename))
+    return list(dict.fromkeys(own))[::-1]
+
+
+def _worded(found: Sequence[_Statement]) -> str:
+    libraries = ", ".join(dict.fromkeys(it.target.partition(".")[0] for it in found))
+    lines = [f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found[:_MAX_LISTED]]
+    more = f"\n  and {len(found) - _MAX_LISTED} more" if len(found) > _MAX_LISTED else ""
+    return (
+        f"Your program configures {libraries} with statements that do not run on devices. "
+        f"If your calls depend on them, put them in a function and pass it as initializer=:{''.join(lines)}{more}"
+    )
+
+
+class _Names:
+    """Resolves the expressions of some code to the dotted names of libraries."""
+
+    def __init__(self, namespace: dict[str, Any]) -> None:
+        self.namespace = namespace
+        #: What the code's imports and assignments have bound. None hides a global.
+        self.aliases: dict[str, str | None] = {}
+
+    def note(self, node: ast.AST) -> None:
+        """Takes in the names that a statement binds."""
+        match node:
+            case ast.Import(names=names):
+                for it in names:
+                    top = it.name.partition(".")[0]
+                    self._bind(it.asname or top, it.name if it.asname else top)
+            case ast.ImportFrom(module=str(module), names=names, level=0):
+                for it in names:
+                    self._bind(it.asname or it.name, f"{module}.{it.name}")
+            case ast.Assign(targets=[ast.Name(id=name)], value=value):
+                self.aliases[name] = self.dotted(value) if _names.path_of(value) else None
+
+    def _bind(self, name: str, target: str) -> None:
+        if not _modules.is_own(target.partition(".")[0]):
+            self.aliases[name] = target
+
+    def dotted(self, node: ast.AST) -> str | None:
+        """Calls and subscripts are left out, so `getcontext().prec` is `decimal.getcontext.prec`."""
+        match node:
+            case ast.Attribute(value=inner, attr=name):
+                before = self.dotted(inner)
+                return f"{before}.{name}" if before else _exported(self.own(node))
+            case ast.Subscript(value=inner) | ast.Call(func=inner):
+                before = self.dotted(inner)
+                is_instance = before and isinstance(node, ast.Call) and isinstance(_resolved(before), type)
+                return None if is_instance else before
+            case ast.Name(id=name):
+                return self.aliases[name] if name in self.aliases else _exported(self.namespace.get(name))
+        return None
+
+    def own(self, node: ast.AST) -> Any:
+        """The value of a global, or of a global of one of the caller's modules."""
+        if isinstance(node, ast.Attribute):
+            module = self.own(node.value)
+            return vars(module).get(node.attr) if isinstance(module, ModuleType) else None
+        return self.namespace.get(node.id) if isinstance(node, ast.Name) else None
+
+
+def _exported(value: Any) -> str | None:
+    """The dotted name of a library's module, function, class or global object."""
+    if isinstance(value, ModuleType):
+        return None if _definitions.is_own_module(value) else value.__name__
+    kind = type(value)
+    if found := _libraries.globals_of_type(kind).get(id(value)):
+        return f"{found[0]}.{found[1]}"
+    if isinstance(value, (type, FunctionType, *_libraries.METHODS)):
+        module = str(value.__module__ or type(getattr(value, "__self__", None)).__module__)
+        is_exported = getattr(sys.modules.get(module), value.__name__, None) is value
+        return f"{module}.{value.__name__}" if is_exported and not _modules.is_own(module) else None
+    return None
+
+
+def _resolved(dotted: str) -> Any:
+    """The value of a dotted name, or None."""
+    top, *path = dotted.split(".")
+    found: Any = sys.modules.get(top)
+    for name in path:
+        if isinstance(found, FunctionType) and name not in vars(found):
+            return None
+        is_computed = isinstance(inspect.getattr_static(found, name, None), property)
+        try:
+            found = None if is_computed else getattr(found, name, None)
+        except Exception:
+            return None
+    return found
+
+
+class _Scanner(_Names):
+    """Goes through code that has run, and through the caller's functions that this code has called."""
+
+    def __init__(self, namespace: dict[str, Any], running: dict[CodeType, int]) -> None:
+        super().__init__(namespace)
+        self._running = running
+        self._followed: set[CodeType] = set(running)
+
+    def of_file(self, file: str, lines: Sequence[str], until: int | None = None) -> list[_Statement]:
+        """`until` is the line that is running."""
+        try:
+            return list(self._scan(_source.parsed("".join(lines)).body, file, until))
+        except (SyntaxError, ValueError):
+            return []
+
+    def of_frame(self, frame: FrameType) -> list[_Statement]:
+        """The statements before the running one."""
+        code, lines = frame.f_code, _source.lines_of(frame.f_code)
+        if code.co_name == "<module>":
+            return self.of_file(code.co_filename, lines, frame.f_lineno)
+        with contextlib.suppress(SyntaxError, ValueError):
+            if node := _source.node_of(code, lines, is_certain=True):
+                return self._of_function(node, self.namespace, code.co_filename, frame.f_lineno)
+        return []
+
+    def _of_function(self, node: ast.AST, namespace: dict[str, Any], file: str, until: int | None) -> list[_Statement]:
+        inner = _Scanner(namespace, self._running)
+        inner._followed = self._followed
+        inner.aliases = (self.aliases if namespace is self.namespace else {}) | dict.fromkeys(_names.variables_of(node))
+        return list(inner._scan(node.body, file, until)) if isinstance(node, ast.FunctionDef) else []
+
+    def _scan(self, body: Iterable[ast.AST], file: str, until: int | None) -> Iterator[_Statement]:
+        for node in body:
+            if until and getattr(node, "lineno", 0) > until:
+                return
+            for target, culprit in self._targets(node, until):
+                if not _IRRELEVANT.match(target):
+                    is_decorator = culprit in getattr(node, "decorator_list", ())
+                    text = "@" * is_decorator + ast.unparse(culprit).partition("\n")[0]
+                    shown = text if len(text) <= _MAX_TEXT else f"{text[:_MAX_TEXT]}…"
+                    yield _Statement(target, file, culprit.lineno, shown, node.lineno if is_decorator else 0)  # type: ignore[attr-defined]
+            self.note(node)
+            if isinstance(node, ast.Expr | ast.Assign):
+                yield from self._called(node.value)
+            elif isinstance(node, ast.If):
+                yield from self._scan(self._branches(node, until), file, until)
+            elif not isinstance(node, _Scope):
+                inner = (it for it in ast.iter_child_nodes(node) if isinstance(it, ast.stmt | ast.match_case))
+                yield from self._scan(inner, file, until)
+
+    def _branches(self, node: ast.If, until: int | None) -> list[ast.stmt]:
+        """The statements that may have run. Only conditions that cannot have changed since are evaluated."""
+        if until and node.orelse and node.orelse[0].lineno <= until <= (node.end_lineno or 0):
+            return node.orelse
+        test = ast.unparse(node.test)
+        if test in ("__name__ == '__main__'", "'__main__' == __name__"):
+            return node.body if self.namespace.get("__name__") == "__main__" else node.orelse
+        return node.orelse if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING") else node.body + node.orelse
+
+    def _called(self, node: ast.expr) -> list[_Statement]:
+        function = self.own(node.func) if isinstance(node, ast.Call) else None
+        if not isinstance(function, FunctionType) or function.__code__ in self._followed:
+            return []
+        self._followed.add(function.__code__)
+        if not _modules.is_own(_definitions.name_of(function.__globals__)):
+            return []
+        try:
+            definition = _source.of_function(function)
+        except CannotTravel:
+            return []
+        return self._of_function(definition.node, function.__globals__, definition.file, None)
+
+    def _targets(self, node: ast.AST, until: int | None) -> Iterator[tuple[str, ast.stmt | ast.expr]]:
+        """The dotted names that a statement changes or configures, with the code to show."""
+        if isinstance(node, ast.stmt):
+            yield from ((it, node) for it in _assigned(self, node))
+        match node:
+            case ast.Expr(ast.Call() as call) | ast.Assign(value=ast.Call() as call):
+                if target := self._configuring(call.func, is_discarded=isinstance(node, ast.Expr)):
+                    yield target, node
+            case ast.FunctionDef(decorator_list=decorators) | ast.ClassDef(decorator_list=decorators):
+                for it in decorators:
+                    target = self.dotted(it)
+                    # Those of Python only wrap, unless their name says otherwise.
+                    if target and self._configuring(it, is_discarded=not _modules.is_of_python(target)):
+                        yield target, it
+            case ast.With(items=items) if until and node.lineno < until <= (node.end_lineno or 0):
+                for it in (item.context_expr for item in items if item.optional_vars is None):
+                    if isinstance(it, ast.Call) and (target := self._of_context(it)):
+                        yield target, it
+
+    def _of_context(self, call: ast.Call) -> str | None:
+        """A patch concerns the library that it names."""
+        target = self.dotted(call.func)
+        if target and "patch" in target.split(".") and call.args:
+            patched = call.args[0]
+            return str(patched.value) if isinstance(patched, ast.Constant) else self.dotted(patched)
+        return target
+
+    def _configuring(self, callee: ast.expr, *, is_discarded: bool) -> str | None:
+        target = self.dotted(callee)
+        if target is None or _IRRELEVANT.match(target):
+            return None
+        owner, _, name = target.rpartition(".")
+        # The method of a result, as in `read_csv(path).set_index("id")`, acts on that result.
+        if isinstance(callee, ast.Attribute) and not _names.path_of(callee) and not re.search(r"\.get_?[^.]*$", owner):
+            return None
+        return target if _effects.configures(name, _resolved(target), is_discarded=is_discarded) else None
+
+
+def _assigned(names: _Names, node: ast.AST) -> Iterator[str]:
+    """The attributes and items of libraries that a statement assigns or deletes."""
+    targets: list[ast.expr] = []
+    match node:
+        case ast.Assign(targets=some) | ast.Delete(targets=some):
+            targets = [inner for it in some for inner in (it.elts if isinstance(it, ast.Tuple) else [it])]
+        case ast.AugAssign(target=one) | ast.AnnAssign(target=one, value=ast.expr()):
+            targets = [one]
+        case ast.Expr(ast.Call(func=ast.Name(id="setattr" | "delattr"), args=[owner, name, *_])):
+            targets = [ast.Attribute(owner, str(name.value) if isinstance(name, ast.Constant) else "*")]
+    for it in targets:
+        if isinstance(it, ast.Attribute | ast.Subscript) and names.dotted(it.value) and (target := names.dotted(it)):
+            yield target
+
+
+class _Sent:
+    """The uses that the sent code makes of libraries."""
+
+    def __init__(self, parts: Sequence[Packed]) -> None:
+        self._packages = {it.partition(".")[0] for it in parts[0].needs.imports}
+        self._used: set[str] = set()
+        self._changed: set[str] = set()
+        self._decorated: set[tuple[str, int]] = set()
+        for definition, namespace in (it for part in parts for it in part.code):
+            names = _Names(namespace)
+            nodes = list(ast.walk(definition.node))
+            if not definition.is_decorated:
+                skipped = {it for outer in getattr(definition.node, "decorator_list", ()) for it in ast.walk(outer)}
+                nodes = [it for it in nodes if it not in skipped]
+            for node in nodes:
+                names.note(node)
+            for node in nodes:
+                self._used.add(names.dotted(node) or "")
+                self._changed.update(_assigned(names, node))
+                if isinstance(node, ast.Call):
+                    self._changed.add(names.dotted(node.func) or "")
+            if definition.is_decorated:
+                self._decorated.add((definition.file, definition.node.lineno))  # type: ignore[attr-defined]
+        # An initializer such as `random.seed` has no source to look at.
+        self._initialized = {it.partition(".")[0] for part in parts[1:] if not part.code for it in part.needs.imports}
+        self._packages |= {it.partition(".")[0] for it in self._used}
+
+    def is_affected(self, statement: _Statement) -> bool:
+        """Whether the code uses what the statement configures."""
+        owner, _, name = statement.target.rpartition(".")
+        top = statement.target.partition(".")[0]
+        if top in _ACTING_ON:
+            return not _ACTING_ON[top] or not self._packages.isdisjoint(_ACTING_ON[top])
+        module = _resolved(owner)
+        # A seed is for the hidden generator behind a module's functions, not for the generators that code makes.
+        if name == "seed" and isinstance(module, ModuleType) and any(map(_is_bound, vars(module).values())):
+            return any(it.startswith(f"{owner}.") and _is_bound(_resolved(it)) for it in self._used)
+        return top in self._packages
+
+    def repeats(self, statement: _Statement) -> bool:
+        """Whether the code or the initializer does the same."""
+        if (statement.file, statement.decorated) in self._decorated:
+            return True
+        same = {statement.target, _exported(_resolved(statement.target))} - {None}
+        return statement.target.partition(".")[0] in self._initialized or not self._changed.isdisjoint(same)
+
+
+def _is_bound(value: object) -> bool:
+    return callable(value) and not isinstance(getattr(value, "__self__", None), ModuleType | type(None))

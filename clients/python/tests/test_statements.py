@@ -1,0 +1,157 @@
+"""Statements that configure a library on this machine are reported, and other statements are not."""
+
+import importlib.util
+import json
+import re
+import subprocess
+import sys
+
+import pytest
+
+from cluster_client._pickling._effects import writes_state
+
+#: Lines that end in `# !` must be reported.
+SCRIPT = """
+import calendar, collections.abc, copy, copyreg, csv, dataclasses, decimal, functools, json, logging, math, mimetypes
+import os, random, sys, tempfile, time, warnings
+import xml.etree.ElementTree as ET
+from string import Template
+from unittest import mock
+import cluster_client, settings
+
+random.seed(1)  # !
+csv.register_dialect("pipes", delimiter="|")  # !
+old = csv.field_size_limit()
+copyreg.pickle(range, lambda it: (range, (0,)))  # !
+math.tau = 6  # !
+Template.delimiter = "%"  # !
+setattr(json.JSONEncoder, "item_separator", ";")  # !
+ET.register_namespace("a", "urn:a")
+calendar.setfirstweekday(6)
+types = mimetypes.types_map
+types[".x"] = "text/x"  # !
+
+decimal.getcontext().prec = 5
+logging.basicConfig(level=logging.INFO)
+warnings.filterwarnings("ignore", "other")
+sys.setrecursionlimit(2000)
+sys.path.insert(0, "more")
+os.environ["NAME"] = "value"
+os.makedirs("made", exist_ok=True)
+time.sleep(0)
+rows = [2, 1]
+random.shuffle(rows)
+rows.append(3)
+json.dump(rows, tempfile.TemporaryFile("w"))
+print(json.dumps(rows), file=sys.stderr)
+encoder = json.JSONEncoder()
+encoder.indent = 2
+settings.LIMIT = 3
+
+@functools.lru_cache
+def never():
+    math.e = 3
+
+@dataclasses.dataclass
+class Row:
+    size: int
+
+@collections.abc.Sized.register  # !
+class Unsent: ...
+
+@collections.abc.Sized.register
+class Sent: ...
+
+def prepare():
+    mimetypes.add_type("text/y", ".y")  # !
+
+def initialize():
+    calendar.setfirstweekday(6)
+
+def work():
+    return [calendar, collections.abc, copy, csv, dataclasses, decimal, functools, json, logging, math, mimetypes, os,
+            random.random(), sys, tempfile, time, warnings, Template, Sent, Row] and 1
+
+def main():
+    csv.field_size_limit(10)  # !
+    with mock.patch("time.timezone", 0):  # !
+        pool = cluster_client.ClusterExecutor(initializer=initialize)
+        with pool, warnings.catch_warnings(record=True) as said:
+            assert [pool.submit(work).result() for _ in range(2)] + list(pool.map(lambda _: work(), [0])) == [1] * 3
+    print(json.dumps([str(it.message) for it in said], separators=(",", ":")))
+    math.pi = 3
+
+if __name__ == "__main__":
+    cluster_client._pickling._statements._MAX_LISTED = 99
+    prepare()
+    main()
+    math.inf = 0
+"""
+SETTINGS = """
+import csv
+csv.excel.delimiter = ";"  # !
+if __name__ == "__main__":
+    csv.excel.quotechar = "'"
+"""
+
+
+def test_statements_of_scripts_and_modules_are_named_in_one_warning(state, tmp_path):
+    files = {"script.py": SCRIPT, "settings.py": SETTINGS}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    done = subprocess.run([sys.executable, "script.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    [warning] = json.loads(done.stdout)
+    assert "initializer=" in warning and "line 9: random.seed(1)" in warning
+    lines = [(name, number, it) for name, text in files.items() for number, it in enumerate(text.split("\n"), 1)]
+    expected = {(name, str(number)) for name, number, it in lines if it.endswith("# !")}
+    assert set(re.findall(r"(\S+), line (\d+)", warning)) == expected, warning
+
+
+@pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
+    cells = [
+        "import random, csv, warnings\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
+        "warnings.showwarning = lambda message, *_: print(repr(str(message)))",
+        "random.seed(5)",
+        "print(pool.submit(lambda: random.Random(1).randrange(1)).result())",
+        "print(pool.submit(lambda: (random.seed(1), random.randrange(1))[1]).result())",
+        "print(pool.submit(lambda: random.randrange(1)).result())",
+    ]
+    shell = (
+        "import sys, json\nfrom IPython.core.interactiveshell import InteractiveShell\n"
+        "for cell in json.load(sys.stdin): InteractiveShell.instance().run_cell(cell, store_history=True).raise_error()"
+    )
+    done = subprocess.run([sys.executable, "-c", shell], input=json.dumps(cells), text=True, capture_output=True)
+    assert [it if it == "0" else "random.seed(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True, "0"], (
+        done
+    )
+
+
+_digits = 3
+_options = {}
+_cache = {}
+
+
+def digits(count):
+    global _digits
+    _digits = count
+
+
+def option(name):
+    return lambda function: _options.update({name: function}) or _store(name, function)
+
+
+def _store(name, value):
+    _options[name] = value
+
+
+def computed(number):
+    result = {}
+    result[number] = _cache[number] = number
+    sys.stdout.write("")
+    return result
+
+
+def test_functions_of_any_name_are_judged_by_their_source():
+    assert [writes_state(it) for it in (digits, option, computed, len)] == [True, True, False, False]
