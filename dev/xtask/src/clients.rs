@@ -1,5 +1,6 @@
 //! Test dependencies and linters of the Python and JavaScript clients, and of the worker's scripts.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -8,15 +9,23 @@ use devenv::artifacts::python_client_directory;
 
 use crate::tools;
 
-/// Installs both clients' linters and test runners from npm and PyPI if they are missing.
+/// Installs both clients' linters and test runners from npm and PyPI if they are missing or outdated.
 pub(crate) fn ensure() -> Result<()> {
     tools::ensure_node_modules(&directory("js"))?;
     tools::ensure_node_modules(&worker_scripts())?;
     let environment = python_client_directory(&tools::target_dir()?);
     let own = ["--editable", ".[test]"];
-    // nbclient's program, which environments from before the notebook tests lack.
-    let program = "jupyter-execute";
-    tools::ensure_python_program(&environment, program, &own, &directory("python")).map(drop)
+    let pip = tools::ensure_python_program(&environment, "pip", &own, &directory("python"))?;
+    // A copy of the project file records which requirements are installed.
+    let project = fs::read(directory("python").join("pyproject.toml"))?;
+    let installed = environment.join("installed.toml");
+    if !fs::read(&installed).is_ok_and(|it| it == project) {
+        let mut pip = Command::new(pip);
+        pip.args(["install", "--quiet"]).args(own);
+        tools::run(pip.current_dir(directory("python")))?;
+        fs::write(installed, project)?;
+    }
+    Ok(())
 }
 
 /// Runs the linters and type checkers of all Python and JavaScript.
