@@ -4,6 +4,7 @@ import datetime
 
 import numpy as np
 import pandas as pd
+import scipy.interpolate
 import scipy.optimize
 import scipy.sparse
 from values import same
@@ -44,6 +45,7 @@ def examples():
         np.datetime64("2026-01-31"),
         np.dtype("f4"),
         frame,
+        frame.dtypes.drop(7),
         frame.set_index(["int", "category"]),
         pd.DataFrame(grid, columns=["a", "a", "b"]),
         pd.DataFrame(),

@@ -4,6 +4,8 @@ They are built from the format's grammar, with values that stand for far more th
 """
 
 import contextlib
+import functools
+import importlib.util
 import json
 import struct
 import sys
@@ -13,6 +15,15 @@ import tracemalloc
 MANY = 3_000_000
 #: An integer can have the hash of a range of this length.
 COLLIDING = next(it for it in range(MANY, 2 * MANY) if 0 <= hash(range(it)) < sys.hash_info.modulus)
+
+
+def package_of(tag):
+    return {"np": "numpy", "pd": "pandas", "scipy": "scipy", "mp": "mpmath", "PIL": "PIL"}.get(tag.partition(".")[0])
+
+
+@functools.cache
+def is_installed(tag):
+    return not package_of(tag) or importlib.util.find_spec(package_of(tag)) is not None
 
 
 class Bytes(int):
@@ -78,12 +89,31 @@ def probe_chain(size, count):
     return chain + walkers
 
 
+#: The tags of entries that may refer to others.
+LINKS = ("list", "tuple", "dict", "set", "deque", "object", "object", "namespace", "chainmap", "exception", None)
+
+
+def linked(head, *members):
+    """A node that holds one or two members. `head` is a tag, or "object" and a number of `values.CLASSES`."""
+    if head == ["object", 0]:
+        return [*head, ["tuple", *members]]
+    if head[0] == "object":
+        return [*head, None, *(it for pair in zip("xy", members) for it in pair)]
+    return [*head, *([None] if head == ["deque"] else []), *members]
+
+
+def graph(*entries):
+    return ["graph", Bytes(b""), *entries]
+
+
 class Generator:
     """Each position gets a node of the expected kind, or sometimes any other."""
 
     def __init__(self, rng, errors, *, has_science):
         """`errors` are the modules and names of imported exception classes."""
         self.rng, self.errors, self.has_science = rng, errors, has_science
+        #: Of the graph that is being made.
+        self.entry_count = 0
 
     def pick(self, *choices):
         return self.rng.choice(choices)
@@ -100,11 +130,30 @@ class Generator:
 
     def node(self, depth=3, tag=None):
         """A node with this tag, or with any."""
+        if tag is None and self.entry_count and self.rng.random() < 0.5:
+            return self.reference()
+        if tag == "ref":
+            return self.node(depth, "graph") if not self.entry_count else self.reference()
         if tag is None and (depth <= 0 or self.rng.random() < 0.5):
             return self.lazy() if self.rng.random() < 0.8 else self.pick(None, True, 0, 1, 2.5, "a")
         parts = self.grammar(depth - 1)
-        tag = tag or self.pick(*(it for it in parts if self.has_science or "." not in it or it == "array.array"))
+        tag = tag or self.pick(*(it for it in parts if is_installed(it) and (self.has_science or not package_of(it))))
         return [tag, *(self.node(depth - 1) if self.rng.random() < 0.1 else it for it in parts[tag]())]
+
+    def reference(self):
+        return ["ref", self.rng.randrange(self.entry_count)]
+
+    def graph(self, depth):
+        """Random links, or a tower in which each entry repeats the next one, so that it stands for 2**60 values."""
+        outer, is_tower = self.entry_count, self.rng.random() < 0.3
+        count = self.entry_count = 60 if is_tower else self.rng.randrange(1, 7)
+        entries = [self.node(min(depth, 1), self.pick(*LINKS)) for _ in range(1 if is_tower else count)]
+        if is_tower:
+            link = self.pick(["list"], ["tuple"], ["frozenset"], ["object", 0], ["object", 3], ["object", 4], ["deque"])
+            entries += [linked(link, ["ref", it], ["ref", it]) for it in range(2, count)] + [["tuple", self.lazy()]]
+            entries[0] = entries[0] if self.rng.random() < 0.5 else linked(["set"], ["ref", 1])
+        self.entry_count = outer
+        return [Bytes(b""), *entries]
 
     def grammar(self, depth):
         """The makers of each tag's parts."""
@@ -185,7 +234,64 @@ class Generator:
         def content():
             return pick(None, None, one("tuple"), one("dict"), one())
 
+        def bit_state():
+            name, position = pick("MT19937", "PCG64"), pick(0, 0, MANY, one())
+            key = ["np.array", "<u4", [624], "C", Bytes(bytes(2496))]
+            inner = ["key", pick(key, key, one()), "pos", position] if name == "MT19937" else ["state", 1, "inc", 1]
+            return [
+                "dict",
+                "bit_generator",
+                name,
+                "state",
+                ["dict", *inner],
+                "has_uint32",
+                0,
+                "uinteger",
+                pick(0, one()),
+            ]
+
+        def seeds():
+            entropy, size = pick(1, 1, one()), pick(4, 4, MANY)
+            return [["dict", "entropy", entropy, "spawn_key", pick(["tuple"], one()), "pool_size", size]]
+
+        def real():
+            return [0, pick(1, long_int((1 << 4000) + 1)), number()]
+
+        def record():
+            named = ["difflib", "Match", "a b size", ["tuple", one(), one(), one()]]
+            others = [["argparse", "Namespace", None, None], ["subprocess", "Popen", None, None]]
+            others += [["scipy.stats._hypotests", "TukeyHSDResult", None, None]] * self.has_science
+            return [*pick(named, *others), *fields()]
+
+        def floats(shape, *numbers):
+            return ["np.array", "<f8", shape, "C", Bytes(struct.pack(f"<{len(numbers)}d", *numbers))]
+
+        def piecewise():
+            coefficients = pick(floats([1, 1], 1), empty("<f8", (MANY, 1, 0)), empty("<f8", (0, 1)))
+            return ["CubicSpline", coefficients, pick(floats([2], 0, 1), floats([1], 0)), True, pick(0, 0, MANY)]
+
+        def image():
+            mode, palette = pick(("L", [None, None]), ("P", ["RGB", ["bytes", Bytes(bytes(3))]]))
+            return [mode, pick(1, MANY), pick(1, 1, 0, MANY), ["bytes", Bytes(b"a")], *palette, attributes()]
+
         return {
+            "graph": lambda: self.graph(depth),
+            "library.record": record,
+            "library.enum": lambda: pick(["http", "HTTPStatus", "OK"], ["os", "system", "OK"], ["this", "A", "B"]),
+            "windowspath": lambda: [pick("//host/share", "\x1b[2J")],
+            "random": lambda: [["tuple", 3, pick(["tuple", *[1] * 625], one()), None]],
+            "ipaddress": lambda: pick(["IPv6Network", "::/0"], ["IPv6Address", "::1%\x1b[2J"]),
+            "struct_time": lambda: [*[1] * 8, number(), "\x1b[2J", 0],
+            "bytesio": lambda: [["bytes", Bytes(b"a")], number()],
+            "np.SeedSequence": seeds,
+            "np.BitGenerator": lambda: [bit_state(), pick(None, None, one())],
+            "np.RandomState": lambda: [[*bit_state(), "has_gauss", 0, "gauss", pick(0.0, 0.0, one())]],
+            "np.Generator": lambda: [one("np.BitGenerator")],
+            "mp.mpf": real,
+            "mp.mpc": lambda: [["mp.mpf", *real()], ["mp.mpf", *real()]],
+            "PIL.Image": image,
+            "pd.dtype": lambda: [column()],
+            "scipy.PPoly": piecewise,
             **dict.fromkeys(["list", "tuple", "userlist"], some),
             **dict.fromkeys(["set", "frozenset"], keys),
             **dict.fromkeys(["dict", "ordereddict", "counter", "userdict", "scipy.OptimizeResult"], pairs),
@@ -218,7 +324,7 @@ class Generator:
             "np.array": lambda: empty(dtype(), pick([0], [MANY, 0], [0, MANY, MANY]))[1:],
             "np.objects": lambda: pick([[2], one(), one()], [[], one()], [[MANY, 0]]),
             "np.strings": lambda: pick([[1], "a"], [[MANY, 0]]),
-            "np.scalar": lambda: [["np.objects", [], one()]],
+            "np.scalar": lambda: [pick(["np.objects", [], one()], scalar(1)[1])],
             "np.dtype": lambda: [dtype()],
             **dict.fromkeys(["np.matrix", "np.recarray"], lambda: [empty(dtype(), [MANY, 0])]),
             "np.masked": masked,

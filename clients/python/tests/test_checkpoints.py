@@ -48,6 +48,26 @@ def test_an_object_with_two_names_stays_one_object(host):
     assert back["all"][2][0] is back["rng"]
 
 
+def test_cycles_and_repetitions_are_kept(host):
+    tower = []
+    for _ in range(60):
+        tower = [tower, tower]
+    state = {"tower": tower}
+    state["self"] = state
+    back = resumed(host, state)
+    assert back["self"] is back and back["tower"][0] is back["tower"][1]
+
+
+def test_stored_checkpoint_with_shared_objects_is_read(host):
+    np = pytest.importorskip("numpy")
+    pytest.importorskip("scipy")
+    stored = bytes.fromhex(Path(__file__).with_name("stored_checkpoint.hex").read_text())
+    best, again, bits, generator, grid, matrix = runtime.module("checkpoints").loads(stored, tuple, {})
+    assert best is again and best == [1] and generator.bit_generator is bits
+    assert generator.random() == np.random.default_rng(1).random()
+    assert grid.tolist() == matrix.data.tolist() == [0.5]
+
+
 def test_generator_objects_continue(host):
     np = pytest.importorskip("numpy")
     plain, legacy = random.Random(1), np.random.RandomState(1)
@@ -126,12 +146,8 @@ def test_classes_of_the_program_are_found_by_name(host, monkeypatch):
 
 
 def test_what_cannot_be_saved_is_named(host):
-    endless = {"a": []}
-    endless["a"].append(endless)
     with pytest.raises(TypeError, match=r"value\['rows'\]\[0\] has the type list_iterator"):
         host.job().checkpoint({"rows": [iter([])]})
-    with pytest.raises(TypeError, match=r"value\['a'\]\[0\] contains itself"):
-        host.job().checkpoint(endless)
     with pytest.raises(TypeError, match="a number from 0 to 1, not str"):
         host.job().progress("0.5")
 

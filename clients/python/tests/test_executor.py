@@ -103,14 +103,6 @@ def test_a_result_without_a_form_is_named_and_fails_alone(pool):
     with pytest.raises(CannotTravel, match=r"result\['rows'\]\[1\] has the type list_iterator"):
         next(results)
 
-    def endless():
-        members = []
-        members.append(members)
-        return members
-
-    with pytest.raises(CannotTravel, match="contains itself"):
-        pool.submit(endless).result()
-
 
 def test_a_call_that_cannot_be_sent_fails_alone(pool):
     lock = threading.Lock()

@@ -5,14 +5,19 @@ import collections
 import contextlib
 import datetime
 import decimal
+import difflib
 import fractions
+import http
 import importlib.util
+import io
+import ipaddress
 import json
 import os
 import pathlib
 import random
 import re
 import sys
+import time
 import traceback
 import types
 import uuid
@@ -22,7 +27,7 @@ import pytest
 import values
 
 from cluster_client import ClusterError, RemoteError
-from cluster_client._codec._decoder import _BY_TAG, loads
+from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._codec._format import Unsupported
 
@@ -30,6 +35,7 @@ HERE = pathlib.Path(__file__).parent
 VECTORS = json.loads((HERE / "vectors.json").read_text("utf-8"))
 HAS_SCIENCE = all(map(importlib.util.find_spec, ("numpy", "pandas", "scipy")))
 MODULES = (array, collections, datetime, decimal, fractions, pathlib, types, uuid, zoneinfo)
+MODULES += (difflib, http, io, ipaddress, random, time)
 NAMES = {it.__name__: it for it in (*MODULES, *values.CLASSES)}
 if HAS_SCIENCE:
     import arrays
@@ -45,6 +51,9 @@ def message(head, body=b""):
 def skip_without_packages(vector):
     if not HAS_SCIENCE and re.search(r'"(np|pd|scipy)\.', vector["head"]):
         pytest.skip("needs numpy, pandas and scipy")
+    for tag, name, module in ('"mp.', "mpmath", "mpmath"), ('"PIL.', "Image", "PIL.Image"):
+        if tag in vector["head"]:
+            NAMES[name] = pytest.importorskip(module)
 
 
 @pytest.mark.parametrize("vector", VECTORS["valid"], ids=lambda it: it["python"][:40])
@@ -53,7 +62,9 @@ def test_valid_vectors(vector):
     value, encoded = eval(vector["python"], dict(NAMES)), message(vector["head"], bytes.fromhex(vector["body"]))
     assert dumps(value, values.CLASSES) == encoded
     decoded = loads(encoded, values.CLASSES)
-    if HAS_SCIENCE:
+    if vector.get("hasNoEquality"):
+        assert type(decoded) is type(value) and dumps(decoded, values.CLASSES) == encoded
+    elif HAS_SCIENCE:
         arrays.assert_same(decoded, value)
     else:
         assert values.same(decoded, value)
@@ -67,11 +78,9 @@ def test_invalid_vectors(vector):
 
 
 def test_every_tag_is_specified_and_has_a_vector():
-    from cluster_client._codec._arrays import DECODERS
-
     specification = (HERE.parents[2] / "docs" / "PYTHON_VALUES.md").read_text("utf-8")
     heads = "".join(it["head"] for it in VECTORS["valid"])
-    for tag in (*_BY_TAG, *DECODERS):
+    for tag in values.TAGS:
         assert f"`{tag}`" in specification and f'["{tag}"' in heads, tag
 
 
@@ -149,6 +158,9 @@ def test_fuzzed_messages_give_a_value_or_one_kind_of_error():
     """A value is also shown and encoded again, which reads all of its memory."""
     errors = [OSError(2, "a", "b"), SyntaxError("a", ("f", 1, 1, "t")), UnicodeDecodeError("a", b"b", 0, 1, "c")]
     seeds = [values.generated(random.Random(seed)) for seed in range(100)] + errors * 10
+    for members in (seeds[it : it + 4] for it in range(0, 100, 4)):
+        seeds.append(members)
+        members += [members, members[0], values.Point(members, {"a": members[1]})]
     messages = [dumps(it, values.CLASSES) for it in seeds + (arrays.examples() if HAS_SCIENCE else [])]
     ends = [4 + int.from_bytes(it[:4], "little") for it in messages]
     heads = [json.loads(it[4:end].decode("utf-8", "surrogatepass")) for it, end in zip(messages, ends)]

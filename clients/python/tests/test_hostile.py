@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import dataclasses
 import fractions
 import importlib.util
 import itertools
@@ -17,10 +18,10 @@ import zoneinfo
 import hostile
 import pytest
 import values
-from hostile import COLLIDING, MANY, Bytes, empty, exception, integers, long_int, scalar
+from hostile import COLLIDING, MANY, Bytes, empty, exception, graph, integers, linked, long_int, scalar
 
 from cluster_client import ClusterError, ClusterExecutor
-from cluster_client._codec._decoder import _BY_TAG, loads
+from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._dispatch._outcomes import exact_outcomes
 
@@ -28,6 +29,7 @@ HAS_SCIENCE = all(map(importlib.util.find_spec, ("numpy", "pandas", "scipy")))
 needs_science = pytest.mark.skipif(not HAS_SCIENCE, reason="needs numpy, pandas and scipy")
 pytestmark = pytest.mark.filterwarnings("ignore")
 RANGE = ["range", 0, MANY, 1]
+KEY = ["np.array", "<u4", [624], "C", Bytes(bytes(2496))]
 SAME_HASH = ["range", 0, COLLIDING, 1], scalar(hash(range(COLLIDING)))
 
 
@@ -39,6 +41,11 @@ def imported():
         import arrays
 
         loads(dumps(arrays.examples()))
+    for tag in filter(hostile.is_installed, values.TAGS):
+        for seed in range(10):
+            with contextlib.suppress(ClusterError):
+                head = hostile.Generator(random.Random(seed), [("builtins", "OSError")], has_science=HAS_SCIENCE)
+                loads(hostile.message(head.node(1, tag)), values.CLASSES)
 
 
 def decoded(head):
@@ -61,19 +68,18 @@ def is_rejected(head):
 
 
 def test_fuzzed_hostile_messages_take_bounded_work():
-    from cluster_client._codec._arrays import DECODERS
-
     def subclasses(kind):
         return [kind, *itertools.chain.from_iterable(map(subclasses, kind.__subclasses__()))]
 
     errors = sorted({(it.__module__, it.__qualname__) for it in subclasses(Exception) if "__str__" in vars(it)})
-    tags = [*_BY_TAG, *(DECODERS if HAS_SCIENCE else ())]
+    tags = [it for it in values.TAGS if hostile.is_installed(it) and (HAS_SCIENCE or not hostile.package_of(it))]
+    tags += ["graph"] * 5
     accepted = collections.Counter()
     for seed in range(int(os.environ.get("FUZZ_INPUTS", 25 * len(tags)))):
         tag = tags[seed % len(tags)]
         head = hostile.Generator(random.Random(seed), errors, has_science=HAS_SCIENCE).node(tag=tag)
         value = decoded(head)
-        accepted[tag] += type(value) is not ClusterError
+        accepted[tag] += not isinstance(value, ClusterError)
         if isinstance(value, Exception):
             with hostile.measured(max_calls=1_000_000) as work:
                 shown = "".join(traceback.format_exception(value))
@@ -129,6 +135,14 @@ def test_library_exception_with_a_finalizer_is_not_built():
         ],
         ["scipy.sparse", "lil", True, [400_000, 1], empty("<f8"), empty("<i8"), integers([0] * 400_001, "b")],
         ["set", *SAME_HASH],
+        graph(["set", ["ref", 1], SAME_HASH[1]], SAME_HASH[0]),
+        graph(["list", ["np.matrix", ["ref", 1]]], empty("<i8", (0, 0))),
+        graph(["list", ["np.matrix", ["np.scalar", ["np.objects", [], ["ref", 1]]]]], empty("<i8", (0, 0))),
+        graph(*(["np.objects", [1], ["ref", it + 1]] for it in range(300)), ["list"]),
+        ["pd.Index", ["np.objects", [1], graph(["tuple"])], None, None],
+        ["np.SeedSequence", ["dict", "entropy", RANGE, "spawn_key", ["tuple"], "pool_size", 4]],
+        ["np.SeedSequence", ["dict", "entropy", 1, "spawn_key", ["tuple"], "pool_size", MANY]],
+        ["np.BitGenerator", ["dict", "bit_generator", "MT19937", "state", ["dict", "key", KEY, "pos", MANY]], None],
         ["pd.intervals", ["np.objects", [1], scalar(1)], ["np.objects", [1], RANGE], "left"],
         ["pd.Categorical", ["np.objects", [2], *SAME_HASH], integers([0]), False],
     ],
@@ -136,6 +150,82 @@ def test_library_exception_with_a_finalizer_is_not_built():
 )
 def test_small_array_messages_are_not_expanded(head):
     assert is_rejected(head)
+
+
+def tower(link, first=0, height=60):
+    """Entries from number `first` on, each of which has the next one twice."""
+    return [*(linked(link, ["ref", it], ["ref", it]) for it in range(first + 1, first + height)), ["tuple"]]
+
+
+@pytest.mark.parametrize("link", [["list"], ["tuple"], ["deque"], ["object", 0], ["object", 3]], ids=str)
+def test_repetitions_that_print_for_ever_are_rejected(link):
+    assert is_rejected(graph(*tower(link)))
+    assert is_rejected(graph(["set", ["ref", 1]], *tower(link, 1)))
+    assert is_rejected(graph(["object", 4, None, "hidden", ["ref", 1]], *tower(link, 1)))
+    assert is_rejected(exception("builtins", "ValueError", [graph(*tower(link))]))
+
+
+def test_cycles_that_print_for_ever_are_rejected():
+    def reference_to(numbers):
+        return [["ref", it] for it in numbers]
+
+    clique = [["list", *reference_to(range(20))]] * 20
+    # `repr` does not notice that it is in a named tuple again.
+    named = [["object", 0, ["tuple", ["tuple", *reference_to(range(1, 20))], 0]], *[["list", ["ref", 0]]] * 19]
+    # The whole prints quickly, but its first member does not.
+    inner = [["list", ["ref", 1], "a" * 20_000], ["list", *reference_to([0] * 2000)]]
+    for entries in clique, named, inner:
+        with pytest.raises(ClusterError, match="would take too long"):
+            loads(hostile.message(graph(*entries)), values.CLASSES)
+
+
+def test_hashing_of_repeated_keys_adds_up():
+    holders = [["object", 4, None, "hidden", ["set", ["ref", 1]]] for _ in range(100)]
+    entries = [["list", *(["ref", 17 + it] for it in range(100))], *tower(["tuple"], 1, 16), *holders]
+    assert is_rejected(graph(*entries))
+    assert len(decoded(graph(["list", ["ref", 17]], *entries[1:18]))) == 1
+    assert is_rejected(["set", graph(["tuple"])])
+
+
+@dataclasses.dataclass(frozen=True)
+class Link:
+    x: object
+
+
+def test_chains_that_would_overflow_the_c_stack_are_rejected():
+    def nested(node, depth):
+        return nested(["tuple", node], depth - 1) if depth else node
+
+    for link in ["tuple"], ["deque"]:
+        assert is_rejected(graph(*(linked(link, ["ref", it + 1]) for it in range(300)), ["list"]))
+    links = [linked(["object", 1], ["ref", it + 2]) for it in range(2000)]
+    for entries, problem in [
+        ([["set", ["ref", 1]], *links, ["tuple"]], "levels deep"),
+        ([["set", ["ref", 1]], linked(["object", 1], ["ref", 1])], "depends on itself"),
+        ([linked(["object", 1], nested(["ref", 0], 100))], "levels deep"),
+    ]:
+        with pytest.raises(ClusterError, match=problem):
+            loads(hostile.message(graph(*entries)), [values.Pair, Link])
+
+
+def test_references_do_not_bypass_the_checks_of_exceptions():
+    path = ["path", True, "\x1b[2J"]
+    assert is_rejected(graph(exception("builtins", "KeyError", [["ref", 1]]), path))
+    record = ["library.record", "argparse", "Namespace", None, None]
+    for arguments in graph(["tuple", ["ref", 1]], path), graph(["tuple", path]), ["tuple", record]:
+        head = exception("builtins", "OSError", [])
+        assert repr(decoded([*head[:3], arguments])) == "ValueError('OSError: m')"
+    command = graph(["list", *[["ref", 1]] * 100], ["range", 0, 10_000, 1])
+    error = decoded(exception("subprocess", "CalledProcessError", [], "returncode", 1, "cmd", command))
+    assert type(error) is ValueError
+
+
+def test_only_records_of_libraries_are_built():
+    for module, name in ("subprocess", "Popen"), ("pathlib", "Path"), ("builtins", "dict"), ("pstats", "Stats"):
+        assert isinstance(decoded(["library.record", module, name, None, None]), ClusterError)
+    for tag, parts in ("library.record", [None, None]), ("library.enum", ["A"]):
+        assert "import its module here" in str(decoded([tag, "this", "Name", *parts]))
+    assert "this" not in sys.modules
 
 
 def test_long_fraction_is_exact_without_a_gcd(monkeypatch):

@@ -14,6 +14,8 @@ import struct
 import types
 import uuid
 
+from cluster_client._codec import _arrays, _decoder, _objects, _records
+
 Pair = collections.namedtuple("Pair", "low high")
 
 
@@ -57,6 +59,7 @@ class Refusal(Exception):
 
 
 CLASSES = [Pair, Mood, Access, Point, Plain, Slotted, Bag, Refusal]
+TAGS = [*_decoder._BY_TAG, *_arrays.DECODERS, *_objects.DECODERS, *_records.DECODERS]
 
 
 def _float(rng):

@@ -1,16 +1,12 @@
-"""The bytes of a checkpoint: the Python client's closed value format, plus random generators and shared objects.
+"""The bytes of a checkpoint: the Python client's closed value format, with the names of its classes.
 
 docs/PYTHON_VALUES.md specifies the format.
 """
 
 import binascii
-import random
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from importlib import import_module
 from typing import Any
-
-from . import seeding
 
 # The runtime bundle has the client's modules in this package. Type checks and tests use the client itself.
 if sys.platform == 'emscripten':
@@ -21,8 +17,6 @@ else:
     from cluster_client._codec._format import Unsupported
 
 _MAGIC = b'py1\0'
-_IMMUTABLE = frozenset((str, int, float, bool, type(None), bytes, tuple, frozenset))
-_BIT_GENERATORS = ('MT19937', 'PCG64', 'PCG64DXSM', 'Philox', 'SFC64')
 
 
 class CheckpointError(ValueError):
@@ -33,7 +27,7 @@ def dumps(value: object, context: Sequence[object], classes: Mapping[str, type])
     """`context` is the runtime's own state. `classes` are those whose instances may occur, by name."""
     encoder = _Encoder(list(classes.values()))
     try:
-        nodes = [encoder.node(tuple(context)), encoder.node(value)]
+        nodes = [encoder.attempt(tuple(context)), encoder.attempt(value)]
     except Unsupported as error:
         raise TypeError(
             f'job.checkpoint() cannot save its value: {error.at("value")}. '
@@ -67,48 +61,12 @@ def _checksum(message: bytes) -> bytes:
 
 
 class _Encoder(_encoder.Encoder):
-    def __init__(self, classes: Sequence[type]) -> None:
-        super().__init__(classes)
-        #: Each object with its node, by `id`. Holding the object keeps its `id` from being reused.
-        self._seen: dict[int, tuple[object, Any]] = {}
-        self._shared = 0
-
-    def node(self, value: Any, step: str = '') -> Any:
-        """A mutable object is written once, so that two names for one list or generator stay one object."""
-        if type(value) in _IMMUTABLE:
-            return super().node(value, step)
-        if id(value) not in self._seen:
-            self._seen[id(value)] = value, None
-            node = super().node(value, step)
-            self._seen[id(value)] = value, node
-            return node
-        first = self._seen[id(value)][1]
-        if first is None:
-            error = Unsupported('contains itself')
-            error.prepend(step)
-            raise error
-        if first[0] != 'shared':
-            first[:] = ['shared', self._shared, first.copy()]
-            self._shared += 1
-        return ['same', first[1]]
-
-    def _other(self, value: Any) -> Any:
-        kind = type(value)
-        if kind is random.Random:
-            return ['random', self.node(value.getstate())]
-        if numpy := sys.modules.get(seeding.NUMPY):
-            if kind is numpy.SeedSequence:
-                return ['np.SeedSequence', self.node(value.state)]
-            if kind is numpy.Generator:
-                return ['np.Generator', self.node(value.bit_generator, '.bit_generator')]
-            if kind is numpy.RandomState:
-                return ['np.RandomState', self.node(value.get_state(legacy=False))]
-            if kind in (getattr(numpy, name) for name in _BIT_GENERATORS):
-                return ['np.BitGenerator', *self.members((value.state, value.seed_seq))]
-        return super()._other(value)
+    is_for_sandbox = True
 
 
 class _Decoder(_decoder.Decoder):
+    is_sandboxed = True
+
     def __init__(self, body: memoryview, size: int, names: Sequence[str], classes: Mapping[str, type]) -> None:
         super().__init__(body, size, list(classes.values()))
         self._names, self._by_name = names, classes
@@ -121,36 +79,13 @@ class _Decoder(_decoder.Decoder):
         return self._by_name[name]
 
     def value(self, node: Any, kind: Any = object) -> Any:
-        """Generators are created from a fixed seed, because an unseeded one would draw from `os.urandom`."""
-        value: Any
+        """Stored checkpoints may have `shared` and `same` in place of a graph."""
         match node:
             case ['shared', number, inner]:
-                value = self._shared[number] = self.value(inner)
+                self._shared[number] = self.value(inner, kind)
             case ['same', number]:
-                value = self._shared[number]
-            case ['random', state]:
-                value = random.Random(0)
-                value.setstate(self.value(state))
-            case ['np.SeedSequence', state]:
-                value = import_module(seeding.NUMPY).SeedSequence(**self.value(state))
-            case ['np.Generator', bits]:
-                value = import_module(seeding.NUMPY).Generator(self.value(bits))
-            case ['np.RandomState', inner]:
-                state = self.value(inner)
-                value = import_module(seeding.NUMPY).RandomState(_bit_generator(state, None))
-                value.set_state(state)
-            case ['np.BitGenerator', state, seeds]:
-                value = _bit_generator(self.value(state), self.value(seeds))
+                if not isinstance(self._shared[number], kind):
+                    raise TypeError(f'unexpected {type(self._shared[number]).__name__}')
             case _:
                 return super().value(node, kind)
-        if not isinstance(value, kind):
-            raise TypeError(f'unexpected {type(value).__name__}')
-        return value
-
-
-def _bit_generator(state: dict[str, Any], seeds: object) -> Any:
-    if state['bit_generator'] not in _BIT_GENERATORS:
-        raise ValueError('unknown bit generator')
-    bits = getattr(import_module(seeding.NUMPY), state['bit_generator'])(0 if seeds is None else seeds)
-    bits.state = state
-    return bits
+        return self._shared[number]

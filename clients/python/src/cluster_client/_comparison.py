@@ -33,10 +33,13 @@ class Comparison:
 
 def compared(local: Any, remote: Any) -> Comparison:
     """Compares values. The width of a numpy dtype does not count."""
-    return Comparison(local, remote, _difference(local, remote, "result"))
+    return Comparison(local, remote, _difference(local, remote, "result", {}))
 
 
-def _difference(here: Any, there: Any, place: str) -> str | None:
+def _difference(here: Any, there: Any, place: str, seen: dict[tuple[int, int], object]) -> str | None:
+    """`seen` holds the pairs of containers that were reached before, as in a cycle."""
+    if (id(here), id(there)) in seen:
+        return None
     np = sys.modules.get("numpy")
     if np and isinstance(here, np.generic) and isinstance(there, np.generic):
         here, there = here.item(), there.item()
@@ -44,7 +47,8 @@ def _difference(here: Any, there: Any, place: str) -> str | None:
         return f"{place} has the type {type(here).__name__} here and {type(there).__name__} on the device"
     members = _members(here, there, place)
     if members is not None:
-        return next(filter(None, (_difference(*it) for it in members)), None)
+        seen[id(here), id(there)] = here, there
+        return next(filter(None, (_difference(*it, seen) for it in members)), None)
     if here is there or here == there or (here != here and there != there):
         return None
     if isinstance(here, float | complex) and cmath.isclose(here, there, rel_tol=_TOLERANCE):
@@ -69,6 +73,6 @@ def _members(here: Any, there: Any, place: str) -> Iterable[tuple[Any, Any, str]
     if hasattr(here, "tolist"):
         return [(here.tolist(), there.tolist(), place)]
     has_identity = not any("__eq__" in vars(base) for base in type(here).__mro__[:-1])
-    if dataclasses.is_dataclass(here) or (has_identity and fields_of(here)):
+    if dataclasses.is_dataclass(here) or (has_identity and (fields_of(here) or hasattr(here, "__dict__"))):
         return [(fields_of(here), fields_of(there), f"vars({place})")]
     return None

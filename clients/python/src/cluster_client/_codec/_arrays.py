@@ -24,13 +24,14 @@ _DTYPE = re.compile(
 )
 _MASKED = {"b": "BooleanArray", "i": "IntegerArray", "u": "IntegerArray", "f": "FloatingArray"}
 _SPARSE = ("csr", "csc", "bsr", "coo", "dia", "lil", "dok")
+_PIECEWISE = ("PPoly", "CubicSpline", "CubicHermiteSpline", "PchipInterpolator", "Akima1DInterpolator")
 _MAX_DTYPE_DEPTH = 32
 #: The memory of the two empty lists that each row of a `lil` matrix has.
 _LIL_ROW_BYTES = 128
 
 
 def encode(encoder: Any, value: Any) -> Any:
-    """The node for an instance of a class of one of the three packages."""
+    """The node for an instance of a class of one of the three packages, or None if it has no tag of its own."""
     np, kind = import_module("numpy"), type(value)
     if kind is np.ndarray:
         return _array_node(encoder, value)
@@ -41,14 +42,17 @@ def encode(encoder: Any, value: Any) -> Any:
     if kind.__name__ in ("matrix", "recarray"):
         return [f"np.{kind.__name__}", _array_node(encoder, np.asarray(value))]
     if kind.__name__ == "MaskedArray":
-        return ["np.masked", *encoder.members((value.data, np.ma.getmaskarray(value), value.fill_value))]
+        return ["np.masked", *encoder.parts(value.data, np.ma.getmaskarray(value), value.fill_value)]
     if kind.__module__.startswith("pandas"):
         return _pandas_node(encoder, value)
     if kind.__name__ == "OptimizeResult":
         return ["scipy.OptimizeResult", *encoder.pairs(value.items())]
     if (sparse := sys.modules.get("scipy.sparse")) and sparse.issparse(value):
         return _sparse_node(encoder, value)
-    raise Unsupported.of(value)
+    if kind.__module__.startswith("scipy.interpolate") and kind.__name__ in _PIECEWISE:
+        parts = encoder.parts(value.c, value.x, value.extrapolate, int(value.axis))
+        return ["scipy.PPoly", kind.__name__, *parts]
+    return None
 
 
 # numpy
@@ -145,6 +149,13 @@ def _ndarray(decoder: Any, node: Any, kinds: str = "", dimensions: int | None = 
     return import_module("numpy").asarray(array)
 
 
+def _scalar(decoder: Any, node: Any) -> Any:
+    array = _ndarray(decoder, node, dimensions=0)
+    if array.dtype.kind == "O":  # It could hand a reference to a constructor that expects a part.
+        raise TypeError("a scalar is an object")
+    return array[()]
+
+
 def _masked(decoder: Any, data: Any, mask: Any, fill: Any) -> Any:
     np, ma = import_module("numpy"), import_module("numpy.ma")
     data, mask, fill = _ndarray(decoder, data), _ndarray(decoder, mask), decoder.value(fill)
@@ -170,63 +181,65 @@ def _pandas_node(encoder: Any, value: Any) -> Any:
     if value is pd.NA or value is pd.NaT:
         return ["pd.NA" if value is pd.NA else "pd.NaT"]
     if kind is pd.Timestamp:
-        return ["pd.Timestamp", encoder.node(value.to_datetime64()), _zone_node(encoder, value.tz)]
+        return ["pd.Timestamp", encoder.part(value.to_datetime64()), _zone_node(encoder, value.tz)]
     if kind is pd.Timedelta:
-        return ["pd.Timedelta", encoder.node(value.to_timedelta64())]
+        return ["pd.Timedelta", encoder.part(value.to_timedelta64())]
     if kind is pd.Period:
         return ["pd.Period", value.ordinal, value.freqstr]
     if kind is pd.Interval:
-        return ["pd.Interval", *encoder.members((value.left, value.right, value.closed))]
+        return ["pd.Interval", *encoder.parts(value.left, value.right, value.closed)]
     if kind is pd.RangeIndex:
-        return ["pd.RangeIndex", *encoder.members((range(value.start, value.stop, value.step), value.name))]
+        return ["pd.RangeIndex", *encoder.parts(range(value.start, value.stop, value.step), value.name)]
     if kind is pd.MultiIndex:
         levels = [_column_node(encoder, level, ".levels") for level in value.levels]
         codes = [_array_node(encoder, import_module("numpy").asarray(it)) for it in value.codes]
-        return ["pd.MultiIndex", levels, codes, encoder.node(list(value.names), ".names")]
+        return ["pd.MultiIndex", levels, codes, encoder.part(list(value.names), ".names")]
     if isinstance(value, pd.Index):
         frequency = value.freqstr if kind in (pd.DatetimeIndex, pd.TimedeltaIndex) else None
-        return ["pd.Index", _column_node(encoder, value, ""), encoder.node(value.name, ".name"), frequency]
+        return ["pd.Index", _column_node(encoder, value, ""), encoder.part(value.name, ".name"), frequency]
     if kind is pd.Series:
-        column, index = _column_node(encoder, value, ""), encoder.node(value.index, ".index")
-        return ["pd.Series", column, index, encoder.node(value.name, ".name"), encoder.node(value.attrs, ".attrs")]
+        column, index = _column_node(encoder, value, ""), encoder.part(value.index, ".index")
+        return ["pd.Series", column, index, encoder.part(value.name, ".name"), encoder.part(value.attrs, ".attrs")]
     if kind is pd.DataFrame:
         columns = [_column_node(encoder, column, f"[{name!r}]") for name, column in value.items()]
-        axes = [encoder.node(getattr(value, name), f".{name}") for name in ("index", "columns", "attrs")]
+        axes = [encoder.part(getattr(value, name), f".{name}") for name in ("index", "columns", "attrs")]
         return ["pd.DataFrame", columns, *axes]
     if isinstance(value, pd.api.extensions.ExtensionArray):
         return _extension_node(encoder, value)
+    if isinstance(value, pd.api.extensions.ExtensionDtype):
+        return ["pd.dtype", _extension_node(encoder, pd.array([], dtype=value))]
     raise Unsupported.of(value)
 
 
 def _column_node(encoder: Any, column: Any, step: str) -> Any:
     is_plain = isinstance(column.dtype, import_module("numpy").dtype)
-    return encoder.node(column.to_numpy() if is_plain else column.array, step)
+    return encoder.part(column.to_numpy() if is_plain else column.array, step)
 
 
 def _zone_node(encoder: Any, zone: Any) -> Any:
     """pandas 2 uses pytz for named zones, and pandas 3 `zoneinfo`."""
     name = getattr(zone, "zone", None)
     if name == "UTC":
-        return encoder.node(datetime.timezone.utc)
-    return ["zoneinfo", name] if name else encoder.node(zone, ".tz")
+        return encoder.part(datetime.timezone.utc)
+    return ["zoneinfo", name] if name else encoder.part(zone, ".tz")
 
 
 def _extension_node(encoder: Any, array: Any) -> Any:
     pd, dtype = import_module("pandas"), array.dtype
     if isinstance(dtype, pd.CategoricalDtype):
         categories = _column_node(encoder, array.categories, ".categories")
-        return ["pd.Categorical", categories, encoder.node(array.codes), bool(array.ordered)]
+        return ["pd.Categorical", categories, encoder.part(array.codes), bool(array.ordered)]
     if isinstance(dtype, pd.DatetimeTZDtype):
-        return ["pd.zoned", encoder.node(array.tz_convert(None).to_numpy()), _zone_node(encoder, dtype.tz)]
+        return ["pd.zoned", encoder.part(array.tz_convert(None).to_numpy()), _zone_node(encoder, dtype.tz)]
     if isinstance(dtype, pd.PeriodDtype):
-        return ["pd.periods", encoder.node(array.asi8), array.freqstr]
+        return ["pd.periods", encoder.part(array.asi8), array.freqstr]
     if isinstance(dtype, pd.IntervalDtype):
         return ["pd.intervals", *(_column_node(encoder, it, "") for it in (array.left, array.right)), array.closed]
     if isinstance(dtype, pd.StringDtype):
         return ["pd.strings", dtype.na_value is pd.NA, *encoder.members(array.to_numpy(object, na_value=None))]
     if type(array).__name__ in _MASKED.values():
         data = array.to_numpy(dtype.numpy_dtype, na_value=dtype.numpy_dtype.type(0))
-        return ["pd.nullable", encoder.node(data), encoder.node(array.isna())]
+        return ["pd.nullable", encoder.part(data), encoder.part(array.isna())]
     raise Unsupported(f"has the dtype {dtype}")
 
 
@@ -244,8 +257,14 @@ def _column(decoder: Any, node: Any) -> Any:
 
 
 def _plain_index(decoder: Any, node: Any) -> Any:
-    column = _column(decoder, node)
+    with decoder.for_hashing():
+        column = _column(decoder, node)
     return import_module("pandas").Index(column, dtype=column.dtype, tupleize_cols=False)
+
+
+def _name(decoder: Any, node: Any, kind: type = object) -> Any:
+    with decoder.for_hashing():
+        return decoder.value(node, kind)
 
 
 def _unique_index(decoder: Any, node: Any) -> Any:
@@ -267,7 +286,7 @@ def _unique_index(decoder: Any, node: Any) -> Any:
 
 def _index(decoder: Any, node: Any, name: Any, frequency: Any) -> Any:
     index = _plain_index(decoder, node)
-    index.name = decoder.value(name)
+    index.name = _name(decoder, name)
     if frequency is not None:
         with contextlib.suppress(ValueError):  # Custom calendars have no name, and versions of pandas differ in names.
             index.freq = _frequency(frequency)
@@ -287,7 +306,7 @@ def _multi_index(decoder: Any, levels: Any, codes: Any, names: Any) -> Any:
         _check_range(code, -1, len(level))
         if len(code) != len(codes[0]):
             raise ValueError("the levels of an index differ in length")
-    return import_module("pandas").MultiIndex(levels, codes, names=decoder.value(names, list), verify_integrity=False)
+    return import_module("pandas").MultiIndex(levels, codes, names=_name(decoder, names, list), verify_integrity=False)
 
 
 def _check_range(numbers: Any, low: int, end: int) -> None:
@@ -300,7 +319,7 @@ def _series(decoder: Any, node: Any, index: Any, name: Any, attrs: Any) -> Any:
     column, index = _column(decoder, node), decoder.value(index, pd.Index)
     if len(column) != len(index):
         raise ValueError("a series and its index differ in length")
-    series = pd.Series(column, index, column.dtype, decoder.value(name), copy=False)
+    series = pd.Series(column, index, column.dtype, _name(decoder, name), copy=False)
     series.attrs = decoder.value(attrs, dict)
     return series
 
@@ -390,7 +409,7 @@ def _sparse_node(encoder: Any, matrix: Any) -> Any:
         rows = matrix.tocsr() if matrix.format in ("lil", "dok") else matrix
         parts = (rows.data, rows.indices, rows.indptr)
     is_array = type(matrix).__name__.endswith("_array")
-    return ["scipy.sparse", matrix.format, is_array, [*map(int, matrix.shape)], *encoder.members(parts)]
+    return ["scipy.sparse", matrix.format, is_array, [*map(int, matrix.shape)], *encoder.parts(*parts)]
 
 
 def _sparse(decoder: Any, layout: str, is_array: Any, shape: Any, data: Any, *indices: Any) -> Any:
@@ -425,11 +444,21 @@ def _sparse(decoder: Any, layout: str, is_array: Any, shape: Any, data: Any, *in
     return matrix.asformat(layout)
 
 
+def _piecewise(decoder: Any, name: Any, coefficients: Any, breaks: Any, extrapolate: Any, axis: Any) -> Any:
+    interpolate = import_module("scipy.interpolate")
+    coefficients, breaks = _ndarray(decoder, coefficients, "fc"), _ndarray(decoder, breaks, "f", 1)
+    checked = interpolate.PPoly(coefficients, breaks)
+    extrapolate, axis = decoder.value(extrapolate, (bool, str)), decoder.value(axis, int)
+    if name not in _PIECEWISE or extrapolate not in (True, False, "periodic") or not 0 <= axis < checked.c.ndim - 1:
+        raise ValueError("invalid piecewise polynomial")
+    return getattr(interpolate, name).construct_fast(checked.c, checked.x, extrapolate, axis)
+
+
 DECODERS: dict[str, Callable[..., Any]] = {
     "np.array": _array,
     "np.objects": _objects,
     "np.strings": lambda d, shape, *nodes: _reshaped(d, import_module("numpy").array(d.values(nodes, str), "T"), shape),
-    "np.scalar": lambda d, node: _ndarray(d, node, dimensions=0)[()],
+    "np.scalar": _scalar,
     "np.dtype": _lone_dtype,
     "np.matrix": lambda d, node: _ndarray(d, node, dimensions=2).view(import_module("numpy").matrix),
     "np.recarray": lambda d, node: _ndarray(d, node).view(import_module("numpy").recarray),
@@ -446,7 +475,9 @@ DECODERS: dict[str, Callable[..., Any]] = {
     "pd.Interval": lambda d, left, right, closed: import_module("pandas").Interval(
         *d.values((left, right)), d.value(closed, str)
     ),
-    "pd.RangeIndex": lambda d, node, name: import_module("pandas").RangeIndex(d.value(node, range), name=d.value(name)),
+    "pd.RangeIndex": lambda d, node, name: import_module("pandas").RangeIndex(
+        d.value(node, range), name=_name(d, name)
+    ),
     "pd.MultiIndex": _multi_index,
     "pd.Index": _index,
     "pd.Series": _series,
@@ -457,6 +488,8 @@ DECODERS: dict[str, Callable[..., Any]] = {
     "pd.intervals": _intervals,
     "pd.strings": _strings,
     "pd.nullable": _nullable,
+    "pd.dtype": lambda d, node: _column(d, node).dtype,
     "scipy.sparse": _sparse,
+    "scipy.PPoly": _piecewise,
     "scipy.OptimizeResult": lambda d, *nodes: import_module("scipy.optimize").OptimizeResult(d.pairs(nodes)),
 }

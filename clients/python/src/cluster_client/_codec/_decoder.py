@@ -1,6 +1,6 @@
 """The decoder of the closed value format, which docs/PYTHON_VALUES.md specifies. Also runs on devices.
 
-Messages are untrusted. A tag selects one of the functions below, and a message names nothing to import or call.
+Messages are untrusted. A tag selects one of the functions below, and a message names nothing to call.
 
 Time and memory are proportional to the size of a message. Most tags do a fixed amount of work for each byte. A tag that
 can do more calls `Decoder.spend` first. A tag whose value stands for more members than its bytes, such as a range or an
@@ -11,23 +11,27 @@ from __future__ import annotations
 
 import collections
 import collections.abc
+import contextlib
 import datetime
 import enum
 import functools
 import json
 import numbers
+import re
 import struct
 import sys
 import types
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from importlib import import_module
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
-from .._errors import ClusterError
+from .._errors import CannotTravel, ClusterError
 from . import _exceptions, _format, _hashing
 
+if TYPE_CHECKING:
+    from ._graph import Graph
+
 _ATOMS = frozenset((str, int, float, bool, type(None)))
-_BASE_BUDGET, _BUDGET_PER_BYTE = 8 << 20, 64
 #: Python's default limit for an integer in decimal.
 _MAX_DIGITS = 4300
 #: A fraction with longer parts is not reduced again, which would take quadratic time.
@@ -36,7 +40,9 @@ _MAX_REDUCED_BITS = 4096
 _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
-_RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone")
+_RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone", "windowspath")
+_MUTABLE_BASES = (object, list, set, dict, collections.OrderedDict)
+_REFERENCE = re.compile(r'\["ref", (\d+)')
 
 
 def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
@@ -46,6 +52,8 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
         decoder = Decoder(body, len(message), classes)
         value = decoder.value(head)
         decoder.finish()
+    except CannotTravel:
+        raise
     except ImportError as error:
         raise ClusterError(f"The result needs the module {error.name} on this machine: install it") from None
     except Exception as error:
@@ -76,8 +84,28 @@ def _refuse(constant: str) -> NoReturn:
     raise ValueError(f"{constant} is not JSON")
 
 
+class _Table:
+    """The entries of the graph that is being decoded."""
+
+    def __init__(self, graph: Graph, entries: Sequence[Any]) -> None:
+        self.graph, self._entries = graph, entries
+        #: The values that exist, by number. Containers are empty until their turn.
+        self.values: dict[int, Any] = {}
+        #: The implied members of the entries that are part of keys.
+        self.implied_in_keys = 0
+
+    @functools.cached_property
+    def text_of_keys(self) -> str:
+        """Those tags of the entries in keys that make comparisons expensive, as they appear in JSON."""
+        text = json.dumps([self._entries[it] for it, cost in self.graph.key_costs.items() if cost])
+        return "".join(it for it in ('["decimal"', '["frozenset"', '["np.', '["pd.') if it in text)
+
+
 class Decoder:
     """Reads the nodes of one message."""
+
+    #: Whether the values stay in a sandbox. Then any module may be imported, and references cost nothing.
+    is_sandboxed = False
 
     def __init__(self, body: memoryview, size: int, classes: Sequence[type]) -> None:
         """`size` is that of the whole message."""
@@ -86,8 +114,10 @@ class Decoder:
         self.classes = classes
         #: The members that the values so far stand for without having them in memory.
         self.implied = 0
-        self._budget = _BASE_BUDGET + _BUDGET_PER_BYTE * size
+        self._budget = 2 * (_format.FREE_WORK + _format.WORK_PER_BYTE * size)
         self._depth = 0
+        self.table: _Table | None = None
+        self._graphs = 0
 
     def spend(self, work: int) -> None:
         """Accounts for work that is about to be done, in bytes of memory or steps of native code."""
@@ -96,12 +126,17 @@ class Decoder:
             raise ValueError("it takes far more time or memory than its size")
 
     def value(self, node: Any, kind: Any = object) -> Any:
-        """The value of a node, which must be an instance of `kind`."""
+        """The value of a node, which must be an instance of `kind`.
+
+        With a `kind` it is a part that a constructor checks and keeps, so it cannot be a reference.
+        """
         if type(node) in _ATOMS:
             value = node
         else:
             if type(node) is not list or self._depth >= _format.MAX_DEPTH + 8:
                 raise ValueError("a node is an object, or nested too deeply")
+            if node[0] == "ref" and kind is not object:
+                raise TypeError("a part is a reference")
             self._depth += 1
             decode = _BY_TAG.get(node[0]) or _library_decoder(node[0])
             value = decode(self, *node[1:])
@@ -115,6 +150,14 @@ class Decoder:
         if kind is object and set(map(type, nodes)) <= _ATOMS:
             return list(nodes)
         return [self.value(node, kind) for node in nodes]
+
+    @contextlib.contextmanager
+    def for_hashing(self) -> Iterator[None]:
+        """Surrounds the decoding of values that are hashed. A graph only measures the keys that are inside it."""
+        before = self._graphs
+        yield
+        if self._graphs != before:
+            raise ValueError("a key is a graph")
 
     def pairs(self, nodes: Sequence[Any]) -> dict[Any, Any]:
         """The dict of alternating keys and values."""
@@ -136,9 +179,12 @@ class Decoder:
                 _hashing.check_keys(keys, is_set=step == 1)
             return keys, values
         values, marks = [], [self.implied]
-        for node in nodes:
+        for position, node in enumerate(nodes):
+            graphs = self._graphs
             values.append(self.value(node))
             marks.append(self.implied)
+            if self._graphs != graphs and not position % step:  # As in `for_hashing`, which is too slow for each key.
+                raise ValueError("a key is a graph")
         keys = values[::step]
         for group in _hashing.collisions([*map(hash, keys)]):
             implied = sum(marks[it * step + 1] - marks[it * step] for it in group)
@@ -152,8 +198,12 @@ class Decoder:
         A numpy scalar turns a range into an array. Decimals and nested sets take up to the product of both sizes.
         """
         text = json.dumps(nodes)
+        size = len(text)
+        if self.table and (references := _REFERENCE.findall(text)):
+            size += sum(self.table.graph.key_costs[int(it)] for it in references)
+            text, implied = text + self.table.text_of_keys, implied + size * self.table.implied_in_keys
         is_quadratic = '["decimal"' in text or '["frozenset"' in text
-        self.spend(len(text) + (len(text) ** 2 // 256 if is_quadratic else 0))
+        self.spend(size + (size**2 // 256 if is_quadratic else 0))
         self.spend(8 * len(nodes) * implied if '["np.' in text or '["pd.' in text else 0)
 
     def buffer(self, length: Any) -> memoryview:
@@ -174,13 +224,98 @@ class Decoder:
             raise ValueError("unknown class")
         return self.classes[number]
 
+    def instance(self, kind: Any, base: Any, node: Any, fields: Sequence[Any], empty: Any = None) -> Any:
+        """An instance of a class whose content has the type `base`. `empty` is that instance, if it exists already."""
+        expected: Any = type(None) if base is object else base
+        content: Any = self.value(node, expected)
+        if type(content) is not expected:  # The methods of a subclass would run.
+            raise TypeError(f"unexpected {type(content).__name__}")
+        if base in _MUTABLE_BASES:
+            value = base.__new__(kind) if empty is None else empty
+            if issubclass(base, dict):
+                for key, member in content.items():
+                    base.__setitem__(value, key, member)
+            elif base is not object:
+                base.__init__(value, content)
+        else:
+            if base is tuple and len(content) != len(getattr(kind, "_fields", content)):
+                raise ValueError("wrong number of fields in a named tuple")
+            value = base.__new__(kind, content)
+        _format.set_fields(value, self.pairs(fields))
+        return value
+
+    def graph(self, padding: Any, *entries: Any) -> Any:
+        """The value of a `graph` node, which is its first entry."""
+        from ._graph import Graph, is_fillable
+
+        self.buffer(padding)
+        self._graphs += 1
+        graph = Graph(entries, self.sent, None if self.is_sandboxed else self._budget)
+        self.spend(graph.cost)
+        bodies = [self.buffer(it) for it in graph.body_bytes]
+        outer, rest, implied = self.table, self.rest, self.implied
+        table = self.table = _Table(graph, entries)
+        for number, entry in enumerate(entries):
+            if is_fillable(entry) or entry[0] == "deque":
+                table.values[number] = _empty(self, entry)
+        for number in graph.order:
+            self.rest, before = bodies[number], self.implied
+            if number in table.values:
+                _fill(self, table.values[number], entries[number])
+            else:
+                table.values[number] = self.value(entries[number])
+            self.finish()
+            table.implied_in_keys += self.implied - before if graph.key_costs.get(number) else 0
+        self.table, self.rest = outer, rest
+        self.implied += (self.implied - implied) * (graph.cost // 8)  # No entry is repeated more often.
+        return table.values[0]
+
 
 def _library_decoder(tag: str) -> Callable[..., Any]:
-    from . import _arrays
+    from . import _arrays, _objects, _records
 
-    if tag not in _arrays.DECODERS:
-        raise ValueError(f"unknown tag {tag!r}")
-    return _arrays.DECODERS[tag]
+    for decoders in _arrays.DECODERS, _objects.DECODERS, _records.DECODERS:
+        if tag in decoders:
+            return decoders[tag]
+    raise ValueError(f"unknown tag {tag!r}")
+
+
+def _reference(decoder: Decoder, number: int) -> Any:
+    if decoder.table is None:
+        raise ValueError("a reference is outside a graph")
+    return decoder.table.values[number]
+
+
+def _empty(decoder: Decoder, entry: list[Any]) -> Any:
+    if entry[0] == "deque":
+        return collections.deque(maxlen=entry[1])
+    if entry[0] != "object":
+        return decoder.value(entry[: 2 if entry[0] == "defaultdict" else 1])
+    kind, base = _sent_class(decoder, entry[1])
+    if base not in _MUTABLE_BASES:
+        raise TypeError("the content does not fit the class")
+    return base.__new__(kind)
+
+
+def _fill(decoder: Decoder, empty: Any, entry: list[Any]) -> None:
+    """All members arrive at once, so no other entry sees a container that is partly filled."""
+    if entry[0] == "object":
+        decoder.instance(*_sent_class(decoder, entry[1]), entry[2], entry[3:], empty)
+    elif isinstance(full := decoder.value(entry), list | collections.deque):
+        empty.extend(full)
+    elif isinstance(full, set | collections.OrderedDict):
+        empty.update(full)
+    elif isinstance(full, dict):
+        dict.update(empty, full)
+    else:
+        vars(empty).update(vars(full))
+
+
+def _chain_map(decoder: Decoder, *nodes: Any) -> Any:
+    maps = decoder.values(nodes)
+    if not all(isinstance(it, collections.abc.Mapping) for it in maps):
+        raise TypeError("a member of a chain map is not a mapping")
+    return collections.ChainMap(*maps)
 
 
 def _range(decoder: Decoder, *nodes: Any) -> range:
@@ -273,29 +408,13 @@ def _flag(decoder: Decoder, number: int, bits: Any) -> Any:
     return kind(bits)
 
 
-def _instance(decoder: Decoder, number: int, node: Any, *fields: Any) -> Any:
+def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
+    """A class of the caller, and the type of its instances' content."""
     kind = decoder.sent(number)
-    base: Any = _format.storage_of(kind, decoder.classes)
+    base = _format.storage_of(kind, decoder.classes)
     if base is None or issubclass(kind, enum.Enum):
         raise TypeError("instances of the class cannot be rebuilt")
-    content, expected = decoder.value(node), type(None) if base is object else base
-    if type(content) not in (expected,):  # The methods of a subclass would run.
-        raise TypeError(f"unexpected {type(content).__name__}")
-    if base is object:
-        value = object.__new__(kind)
-    elif base in (list, set):
-        value = base.__new__(kind)
-        base.__init__(value, content)
-    elif issubclass(base, dict):
-        value = base.__new__(kind)
-        for key, member in content.items():
-            base.__setitem__(value, key, member)
-    else:
-        if base is tuple and len(content) != len(getattr(kind, "_fields", content)):
-            raise ValueError("wrong number of fields in a named tuple")
-        value = base.__new__(kind, content)
-    _format.set_fields(value, decoder.pairs(fields))
-    return value
+    return kind, base
 
 
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:
@@ -303,26 +422,32 @@ def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fi
         (_exceptions.imported(module, name) if number is None else decoder.sent(number), decoder.value(name, str))
         for number, module, name in lineage[:_MAX_LINEAGE]
     ]
-    implied = decoder.implied
+    # The checks below read the nodes, so these cannot refer to anything outside the exception.
+    implied, table, decoder.table = decoder.implied, decoder.table, None
     content = decoder.value(arguments, tuple), decoder.pairs(fields)
+    decoder.table = table
+    arguments = arguments if arguments[0] == "tuple" else [arguments]
     if _exceptions.has_own_text(kinds[0][0]):
         is_safe = decoder.implied - implied <= _MAX_SHOWN_MEMBERS and not _shows_controls([*arguments, *fields], False)
     else:
-        files = [node for name, node in zip(fields[::2], fields[1::2]) if name in ("filename", "filename2")]
+        files = [node for name, node in zip(fields[::2], fields[1::2]) if name in _exceptions.SHOWN_FIELDS]
         is_safe = not _shows_controls([*arguments, *files], True)
     return _exceptions.rebuilt(kinds, decoder.value(message, str), content if is_safe else None)
 
 
 def _shows_controls(nodes: Sequence[Any], uses_repr: bool) -> bool:
-    """Whether an exception with these parts may print control characters. Its own strings are cleaned later."""
+    """Whether an exception with these parts may print control characters, as a library's record might.
+
+    Its own strings are cleaned later.
+    """
 
     def is_shown(node: Any, is_escaped: bool) -> bool:
         if type(node) is not list:
             return not is_escaped and type(node) is str and node != _exceptions.printable(node)
         tag = node[0] if node and type(node[0]) is str else ""
-        if tag == "namespace" and is_shown(node[1::2], False):
+        if tag == "library.record" or (tag == "namespace" and is_shown(node[1::2], False)):
             return True
-        is_escaped &= not tag.startswith(("pd.", "scipy."))
+        is_escaped &= not tag.startswith(("pd.", "scipy.", "graph"))
         for it in node:  # noqa: SIM110 (one frame for each level)
             if is_shown(it, is_escaped):
                 return True
@@ -352,7 +477,7 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "counter": lambda d, *nodes: collections.Counter(d.pairs(nodes)),
     "defaultdict": lambda d, name, *nodes: collections.defaultdict(_format.FACTORIES[name], d.pairs(nodes)),
     "deque": lambda d, length, *nodes: collections.deque(d.values(nodes), d.value(length)),
-    "chainmap": lambda d, *nodes: collections.ChainMap(*d.values(nodes, collections.abc.Mapping)),
+    "chainmap": _chain_map,
     "userdict": lambda d, *nodes: collections.UserDict(d.pairs(nodes)),
     "userlist": lambda d, *nodes: collections.UserList(d.values(nodes)),
     "userstring": lambda d, text: collections.UserString(d.value(text, str)),
@@ -367,8 +492,11 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "fraction": _fraction,
     "uuid": lambda d, digits: import_module("uuid").UUID(d.value(digits, str)),
     "path": _path,
+    "windowspath": lambda d, text: import_module("pathlib").PureWindowsPath(d.value(text, str)),
     "enum": _member,
     "flag": _flag,
-    "object": _instance,
+    "object": lambda d, number, node, *fields: d.instance(*_sent_class(d, number), node, fields),
+    "graph": Decoder.graph,
+    "ref": _reference,
     "exception": _exception,
 }

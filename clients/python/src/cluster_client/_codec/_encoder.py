@@ -9,7 +9,7 @@ import json
 import math
 import struct
 import types
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
 
 from . import _exceptions, _format
@@ -17,22 +17,64 @@ from ._format import Unsupported
 
 _json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
 _VERBATIM = frozenset((str, bool, type(None)))
+_ATOMS = _VERBATIM | {int, float}
 _PACKED_FLOATS = 16
+#: Immutable values that compare by identity.
+_SINGLETONS = ("ellipsis", "ZoneInfo")
+#: Deeper objects would exhaust Python's stack: a tree becomes a graph, and an entry of a graph is postponed.
+_MAX_TREE_DEPTH, _MAX_ENTRY_DEPTH = 100, 40
+#: A little more than the largest result, 256 MiB, would be as a tree. Its padding is 10 MiB.
+_MAX_PADDED_WORK = 320 << 20
+_MAX_TUPLE_MEMBERS = 1 << 27
 
 
-def dumps(value: object, classes: Sequence[type] = ()) -> bytes:
-    """The message for `value`. Raises `Unsupported`."""
-    encoder = Encoder(classes)
+def dumps(value: object, classes: Sequence[type] | None = None) -> bytes:
+    """The message for `value`. Without `classes`, it names no class of a library either. Raises `Unsupported`."""
+    encoder = Encoder(classes or ())
+    encoder.names_classes = classes is not None
     return encoder.message(encoder.attempt(value))
 
 
+class _NotATree(BaseException):
+    """An object occurs again, or is nested deeply, so the value is written as a graph."""
+
+
+class _Scope:
+    """The objects of one value, which may refer to each other."""
+
+    def __init__(self, *, is_graph: bool) -> None:
+        self.is_graph = is_graph
+        #: Each object that has an identity, by `id`. Holding the object keeps its `id` from being reused.
+        self.objects: dict[int, object] = {}
+        #: The entries of a graph: their numbers by `id`, and their nodes and buffers by number.
+        self.numbers: dict[int, int] = {}
+        self.entries: dict[int, tuple[Any, list[bytes]]] = {}
+        #: The objects that were too deep to be written where they were found.
+        self.postponed: list[object] = []
+        #: Tuples by `id`, each with the number of values in it and whether one of them has an identity.
+        self.tuples: dict[int, tuple[object, int, bool]] = {}
+
+
 class Encoder:
-    """Builds one message. `classes` are those whose instances the receiver can rebuild."""
+    """Builds one message. `classes` are those whose instances the receiver can rebuild.
+
+    Objects keep their identity within each value that is given to `attempt`. Elsewhere they are written each time.
+    """
+
+    #: Whether the receiver runs in a sandbox, where the work that references stand for is not limited.
+    is_for_sandbox = False
 
     def __init__(self, classes: Sequence[type] = ()) -> None:
+        self._sent = list(classes)
         self._classes = {kind: number for number, kind in enumerate(classes)}
+        #: Whether the records and enums of libraries have a form.
+        self.names_classes = True
         self._buffers: list[bytes] = []
         self._depth = 0
+        self._scope: _Scope | None = None
+        self._identities: dict[type, bool] = {}
+        self._open_errors: set[int] = set()
+        self._free_work = _format.FREE_WORK
 
     def message(self, node: object) -> bytes:
         """The bytes for a tree that contains every node returned so far, in order."""
@@ -40,15 +82,25 @@ class Encoder:
         return b"".join((len(head).to_bytes(4, "little"), head, *self._buffers))
 
     def attempt(self, value: object) -> Any:
-        """Like `node`, but a failure leaves no buffers behind."""
-        count = len(self._buffers)
+        """The node for a value that shares no object with any other. A failure leaves no buffers behind."""
+        outer, count = self._scope, len(self._buffers)
         try:
-            return self.node(value)
-        except BaseException:
+            try:
+                self._scope = _Scope(is_graph=False)
+                return self.node(value)
+            except _NotATree:
+                del self._buffers[count:]
+            self._scope = _Scope(is_graph=True)
+            return self._graph(value, self._scope)
+        except BaseException as error:
             del self._buffers[count:]
+            if isinstance(error, RecursionError):
+                raise Unsupported(_format.TOO_DEEP) from None
             raise
+        finally:
+            self._scope = outer
 
-    def node(self, value: Any, step: str = "") -> Any:
+    def node(self, value: Any, step: str = "", *, is_part: bool = False) -> Any:
         """The JSON node for `value`. `step` leads to it from its container, for error messages."""
         kind = type(value)
         if kind in _VERBATIM:
@@ -57,17 +109,100 @@ class Encoder:
             return value if -(2**63) <= value < 2**63 else ["int", f"{value:x}"]
         if kind is float:
             return value if math.isfinite(value) else ["float", repr(value)]
-        self._depth += 1
+        scope, depth = self._scope, self._depth
         try:
-            if self._depth > _format.MAX_DEPTH:
-                raise Unsupported(f"contains itself, or is nested more than {_format.MAX_DEPTH} levels deep")
+            if scope and not is_part and self._has_identity(value, scope):
+                if scope.is_graph:
+                    return ["ref", self._entry(value, scope)]
+                if id(value) in scope.objects or depth >= _MAX_TREE_DEPTH:
+                    raise _NotATree
+                scope.objects[id(value)] = value
+            if depth >= _format.MAX_DEPTH:
+                raise Unsupported(_format.TOO_DEEP)
+            self._depth += 1
             encode = _BY_TYPE.get(kind) or _BY_NAME.get((kind.__module__.partition(".")[0], kind.__name__))
             return encode(self, value) if encode else self._other(value)
         except Unsupported as error:
             error.prepend(step)
             raise
         finally:
-            self._depth -= 1
+            self._depth = depth
+
+    def part(self, value: Any, step: str = "") -> Any:
+        """The node for a value that a constructor reads, such as the index of a series. It is never a reference."""
+        return self.node(value, step, is_part=True)
+
+    def parts(self, *values: Any) -> list[Any]:
+        """The same for several."""
+        return [self.node(it, is_part=True) for it in values]
+
+    def _has_identity(self, value: Any, scope: _Scope) -> bool:
+        """Python interns and caches immutable values as it likes. Devices that check each other must not see that."""
+        kind: Any = type(value)
+        if kind is tuple or kind is frozenset:
+            if _ATOMS.issuperset(map(type, value)):
+                return False
+            return self._measured(value, scope)[2] and scope.is_graph
+        if kind not in self._identities:
+            is_mutable = kind.__hash__ is None and kind is not slice
+            is_instance = kind in self._classes or issubclass(kind, BaseException | tuple)
+            is_opaque = kind.__hash__ is object.__hash__ and kind.__name__ not in _SINGLETONS
+            self._identities[kind] = (is_mutable or is_instance or is_opaque) and not issubclass(kind, enum.Enum)
+        return self._identities[kind]
+
+    def _measured(self, members: Collection[Any], scope: _Scope) -> tuple[object, int, bool]:
+        """Tuples of immutable values are written each time, so their repetitions are counted first."""
+        if id(members) not in scope.tuples:
+            count, has_identity = len(members), False
+            for member in members:
+                if type(member) is tuple or type(member) is frozenset:
+                    _, inner, is_entry = self._measured(member, scope)
+                    count, has_identity = count + (0 if is_entry else inner), has_identity or is_entry
+                elif type(member) not in _ATOMS:
+                    has_identity = has_identity or self._has_identity(member, scope)
+            if count > _MAX_TUPLE_MEMBERS:
+                raise Unsupported(f"is a tuple that stands for more than {_MAX_TUPLE_MEMBERS:,} values")
+            scope.tuples[id(members)] = members, count, has_identity
+        return scope.tuples[id(members)]
+
+    def _entry(self, value: object, scope: _Scope) -> int:
+        if id(value) not in scope.numbers:
+            scope.numbers[id(value)], scope.objects[id(value)] = len(scope.numbers), value
+            if self._depth < _MAX_ENTRY_DEPTH or len(scope.numbers) == 1:
+                self._write(value, scope)
+            else:
+                scope.postponed.append(value)
+        return scope.numbers[id(value)]
+
+    def _write(self, value: object, scope: _Scope) -> None:
+        outer, self._buffers = self._buffers, []
+        try:
+            scope.entries[scope.numbers[id(value)]] = self.node(value, is_part=True), self._buffers
+        finally:
+            self._buffers = outer
+
+    def _graph(self, value: object, scope: _Scope) -> Any:
+        from ._graph import Graph, GraphError
+
+        self._entry(value, scope)
+        try:
+            while scope.postponed:
+                self._write(scope.postponed.pop(), scope)
+        except Unsupported as error:
+            error.prepend("…")
+            raise
+        nodes, buffers = zip(*(scope.entries[it] for it in range(len(scope.entries))))
+        try:
+            graph = Graph(nodes, self._sent.__getitem__, None if self.is_for_sandbox else _MAX_PADDED_WORK)
+        except GraphError as error:
+            raise Unsupported(str(error)) from None
+        # The receiver allows work in proportion to the size, so a value with many repetitions pays with zeros.
+        unpaid = max(graph.cost - _format.WORK_PER_BYTE * graph.size, 0)
+        free = min(unpaid, self._free_work)
+        self._free_work -= free
+        padding = self.buffer(bytes((unpaid - free) // _format.WORK_PER_BYTE))
+        self._buffers += (it for own in buffers for it in own)
+        return ["graph", padding, *nodes]
 
     def buffer(self, content: bytes) -> int:
         """Appends raw bytes, and returns the node that stands for them."""
@@ -103,11 +238,17 @@ class Encoder:
             return self._exception(value)
         if kind in self._classes:
             return self._instance(value)
-        if kind.__module__.partition(".")[0] in ("numpy", "pandas", "scipy"):
-            from . import _arrays
+        from . import _arrays, _objects, _records
 
-            return _arrays.encode(self, value)
-        raise Unsupported.of(value)
+        package = kind.__module__.partition(".")[0]
+        node = _objects.encode(self, value)
+        if node is None and package in ("numpy", "pandas", "scipy"):
+            node = _arrays.encode(self, value)
+        if node is None and self.names_classes:
+            node = _records.encode(self, value)
+        if node is None:
+            raise Unsupported.of(value)
+        return node
 
     def _instance(self, value: Any) -> Any:
         kind = type(value)
@@ -119,11 +260,20 @@ class Encoder:
         base = _format.storage_of(kind, self._classes)
         if base is None:
             raise Unsupported.of(value)
-        content = None if base is object else self.node(_format.content_of(base, value))
+        content = None if base is object else self.node(_format.content_of(base, value), is_part=True)
         return ["object", number, content, *self.pairs(_format.fields_of(value).items(), ".{}")]
 
     def _exception(self, error: BaseException) -> Any:
         """Attributes without a form are left out, and such arguments become text: the error matters more."""
+        if id(error) in self._open_errors:
+            raise Unsupported("contains itself")
+        self._open_errors.add(id(error))
+        try:
+            return self._exception_parts(error)
+        finally:
+            self._open_errors.remove(id(error))
+
+    def _exception_parts(self, error: BaseException) -> Any:
         kinds = [it for it in type(error).__mro__ if issubclass(it, BaseException)]
         lineage = [[self._classes.get(it), it.__module__, it.__qualname__] for it in kinds]
         try:
@@ -131,7 +281,7 @@ class Encoder:
         except Exception:
             message = "(its message cannot be shown)"
         try:
-            sent, arguments = error.args, self.attempt(error.args)
+            sent, arguments = error.args, self._of_exception(error.args, is_shown=True)
         except Unsupported:
             sent, arguments = (message,), ["tuple", message]
         fields = _format.fields_of(error)
@@ -141,13 +291,23 @@ class Encoder:
         nodes = []
         for name, value in list(fields.items()):
             try:
-                nodes += [name, self.attempt(value)]
+                is_shown = _exceptions.has_own_text(type(error)) or name in _exceptions.SHOWN_FIELDS
+                nodes += [name, self._of_exception(value, is_shown=is_shown)]
             except Unsupported:
                 del fields[name]
         if isinstance(error, Exception) and not _exceptions.can_be_shown(error, sent, fields):
             # The receiver may not call `__str__` to find this out. It takes the nearest base.
             lineage[0][:2] = None, ""
         return ["exception", lineage, message, arguments, *nodes]
+
+    def _of_exception(self, value: object, *, is_shown: bool) -> Any:
+        """A traceback prints some parts of an exception, and must not run a library's `__repr__` on them."""
+        before = self.names_classes
+        self.names_classes = before and not is_shown
+        try:
+            return self.attempt(value)
+        finally:
+            self.names_classes = before
 
 
 def _list(encoder: Encoder, values: list[Any]) -> Any:
@@ -230,4 +390,5 @@ _BY_NAME: dict[tuple[str, str], _Encode] = {
     ("pathlib", "PurePosixPath"): _path,
     ("pathlib", "PosixPath"): _path,
     ("pathlib", "WindowsPath"): _path,
+    ("pathlib", "PureWindowsPath"): lambda _, it: ["windowspath", str(it)],
 }

@@ -16,6 +16,8 @@ from . import _format
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 #: Paths that may lead out of the working directory, to a drive or to another machine.
 _OUTSIDE = re.compile(r"^/|\.\.|^[^<].*[\\:]|^\\", re.DOTALL)
+#: The attributes that the built-in `__str__` methods print with `repr`.
+SHOWN_FIELDS = ("filename", "filename2")
 #: Exception groups exist from Python 3.11 on.
 _GROUP: Any = getattr(builtins, "ExceptionGroup", None)
 

@@ -9,6 +9,9 @@ from collections.abc import Container
 from typing import Any
 
 MAX_DEPTH = 200
+TOO_DEEP = f"is nested more than {MAX_DEPTH} levels deep"
+#: The work that a message's references may stand for. A decoder allows twice as much, for all kinds of work together.
+FREE_WORK, WORK_PER_BYTE = 4 << 20, 32
 
 #: Permitted values of `defaultdict.default_factory`.
 FACTORIES: dict[str, Any] = {
@@ -28,8 +31,11 @@ EXCEPTION_FIELDS: dict[type, dict[str, Any]] = {
 
 _STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collections.OrderedDict)
 #: Modules whose classes have no state but Python attributes, and run no native code on them.
-_PLAIN_BASES = ("abc", "typing", "collections.abc", "collections")
+_PLAIN_BASES: tuple[str, ...] = ("abc", "typing", "collections.abc", "collections")
+_PLAIN_BASES += ("pydantic.main", "pydantic.root_model", "pydantic.v1.main", "pydantic.v1.utils", "pydantic.utils")
 _HEAP_TYPE = 1 << 9
+#: attrs may keep an instance's hash, which is another on another machine.
+_CACHED_HASH = "_attrs_cached_hash"
 
 
 class Unsupported(TypeError):
@@ -72,7 +78,14 @@ def storage_of(kind: type, classes: Container[type]) -> type | None:
 
 def _is_plain(kind: type) -> bool:
     is_container = kind in (collections.defaultdict, collections.deque)
-    return kind.__module__ in _PLAIN_BASES and not is_container and bool(kind.__flags__ & _HEAP_TYPE)
+    # pydantic makes a subclass for `Box[int]`, which only adds validation.
+    is_parametrized = bool(vars(kind).get("__pydantic_generic_metadata__", {}).get("origin"))
+    return (kind.__module__ in _PLAIN_BASES or is_parametrized) and not is_container and is_python_class(kind)
+
+
+def is_python_class(kind: type) -> bool:
+    """False for static native classes. `object.__new__` rejects other native classes that have state."""
+    return bool(kind.__flags__ & _HEAP_TYPE)
 
 
 def content_of(base: Any, value: Any) -> Any:
@@ -98,6 +111,8 @@ def fields_of(value: object) -> dict[str, Any]:
     for name, slot in slots_of(type(value)).items():
         with contextlib.suppress(AttributeError):
             fields[name] = slot.__get__(value)
+    if _CACHED_HASH in fields:
+        fields[_CACHED_HASH] = None
     return fields
 
 

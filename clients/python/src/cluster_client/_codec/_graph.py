@@ -1,0 +1,337 @@
+"""The order in which the entries of a `graph` node are built, and the work that they stand for. Also runs on devices.
+
+With references, a few bytes can describe a value that takes for ever to hash, compare or print. The encoder and the
+decoder both measure that work here, before anything is built. Its unit is about a byte of the value as a tree.
+"""
+
+from __future__ import annotations
+
+import functools
+import graphlib
+import types
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from . import _format
+
+#: Containers that exist, empty, before any entry is built, so that they can be part of a cycle.
+CONTAINERS = frozenset(("list", "set", "dict", "ordereddict", "counter", "defaultdict", "namespace"))
+CONTAINERS |= {"userlist", "userdict", "chainmap"}
+
+_PAIRS, _ALL = slice(1, None, 2), slice(1, None)
+#: The positions of the parts that are hashed or converted while a node is decoded.
+_KEYS = {
+    **dict.fromkeys(("dict", "ordereddict", "counter", "userdict", "namespace", "scipy.OptimizeResult"), _PAIRS),
+    **dict.fromkeys(("set", "frozenset", "pd.Index", "pd.RangeIndex", "pd.MultiIndex", "pd.Categorical"), _ALL),
+    **dict.fromkeys(("pd.Interval", "pd.intervals", "pd.dtype"), _ALL),
+    **dict.fromkeys(("pd.Series", "np.masked"), slice(3, 4)),
+    "defaultdict": slice(2, None, 2),
+}
+_BUFFERED = ("bytes", "bytearray", "floats", "np.array")
+#: Python hashes nested tuples, and frees nested arrays and deques, on the C stack without a check.
+_MAX_HEIGHT, _MAX_KEY_HEIGHT = _format.MAX_DEPTH + 8, 1000
+#: The same limit between two objects with a `__hash__`, of which Python's stack holds some hundred.
+_MAX_LINK_HEIGHT = 40
+#: Each graph in an exception is measured again for each graph around it.
+_MAX_LEVEL = 4
+#: The work of following one reference while measuring.
+_STEP = 128
+
+_HASHING = ("__hash__", "__eq__")
+_SHOWING = ("__repr__", "__str__", "__format__", "__lt__", *_HASHING)
+_IMPLICIT = ("__iter__", "__getitem__", "__getattr__")
+#: Code with one of these names may read any attribute.
+_REFLECTION = frozenset(("__dict__", "vars", "getattr", "attrgetter", "asdict", "astuple"))
+
+_TOO_LARGE = (
+    "repeats its parts so often that printing or comparing it would take too long. If the links are attributes of your "
+    "classes, leave them out of __repr__ and __eq__, as field(repr=False, compare=False) does. Else store indices"
+)
+
+
+class GraphError(ValueError):
+    """A graph cannot be built safely. The message continues a sentence about the value."""
+
+
+def is_fillable(entry: Sequence[Any]) -> bool:
+    """Whether an entry may be referred to before it is built."""
+    if entry[0] == "object":
+        return entry[2] is None or (type(entry[2]) is list and entry[2][0] in CONTAINERS)
+    return entry[0] in CONTAINERS
+
+
+class _Part(NamedTuple):
+    """Some of the nodes of an entry."""
+
+    size: int
+    references: list[int]
+
+
+def _joined(parts: Sequence[_Part]) -> _Part:
+    return _Part(sum(it.size for it in parts), [number for it in parts for number in it.references])
+
+
+class Graph:
+    """Measures the entries of a graph, or raises `GraphError`."""
+
+    def __init__(self, entries: Sequence[Any], sent: Callable[[Any], type], extra: int | None, level: int = 0) -> None:
+        """`extra` limits the `cost` beyond what the `size` pays for. If it is None, the cost stays 0."""
+        if level > _MAX_LEVEL:
+            raise GraphError(f"has exceptions with shared parts in more than {_MAX_LEVEL} levels")
+        self._entries, self._sent, self._extra, self._level = entries, sent, extra, level
+        #: At most the bytes that the graph has in the message.
+        self.size = 0
+        #: For each entry: the bytes of its buffers, its depth, and the references among its keys.
+        self.body_bytes: list[int] = []
+        self._depths: list[int] = []
+        self._keys: list[list[int]] = []
+        #: For each entry: what printing or comparing it reads, what hashing it reads, and the rest of its attributes.
+        self._shown: list[_Part] = []
+        self._hashed: list[_Part | None] = []
+        self._hidden: list[_Part] = []
+        self._with_hash: set[int] = set()
+        for entry in entries:
+            self._add(entry)
+        #: The work of hashing each entry that is part of a key.
+        self.key_costs: dict[int, int] = {}
+        #: The deepest nesting of values that are not `CONTAINERS` or objects.
+        self.height = 0
+        #: The entries' numbers. Each comes after those that it needs complete.
+        self.order = list(self._sorted())
+        self.size += sum(it.size for it in (*self._shown, *self._hidden))
+        self.cost = 0
+        if extra is not None:
+            limit = extra + _format.WORK_PER_BYTE * self.size
+            hashing = sum(self.key_costs[number] for keys in self._keys for number in keys)
+            self.cost = hashing + _Printing(self._shown + self._hidden, self._guards(), self.size, limit).cost()
+            if self.cost > limit:
+                raise GraphError(_TOO_LARGE)
+
+    def _add(self, entry: Any) -> None:
+        if type(entry) is not list or entry[0] in ("ref", "graph"):
+            raise ValueError("an entry of a graph is not a value of its own")
+        self.body_bytes.append(0)
+        self._depths.append(0)
+        self._keys.append([])
+        is_object = entry[0] == "object"
+        own = self._part(entry[:3] if is_object else entry)
+        shown, hashed = [own], [own]
+        hidden: list[_Part] = []
+        is_hashed = True
+        if is_object:
+            kind = self._sent(entry[1])
+            shown_names, hashed_names = _attributes_read(kind, _SHOWING), _attributes_read(kind, _HASHING)
+            is_hashed = entry[2] is not None or hashed_names != frozenset()
+            if hashed_names != frozenset() and kind.__hash__ is not None:
+                self._with_hash.add(len(self._shown))
+            for name, node in zip(entry[3::2], entry[4::2], strict=True):
+                if type(name) is not str:
+                    raise TypeError("the name of an attribute is not a string")
+                part = self._part(["tuple", name, node])
+                (shown if shown_names is None or name in shown_names else hidden).append(part)
+                if hashed_names is None or name in hashed_names:
+                    hashed.append(part)
+        self._shown.append(_joined(shown))
+        self._hashed.append(_joined(hashed) if is_hashed else None)
+        self._hidden.append(_joined(hidden))
+
+    def _part(self, node: list[Any]) -> _Part:
+        references: list[int] = []
+        return _Part(self._scan(node, references, False, 1), references)
+
+    def _scan(self, node: list[Any], references: list[int], is_key: bool, depth: int) -> int:
+        """Returns the size of a node of the latest entry, and collects its references."""
+        tag = node[0] if node and type(node[0]) is str else ""
+        if tag == "ref":
+            if type(number := node[1]) is not int or not 0 <= number < len(self._entries):
+                raise ValueError("a reference is out of range")
+            references.append(number)
+            if is_key:
+                self._keys[-1].append(number)
+            return 8
+        if depth > _MAX_HEIGHT:
+            raise GraphError(_format.TOO_DEEP)
+        self._depths[-1] = max(self._depths[-1], depth)
+        if tag == "graph":  # The parts of an exception, which refer only to each other.
+            inner = Graph(node[2:], self._sent, self._extra, self._level + 1)
+            self._depths[-1] = max(self._depths[-1], depth + inner.height)
+            self._buffer(sum(inner.body_bytes))
+            self.size -= inner.cost
+            return inner.size + inner.cost + self._buffer(node[1])
+        if tag in _BUFFERED or tag == "np.dtype":  # The field of a dtype could be mistaken for a node.
+            return len(str(node)) + (0 if tag == "np.dtype" else self._buffer(node[-1]))
+        size, keys = len(node), range(len(node))[_KEYS.get(tag, slice(0))]
+        if tag in ("object", "library.record"):  # The names of attributes.
+            keys = range(3 if tag == "object" else 5, len(node), 2)
+        for position, part in enumerate(node):
+            if type(part) is list:
+                size += self._scan(part, references, is_key or position in keys, depth + 1)
+            else:
+                size += len(str(part))
+        return size
+
+    def _buffer(self, length: Any) -> int:
+        if type(length) is not int or length < 0:
+            raise ValueError("a buffer is cut off")
+        self.body_bytes[-1] += length
+        return length
+
+    def _sorted(self) -> Iterator[int]:
+        """The step `n` builds entry n. The step `~n` is reached once it can be hashed."""
+        is_early = [*map(is_fillable, self._entries)]
+        needs: dict[int, list[int]] = {}
+        for number, keys in enumerate(self._keys):
+            is_deque = self._entries[number][0] == "deque"  # It may contain itself, but not start a long chain.
+            references = (*self._shown[number].references, *self._hidden[number].references)
+            late = [it for it in references if not is_early[it] and not (is_deque and it == number)]
+            needs[number] = [*late, *(~it for it in keys)]
+        pending = [number for keys in self._keys for number in keys]
+        while pending:
+            if ~(number := pending.pop()) not in needs:
+                part = self._hashed[number]
+                needs[~number] = [number, *(~it for it in part.references)] if part else []
+                pending += part.references if part else ()
+        try:
+            steps = list(graphlib.TopologicalSorter(needs).static_order())
+        except graphlib.CycleError as error:
+            is_key = min(error.args[1]) < 0
+            raise GraphError("has a key whose hash depends on itself" if is_key else "contains itself") from None
+        heights: dict[int, int] = {}
+        linked: set[int] = set()
+        for step in steps:
+            below = (heights[it] for it in needs[step] if (it < 0) == (step < 0))
+            heights[step] = self._depths[max(step, ~step)] + max(below, default=0)
+            if heights[step] > (_MAX_KEY_HEIGHT if step < 0 else _MAX_HEIGHT):
+                raise GraphError(_format.TOO_DEEP)
+            if step >= 0:
+                if any(it in linked or it in self._with_hash for it in self._shown[step].references):
+                    if step in self._with_hash and heights[step] > _MAX_LINK_HEIGHT and is_early[step]:
+                        raise GraphError(f"has tuples nested more than {_MAX_LINK_HEIGHT} levels deep between objects")
+                    if not is_early[step]:
+                        linked.add(step)
+                yield step
+            elif part := self._hashed[~step]:
+                self.key_costs[~step] = min(part.size + sum(self.key_costs[it] for it in part.references), 2**64)
+            else:
+                self.key_costs[~step] = 0
+        self.height = max(heights[it] for it in range(len(self._entries)))
+
+    def _guards(self) -> list[bool]:
+        """Whether `repr` prints "..." for each entry when it meets it again. A named tuple, for one, does not."""
+        return [is_fillable(it) or it[0] in ("tuple", "deque") for it in self._entries] + [True] * len(self._hidden)
+
+
+class _Visit:
+    """An entry on the path of a walk."""
+
+    __slots__ = ("escapes", "number", "parent", "position", "rest", "work")
+
+    def __init__(self, number: int, part: _Part, parent: int | None) -> None:
+        self.number, self.parent, self.work, self.rest = number, parent, part.size, iter(part.references)
+        #: How often the walk below has met each entry that is above on the path.
+        self.escapes: dict[int, int] = {}
+        #: Of an entry's first visit, among those whose work is not settled.
+        self.position: int | None = None
+
+
+class _Printing:
+    """Finds an upper bound for the work of printing any one entry. Like `repr`, it follows every path up to a cycle."""
+
+    def __init__(self, parts: Sequence[_Part], guards: Sequence[bool], size: int, limit: int) -> None:
+        self._parts, self._guards, self._limit = parts, guards, limit
+        #: Up to this work, an estimate is as good as the exact figure.
+        self._harmless = _format.FREE_WORK + _format.WORK_PER_BYTE * size
+        self._bounds = {number: it.size for number, it in enumerate(parts) if not it.references}
+        self._steps = 0
+
+    def cost(self) -> int:
+        """The largest bound, or the work of finding the bounds if that is more."""
+        for number in range(len(self._parts)):
+            if number not in self._bounds:
+                self._walk(number, {})
+        return max(*self._bounds.values(), _STEP * self._steps)
+
+    def _walk(self, start: int, unsettled: dict[int, _Visit] | None) -> int:
+        """The work of printing `start`. With `unsettled`, which holds first visits, it settles all that it reaches."""
+        stack: list[_Visit] = []
+        path: set[int] = set()
+
+        def enter(number: int) -> None:
+            stack.append(_Visit(number, self._parts[number], stack[-1].number if stack else None))
+            if self._guards[number]:
+                path.add(number)
+            if unsettled is not None and number not in unsettled:
+                stack[-1].position, unsettled[number] = len(unsettled), stack[-1]
+
+        enter(start)
+        while True:
+            visit = stack[-1]
+            for number in visit.rest:
+                self._steps += 1
+                if number in self._bounds:
+                    visit.work += self._bounds[number]
+                elif number in path:
+                    visit.escapes[number] = visit.escapes.get(number, 0) + 1
+                else:
+                    enter(number)
+                    break
+            else:
+                stack.pop()
+                path.discard(visit.number)
+                visit.escapes.pop(visit.number, None)
+                self._steps += len(visit.escapes)
+                if unsettled and visit.position is not None and not visit.escapes:
+                    self._settle([unsettled.popitem()[1] for _ in range(len(unsettled) - visit.position)])
+                if not stack:
+                    return visit.work
+                above = stack[-1]
+                above.work += visit.work
+                for number, count in visit.escapes.items():
+                    above.escapes[number] = above.escapes.get(number, 0) + count
+            if max(visit.work, _STEP * self._steps) > self._limit:
+                raise GraphError(_TOO_LARGE)
+
+    def _settle(self, visits: Sequence[_Visit]) -> None:
+        """Bounds the entries of one cycle, latest first in `visits`. Printing one alone continues where it escaped."""
+        bounds: dict[int, int] = {}
+        for visit in reversed(visits):
+            work = visit.work
+            for number, count in visit.escapes.items():
+                is_counted = number == visit.parent and self._guards[visit.number]
+                work += count * (bounds[number] - (visit.work if is_counted else 0))
+            is_estimate = work > max(visit.work, self._harmless)
+            bounds[visit.number] = self._walk(visit.number, None) if is_estimate else max(work, visit.work)
+        self._bounds |= bounds
+
+
+@functools.lru_cache(maxsize=256)
+def _attributes_read(kind: type, methods: tuple[str, ...]) -> frozenset[str] | None:
+    """The names that these methods of a class mention, and the methods that they name. None if they may read any.
+
+    The class is the caller's. What its code does with the attributes of other objects is the caller's affair.
+    """
+    names: set[str] = set()
+    pending = list(methods)
+    while pending:
+        name = pending.pop()
+        for member in (vars(base).get(name) for base in kind.__mro__[:-1]):
+            function: Any = getattr(member, "fget", None) or getattr(member, "func", member)
+            while hasattr(function, "__wrapped__"):
+                function = function.__wrapped__
+            if isinstance(function, types.FunctionType):
+                found = set(_names_in(function.__code__))
+                calls_others = any(type(function.__globals__.get(it)) is types.FunctionType for it in found)
+                if calls_others or found & _REFLECTION or set(function.__code__.co_freevars) - {"__class__"}:
+                    return None
+                pending += (found := {*found, *_IMPLICIT} - names)
+                names |= found
+            elif callable(function) and not hasattr(function, "__objclass__") and name in methods:
+                return None
+    return frozenset(names)
+
+
+def _names_in(code: types.CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from _names_in(constant)

@@ -1,0 +1,144 @@
+"""Classes of libraries whose instances are plain data, such as scipy's results. Also runs on devices.
+
+A device names the class and chooses the attributes. So the class must have no code of its own, or be a result class of
+numpy, scipy or scikit-learn, whose methods only compute. The rule is checked on both sides.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import enum
+import re
+import sys
+import types
+from collections.abc import Callable
+from importlib import import_module
+from typing import Any
+
+from .._errors import CannotTravel
+from . import _exceptions, _format
+
+_SCIENTIFIC = ("numpy", "scipy", "sklearn")
+_RESULT = re.compile(r"\w*(Results?|Bunch)")
+#: Further bases whose subclasses hand their attributes to no native code but numpy's, by package and name.
+_PARTS = {
+    "scipy": {"LbfgsInvHessProduct", "OdeSolution", "DenseOutput", "Bounds"},
+    "numpy": {"poly1d", "ABCPolyBase"},
+    "urllib": {"_ResultMixinStr", "_ResultMixinBytes"},
+    "argparse": {"Namespace"},
+    "statistics": {"NormalDist"},
+}
+#: The packages that are imported for a result. The caller must have imported any other.
+_IMPORTABLE = re.compile(
+    r"numpy(\.(linalg|polynomial))?|sklearn\.utils|urllib\.parse|argparse|decimal|difflib|http|statistics"
+    r"|scipy\.(cluster|differentiate|integrate|interpolate|linalg|optimize|signal|sparse|spatial|special|stats)"
+)
+#: Methods that run neither when an instance is built nor when it is read.
+_UNUSED = ("__init__", "__post_init__", "__new__", "__annotate__", "__annotate_func__")
+_GENERATORS = ("collections", "dataclasses", "typing")
+_FIELD_DESCRIPTORS = ("_tuplegetter", "member_descriptor", "getset_descriptor")
+#: scipy keeps the module of its array library in this attribute.
+_ARRAY_MODULE = "_xp"
+
+
+def storage_of(kind: type) -> type | None:
+    """The built-in type that holds the content of a record: `object`, `tuple` or `dict`. None for other classes."""
+    if hasattr(kind, "__del__") or issubclass(kind, BaseException):
+        return None
+    storage = next((it for it in (tuple, dict) if issubclass(kind, it)), object)
+    bases = [it for it in kind.__mro__[:-1] if it is not storage]
+    if not bases or not all(map(_format.is_python_class, bases)):
+        return None
+    is_declared = hasattr(kind, "__dataclass_fields__") or (storage is tuple and hasattr(kind, "_fields"))
+    if _package_of(kind) in _SCIENTIFIC and (is_declared or _RESULT.fullmatch(kind.__name__)):
+        return storage
+    if any(it.__name__ in _PARTS.get(_package_of(kind), ()) for it in bases):
+        return storage
+    return storage if is_declared and all(map(_has_no_code, bases)) else None
+
+
+def _package_of(kind: type) -> str:
+    return kind.__module__.partition(".")[0]
+
+
+def _has_no_code(kind: type) -> bool:
+    """Whether all methods were made by `namedtuple` or `dataclass`."""
+    for name, member in vars(kind).items():
+        function = getattr(member, "__func__", member)
+        while hasattr(function, "__wrapped__"):
+            function = function.__wrapped__
+        if name in _UNUSED or kind.__module__ == "typing":
+            continue
+        if isinstance(function, types.FunctionType):
+            if function.__code__.co_filename != "<string>" and function.__globals__.get("__name__") not in _GENERATORS:
+                return False
+        elif hasattr(type(member), "__get__") and type(member).__name__ not in _FIELD_DESCRIPTORS:
+            return False
+    return True
+
+
+def encode(encoder: Any, value: Any) -> Any:
+    """The node for a record or a member of an enum, or None for any other value."""
+    kind = type(value)
+    name = kind.__module__, kind.__qualname__
+    if _exceptions.imported(*name) is not kind:
+        return None
+    if isinstance(value, enum.Enum):
+        return ["library.enum", *name, value.name] if value.name in kind.__members__ else None
+    if (storage := storage_of(kind)) is None:
+        return None
+    fields = _format.fields_of(value)
+    if isinstance(module := fields.get(_ARRAY_MODULE), types.ModuleType) and module.__name__.endswith("numpy"):
+        fields[_ARRAY_MODULE] = None
+    content = None if storage is object else encoder.part(_format.content_of(storage, value))
+    names = " ".join(kind._fields) if storage is tuple and hasattr(kind, "_fields") else None
+    return ["library.record", *name, names, content, *encoder.pairs(fields.items(), ".{}")]
+
+
+def _class(decoder: Any, module: Any, name: Any) -> type:
+    """A class may be in another private module in the caller's version, so its public package is tried too."""
+    module, name = decoder.value(module, str), decoder.value(name, str)
+    package = ".".join(module.split(".")[:2])
+    if _IMPORTABLE.fullmatch(package):
+        import_module(package)
+    if decoder.is_sandboxed:
+        with contextlib.suppress(ImportError):
+            import_module(module)
+    kind = _exceptions.imported(module, name)
+    if kind is None and "." in package and _IMPORTABLE.fullmatch(package):
+        decoder.spend(len(sys.modules))
+        inner = (it for it in sorted(sys.modules) if it.startswith(f"{package}."))
+        kind = next(filter(None, (_exceptions.imported(it, name) for it in inner)), None)
+    if not isinstance(kind, type):
+        raise _missing(module, name, "import its module here, in the devices' version")
+    return kind
+
+
+def _missing(module: str, name: str, remedy: str) -> CannotTravel:
+    kind = _exceptions.printable(f"{module}.{name}"[:200])
+    return CannotTravel(f"A result has the type {kind}, which this program lacks: {remedy}, or return plain data")
+
+
+def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nodes: Any) -> Any:
+    kind: Any = _class(decoder, module, name)
+    if (storage := storage_of(kind)) is None:
+        raise TypeError("instances of the class cannot be rebuilt")
+    if names != (" ".join(kind._fields) if storage is tuple and hasattr(kind, "_fields") else None):
+        raise _missing(module, f"{name} with other fields", "install the devices' version of its package")
+    value = decoder.instance(kind, storage, content, nodes)
+    if _package_of(kind) == "scipy" and _ARRAY_MODULE in nodes[::2]:
+        arrays = import_module("scipy._lib._array_api")
+        _format.set_fields(value, {_ARRAY_MODULE: arrays.array_namespace(import_module("numpy").empty(0))})
+    return value
+
+
+def _member(decoder: Any, module: Any, name: Any, member: Any) -> Any:
+    kind = _class(decoder, module, name)
+    if not issubclass(kind, enum.Enum):
+        raise TypeError("the class is not an enum")
+    if decoder.value(member, str) not in kind.__members__:
+        raise _missing(module, f"{name}.{member}", "install the devices' version of its package")
+    return kind.__members__[member]
+
+
+DECODERS: dict[str, Callable[..., Any]] = {"library.record": _record, "library.enum": _member}

@@ -1,0 +1,196 @@
+"""Results whose classes come from libraries, or are made by them."""
+
+import argparse
+import decimal
+import http
+import io
+import ipaddress
+import pathlib
+import random
+import statistics
+import time
+import urllib.parse
+
+import attrs
+import pytest
+
+from cluster_client import CannotTravel
+from cluster_client._codec._decoder import loads
+from cluster_client._codec._encoder import dumps
+from cluster_client._codec._format import Unsupported
+
+
+def returned(value, *classes):
+    back = loads(dumps(value, classes), classes)
+    assert type(back) is type(value)
+    return back
+
+
+def test_plain_values_of_the_standard_library():
+    for value in [
+        urllib.parse.urlparse("https://example.org/a?b"),
+        decimal.Decimal("1.5").as_tuple(),
+        statistics.linear_regression([1, 2], [2, 4]),
+        statistics.NormalDist(1, 2),
+        argparse.Namespace(a=[1]),
+        http.HTTPStatus.NOT_FOUND,
+        ipaddress.ip_interface("10.0.0.1/8"),
+        pathlib.PureWindowsPath("c:/a"),
+        time.gmtime(0),
+    ]:
+        assert returned(value) == value
+    assert returned(time.gmtime(0)).tm_gmtoff == 0
+    file, generator = io.BytesIO(b"abc"), random.Random(1)
+    file.seek(1)
+    assert returned(file).read() == b"bc" and returned(generator).random() == generator.random()
+
+
+def test_arguments_name_no_class():
+    """pandas arguments use the format, and fall back to `pickle`, which also sends what a class needs."""
+    with pytest.raises(Unsupported):
+        dumps(http.HTTPStatus.OK)
+
+
+def test_record_with_other_fields_here_is_an_error():
+    message = dumps(decimal.Decimal(1).as_tuple(), ()).replace(b"sign digits", b"digits sign")
+    with pytest.raises(CannotTravel, match="DecimalTuple with other fields"):
+        loads(message)
+
+
+def test_record_in_an_exception_is_kept_unless_it_is_printed():
+    error = RuntimeError(argparse.Namespace(a=1))
+    error.options = error.args[0]
+    back = returned(error)
+    assert (back.args, back.options) == (("Namespace(a=1)",), error.options)
+
+
+@attrs.frozen(cache_hash=True)
+class Key:
+    _name: str
+
+
+@attrs.define
+class Order:
+    key: Key
+    lines: list = attrs.Factory(list)
+
+
+@attrs.define(slots=False)
+class Loose:
+    order: Order
+
+
+def test_attrs_instances_come_back(pool):
+    def make():
+        key = Key("a")
+        return {key: Loose(Order(key, [1]))}
+
+    back = pool.submit(make).result()
+    assert back == make() and back[Key("a")].order.key is next(iter(back))
+
+
+def test_pydantic_models_keep_their_state_without_validation():
+    pydantic = pytest.importorskip("pydantic")
+    from typing import Generic, TypeVar
+
+    T = TypeVar("T")
+    validated = []
+
+    class Box(pydantic.BaseModel, Generic[T], frozen=True):
+        content: T
+
+    class Size(Box[int]):
+        pass
+
+    class Names(pydantic.RootModel[list[str]]):
+        pass
+
+    class Item(pydantic.BaseModel, extra="allow"):
+        size: Size
+        names: Names
+        price: float = 1.0
+        _secret: list = pydantic.PrivateAttr(default_factory=list)
+
+        def model_post_init(self, _):
+            validated.append(self)
+
+    item = Item(size=Size(content=1), names=["a"], colour="red")
+    item._secret.append(item.size)
+    back = returned(item, Box, Size, Names, Item)
+    assert back == item and len(validated) == 1
+    assert (back.model_fields_set, back.colour) == (item.model_fields_set, "red")
+    assert back._secret[0] is back.size and back.model_dump_json() == item.model_dump_json()
+    assert returned({item.size: item}, Box, Size, Names, Item)[item.size] == item
+
+
+def test_mpmath_numbers_keep_their_digits():
+    mpmath = pytest.importorskip("mpmath")
+    with mpmath.workdps(60):
+        numbers = [+mpmath.pi, -mpmath.mpf(8), mpmath.mpf(0), mpmath.inf, -mpmath.inf, mpmath.sqrt(-2) + 1]
+    assert returned(numbers) == numbers and mpmath.isnan(returned(mpmath.nan))
+
+
+def test_images_come_back_as_pixels():
+    pillow = pytest.importorskip("PIL.Image")
+    image = pillow.frombytes("RGB", (3, 2), bytes(range(0, 180, 10)))
+    image.info["dpi"] = 72, 72
+    for sent in [*map(image.convert, ["1", "L", "P", "RGBA", "CMYK", "F"]), image.quantize(4)]:
+        assert returned(sent) == sent
+
+
+def scientific_results():
+    import numpy as np
+    from scipy import integrate, interpolate, optimize, stats
+    from sklearn.utils import Bunch
+
+    a, b = np.array([1.0, 2, 3, 5, 8, 9]), np.array([2.0, 4, 7, 9, 1, 12])
+    return {
+        "line": stats.linregress(a, b),
+        "pearson": stats.pearsonr(a, b),
+        "t": stats.ttest_ind(a, b),
+        "binomial": stats.binomtest(3, 10),
+        "described": stats.describe(a),
+        "bootstrap": stats.bootstrap((a,), np.mean, n_resamples=20, method="basic", rng=np.random.default_rng(1)),
+        "ode": integrate.solve_ivp(lambda _, y: -y, (0, 1), [1.0], dense_output=True),
+        "bounded": optimize.minimize(optimize.rosen, [1.3, 0.7], bounds=[(0, 2)] * 2),
+        "root": optimize.root_scalar(lambda x: x - 1, bracket=(0, 3)),
+        "spline": interpolate.CubicSpline(a, [a, b], axis=1),
+        "svd": np.linalg.svd([a, b]),
+        "polynomial": np.polynomial.Polynomial.fit(a, b, 1),
+        "bunch": Bunch(data=a),
+        "generator": np.random.default_rng(1),
+    }
+
+
+def test_results_of_scipy_keep_their_classes_and_methods(science):
+    def used(it):
+        return [
+            *it["line"],
+            it["line"].intercept_stderr,
+            *it["pearson"].confidence_interval(),
+            *it["t"].confidence_interval(),
+            *it["binomial"].proportion_ci(),
+            *it["described"].minmax,
+            it["bootstrap"].bootstrap_distribution.size,
+            *it["ode"].sol(0.5),
+            it["bounded"].hess_inv.todense().size,
+            *it["bounded"].x.round(2),
+            it["root"].root,
+            *it["spline"].derivative()(4.0),
+            *it["svd"].S,
+            it["polynomial"](4.0),
+            *it["bunch"].data,
+            it["generator"].random(),
+        ]
+
+    remote, local = science.submit(scientific_results).result(), scientific_results()
+    assert [*map(type, remote.values())] == [*map(type, local.values())]
+    assert used(remote) == pytest.approx(used(local))
+    assert "LinregressResult(slope=" in repr(remote)
+
+
+def test_record_is_found_in_another_private_module():
+    stats = pytest.importorskip("scipy.stats")
+    result = stats.linregress([1, 2, 3], [1, 2, 4])
+    module = type(result).__module__.encode()
+    assert loads(dumps(result, ()).replace(module, module[:-1] + b"_")) == result
