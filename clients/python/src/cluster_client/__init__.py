@@ -1,7 +1,7 @@
 """Calls Python functions on a cluster of browsers.
 
 `ClusterExecutor` replaces `ProcessPoolExecutor`, and `LocalCluster` is one that starts a cluster on this machine.
-`Cluster` passes JSON values instead, and also runs whole programs.
+`Pool` replaces `multiprocessing.Pool`. `Cluster` passes JSON values instead, and also runs whole programs.
 """
 
 from ._cluster import Cluster
@@ -24,6 +24,7 @@ from ._job import Job, LogLine, Result
 from ._local import LocalCluster
 from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._packages._messages import PackageUpload
+from ._pool import Pool
 from ._storage import DataSet
 from ._values import ValueChanged
 
@@ -46,6 +47,7 @@ __all__ = [
     "LocalCluster",
     "LogLine",
     "PackageUpload",
+    "Pool",
     "Refused",
     "RemoteError",
     "RemoteTraceback",

@@ -5,15 +5,17 @@ from __future__ import annotations
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent import futures
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
 from .._pickling._program import Packed
 from .._transport._http import TOO_LATE
 from ._dispatcher import Dispatcher
+from ._outcomes import Outcome
 from ._packing import LONGEST_ITEM, Packer, Part
 from ._progress import Progress, State
 from ._sending import Sending, Task
@@ -70,6 +72,8 @@ class Mapped:
         self._low_water = 0
         self._packed = self._finished = 0
         self._fails_alone = True
+        #: The size of all calls so far, with their files.
+        self.packed_bytes = 0
 
     def start(self) -> None:
         """Submits all calls, or as many as `buffersize` allows. One that cannot be sent fails at its position."""
@@ -92,6 +96,26 @@ class Mapped:
         except BaseException:
             _abandon(self._dispatcher, self._chunks)
             raise
+
+    def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
+        """Submits these calls instead, and hands over their chunks. The end of the program does not wait for them."""
+        self._arguments, self._plan.sending.is_awaited = iter(arguments), False
+        self.start()
+        chunks: list[futures.Future[list[Outcome]]] = []
+        while self._chunks:
+            task, calls, _ = self._chunks.popleft()
+            chunks.append(task if isinstance(task, Task) else failed(task))
+            chunks[-1].add_done_callback(partial(self._count_finished, calls))
+        return chunks
+
+    def _count_finished(self, calls: int, _: object) -> None:
+        self._finished += calls
+
+    def progress(self) -> Progress:
+        """Draws a bar until it is closed."""
+        progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
+        self._plan.sending.has_bar = progress.is_visible
+        return progress
 
     def _refill(self) -> None:
         if self._plan.buffersize:
@@ -134,7 +158,9 @@ class Mapped:
             else:
                 calls.append((arguments, part))
                 room -= len(part.text)
+                self.packed_bytes += len(part.text)
                 for blob in part.blobs:
+                    self.packed_bytes += blob.size
                     # The first call is free, because all may share its large arguments.
                     room -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
                     counted.add(blob.hash)
@@ -183,8 +209,7 @@ class Mapped:
 
     def results(self) -> Iterator[Any]:
         """The values in order. Raises what a call has raised, and then cancels the others, as when it is closed."""
-        progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
-        self._plan.sending.has_bar = progress.is_visible
+        progress = self.progress()
         try:
             self._refill()
             while self._chunks:
@@ -232,6 +257,13 @@ class Mapped:
     def _state(self) -> State:
         ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
         return State(self._finished + ahead, *self._dispatcher.activity(self._plan.sending))
+
+
+def failed(error: BaseException) -> futures.Future[Any]:
+    """A future that has ended with `error`."""
+    future: futures.Future[Any] = futures.Future()
+    future.set_exception(error)
+    return future
 
 
 def _abandon(dispatcher: Dispatcher, chunks: deque[_Chunk]) -> None:
