@@ -10,11 +10,13 @@ import random
 import statistics
 import time
 import urllib.parse
+import warnings
 
 import attrs
 import pytest
+import values
 
-from cluster_client import CannotTravel
+from cluster_client import CannotTravel, DeviceDiffers
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._codec._format import Unsupported
@@ -62,6 +64,27 @@ def test_record_in_an_exception_is_kept_unless_it_is_printed():
     error.options = error.args[0]
     back = returned(error)
     assert (back.args, back.options) == (("Namespace(a=1)",), error.options)
+
+
+def test_skipped_singleton_logic_gives_a_warning():
+    class Interned:
+        def __new__(cls):
+            return object.__new__(cls)
+
+    class Missing:
+        def __reduce__(self):
+            return "MISSING"
+
+    class Copied:
+        def __reduce__(self):
+            return type(self), ()
+
+    for kind, method in (Interned, "__new__"), (Missing, "__reduce__"):
+        with pytest.warns(DeviceDiffers, match=f"{kind.__name__}, which was copied .* its {method} did not run"):
+            returned(kind(), kind)
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        returned([Copied(), values.Pair(1, 2), Order(Key("a"))], Copied, values.Pair, Order, Key)
 
 
 @attrs.frozen(cache_hash=True)

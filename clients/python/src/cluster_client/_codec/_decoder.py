@@ -21,11 +21,12 @@ import re
 import struct
 import sys
 import types
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from .._errors import CannotTravel, ClusterError
+from .._errors import CannotTravel, ClusterError, DeviceDiffers
 from . import _exceptions, _format, _hashing
 
 if TYPE_CHECKING:
@@ -59,6 +60,13 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
     except Exception as error:
         problem = _exceptions.printable(str(error)[:200])
         raise ClusterError(f"A device returned a malformed result ({problem}): try again with redundancy") from None
+    for kind in decoder.rebuilt:
+        if method := _format.skipped_method(kind):
+            text = (
+                f"A result has an instance of {kind.__qualname__}, which was copied attribute by attribute: its "
+                f"{method} did not run. If that matters, return plain data and build the instance here"
+            )
+            warnings.warn(DeviceDiffers(text), stacklevel=1)
     return value
 
 
@@ -118,6 +126,8 @@ class Decoder:
         self._depth = 0
         self.table: _Table | None = None
         self._graphs = 0
+        #: The caller's classes that have instances in the message, each with the type of their content.
+        self.rebuilt: dict[type, Any] = {}
 
     def spend(self, work: int) -> None:
         """Accounts for work that is about to be done, in bytes of memory or steps of native code."""
@@ -411,10 +421,12 @@ def _flag(decoder: Decoder, number: int, bits: Any) -> Any:
 def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
     """A class of the caller, and the type of its instances' content."""
     kind = decoder.sent(number)
-    base = _format.storage_of(kind, decoder.classes)
-    if base is None or issubclass(kind, enum.Enum):
-        raise TypeError("instances of the class cannot be rebuilt")
-    return kind, base
+    if kind not in decoder.rebuilt:
+        base = _format.storage_of(kind, decoder.classes)
+        if base is None or issubclass(kind, enum.Enum):
+            raise TypeError("instances of the class cannot be rebuilt")
+        decoder.rebuilt[kind] = base
+    return kind, decoder.rebuilt[kind]
 
 
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:

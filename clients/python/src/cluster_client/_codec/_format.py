@@ -88,6 +88,20 @@ def is_python_class(kind: type) -> bool:
     return bool(kind.__flags__ & _HEAP_TYPE)
 
 
+def skipped_method(kind: type) -> str | None:
+    """A method of the class through which `pickle` might give another object than a copy, such as a singleton."""
+    for base in kind.__mro__[:-1]:
+        for name in ("__new__", "__reduce__", "__reduce_ex__"):
+            function = getattr(vars(base).get(name), "__func__", vars(base).get(name))
+            if not isinstance(function, types.FunctionType) or base.__module__ in _PLAIN_BASES:
+                continue
+            if name == "__new__" and not issubclass(kind, _STORAGE):  # Those only need it to set their content.
+                return name
+            if name != "__new__" and not {"__class__", "type", "super", base.__name__} & {*function.__code__.co_names}:
+                return name
+    return None
+
+
 def content_of(base: Any, value: Any) -> Any:
     """An instance of a subclass as its built-in type, whatever methods the subclass overrides."""
     if issubclass(base, dict):
