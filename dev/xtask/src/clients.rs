@@ -48,6 +48,7 @@ pub(crate) fn lint() -> Result<()> {
     let others = [
         "worker-wasm/languages/python",
         "crates/cli/src/job/program/python",
+        "dev/real-programs/python",
     ];
     let others = others.map(|path| tools::root().join(path));
     for project in [directory("python")].into_iter().chain(others) {
