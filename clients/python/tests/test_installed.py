@@ -22,7 +22,7 @@ EDITABLE = '{"url": "file:///project", "dir_info": {"editable": true}}'
 
 @pytest.fixture
 def site(tmp_path, monkeypatch):
-    site = Site(tmp_path / "target")
+    site = Site(tmp_path / "site-packages")
     site.directory.mkdir()
     monkeypatch.syspath_prepend(site.directory)
     monkeypatch.setenv("PIP_NO_INDEX", "1")
@@ -270,6 +270,50 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
         assert "There is no wheel of acme-fast that runs in browsers" in notes[0]
         assert 'packages=["acme-plugin"]' in notes[1] and 'packages=["acme-plots"]' in notes[2] and not notes[3]
         assert list(pool.map(acme.load, ["acme_plugin"], packages=["acme-plugin"])) == ["acme_plugin"]
+
+
+def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):
+    site.install("acme", {"acme.py": "import os\nos.only_at_the_caller"})
+    state.packages = [{"name": "acme", "version": "2", "imports": ["acme"]}]
+
+    def load(directory):  # The test server installs no wheels.
+        sys.path.append(directory)
+        import acme  # noqa: F401
+
+    with ClusterExecutor() as pool:
+        error = pool.submit(load, str(site.directory)).exception()
+    assert isinstance(error, AttributeError)
+    assert "got your acme 1, and run Python 3.14" in error.__notes__[0] and "install acme" in error.__notes__[0]
+
+
+def test_import_in_a_branch_fails_only_the_calls_that_take_it(site, state, searches):
+    site.install("acme_gpu", {"acme_gpu/__init__.py": "", f"acme_gpu/{COMPILED}": ""})
+
+    def compute(has_gpu):
+        if has_gpu:
+            import acme_gpu  # noqa: F401
+        return 1
+
+    with ClusterExecutor() as pool:
+        assert pool.submit(compute, False).result() == 1
+        assert "There is no wheel of acme-gpu" in pool.submit(compute, True).exception().__notes__[0]
+    assert searches == [["acme-gpu==1"], ["acme-gpu"]]
+
+
+OWN = """
+import importlib.resources, pkgutil
+
+def rates():
+    return importlib.resources.files(__package__).joinpath("rate.txt").read_text(), pkgutil.get_data("acme", "top.txt")
+"""
+
+
+def test_own_package_finds_its_directory(site, state):
+    """The test server's device can read this machine's files, as a real one can with `share=`."""
+    site.write({"acme/__init__.py": "", "acme/top.txt": "a", "acme/tax/__init__.py": "", "acme/tax/rate.txt": "19"})
+    site.write({"acme/tax/tables.py": OWN})
+    with ClusterExecutor() as pool:
+        assert pool.submit(importlib.import_module("acme.tax.tables").rates).result() == ("19", b"a")
 
 
 def test_install_command_prints_the_servers_versions(state, capsys):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import traceback
 from types import FrameType, ModuleType
 from typing import Any
 
@@ -58,6 +59,10 @@ class Imports(Concern):
         failed = self._cause_of(error)
         if failed:
             _notices.add("import", failed)
+        elif error:
+            for frame, _ in traceback.walk_tb(error.__traceback__):
+                if frame.f_code.co_name == "<module>" and not is_own(frame):
+                    _notices.add("broken import", module_of(frame).partition(".")[0])
         _report(self._in_call - {failed or ""})
         self._in_call.clear()
 

@@ -16,7 +16,7 @@ from .._transport._calls import Calls
 from ._environment import Environment
 from ._index import Index, temporary_directory
 from ._installed import Installed, locations_of
-from ._messages import Messages, missing_module, version_of
+from ._messages import Messages, failed_module, missing_module, version_of
 from ._resolver import Offer, Resolution, Resolver, Source
 from ._wheels import Wheel, normalized, read_wheel, without_demands
 
@@ -110,12 +110,19 @@ class Finder:
     def explain(self, wanted: Sequence[str | Path], module: str, *, is_optional: bool = False) -> str | None:
         """Why a device lacks a module that this machine has, and the remedy. None if there is no such difference."""
         with self._lock:
-            asked = _asked(wanted)
-            resolution = self._exactly(asked, self._used.get(asked, Needs())).resolution
             top = module.partition(".")[0]
             if is_optional and not (top in self._environment.modules or self._environment.providers(top)):
                 return None
-            return missing_module(module, resolution, self._offer, self._environment)
+            return missing_module(module, self._latest(wanted), self._offer, self._environment)
+
+    def explain_failure(self, wanted: Sequence[str | Path], module: str) -> str | None:
+        """The remedy for a top-level module that has raised an exception on a device, if the server has another."""
+        with self._lock:
+            return failed_module(module, self._latest(wanted), self._offer)
+
+    def _latest(self, wanted: Sequence[str | Path]) -> Resolution:
+        asked = _asked(wanted)
+        return self._exactly(asked, self._used.get(asked, Needs())).resolution
 
     def _with_earlier(self, wanted: Sequence[str | Path], needs: Needs | None) -> _Found:
         asked = _asked(wanted)
@@ -132,7 +139,7 @@ class Finder:
     def _exactly(self, asked: tuple[str, ...], needs: Needs) -> _Found:
         if not (asked or needs.modules or needs.optional):
             return _NOTHING
-        key = asked, frozenset(needs.modules), frozenset(needs.imports), frozenset(needs.optional)
+        key = asked, frozenset(needs.modules), *map(frozenset, (needs.imports, needs.certain, needs.optional))
         if key not in self._found:
             if self._environment.is_outdated():
                 self._snapshot = None
@@ -147,8 +154,12 @@ class Finder:
         named = resolver.resolve(required, (), own).sources
         used: dict[str, str] = {}
         unverified: dict[str, str] = {}
+        optional = self._optional(needs, resolver)
         for module, user in needs.modules.items():
+            is_required = module in needs.certain or not self._sends_installed
             if module in sys.stdlib_module_names:
+                if not is_required:
+                    continue
                 raise CannotTravel(f"{user} uses the module {module}, which Python in browsers does not have")
             owners = self._environment.owners(module, needs.imports)
             if wheel := _wheel_with(module, named):
@@ -157,11 +168,15 @@ class Finder:
             if owners and self._sends_installed:
                 names = {resolver.name_of(it): it.name for it in owners}
             else:
-                name = unverified[module] = self._package_of(module, owners)
+                name = self._package_of(module, owners)
                 names = {name: name}
+                unverified |= {module: name} if is_required else {}
             used |= names
-            required |= dict.fromkeys(names, f"{user} uses the module {module}. ")
-        resolution = resolver.resolve(required, self._optional(needs, resolver), own)
+            if is_required:
+                required |= dict.fromkeys(names, f"{user} uses the module {module}. ")
+            else:
+                optional += names
+        resolution = resolver.resolve(required, optional, own)
         for module, name in unverified.items():
             if not (_wheel_with(module, resolution.sources) or isinstance(resolution.sources[name], str)):
                 raise CannotTravel(

@@ -11,7 +11,7 @@ from .._values import warn
 from ._environment import Environment, records_module
 from ._installed import Installed
 from ._resolver import Offer, Resolution, Source
-from ._wheels import Wheel, normalized
+from ._wheels import _MARKERS, Wheel, normalized
 
 INSTALL_COMMAND = "python -m cluster_client install"
 _PRERELEASE = re.compile(r"\d(a|b|rc|\.dev)\d")
@@ -108,4 +108,15 @@ def missing_module(module: str, resolution: Resolution, offer: Offer, environmen
             f"Devices have only the parts of {top} that functions name. "
             f'Import {module} with an import statement, or send all modules of {top} with packages=["{top}"]'
         )
+    return None
+
+
+def failed_module(module: str, resolution: Resolution, offer: Offer) -> str | None:
+    """The caller's version may be too old for the devices' Python, or need the changes that Pyodide makes to it."""
+    for name, it in resolution.sources.items():
+        if isinstance(it, Installed) and module in it.modules and offer.versions.get(name, it.version) != it.version:
+            return (
+                f"They got your {name} {it.version}, and run Python {_MARKERS['python_version']} in a browser. "
+                f"For the server's version: {INSTALL_COMMAND} {name}"
+            )
     return None

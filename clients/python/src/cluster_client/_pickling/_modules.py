@@ -97,6 +97,8 @@ class Needs:
         self.imports: set[str] = set()
         #: Top-level modules that devices lack without a package, each with what uses it.
         self.modules: dict[str, str] = {}
+        #: Those of them that are not only imported within an `if`.
+        self.certain: set[str] = set()
         #: Top-level modules that the code can do without.
         self.optional: set[str] = set()
 
@@ -105,11 +107,13 @@ class Needs:
         """Whether the code may call `current_job()`."""
         return _CURRENT in self.imports
 
-    def note(self, module: str, user: str) -> None:
+    def note(self, module: str, user: str, *, is_conditional: bool = False) -> None:
         """Records that `user` needs a module."""
         if module in (PACKAGE, _CURRENT):
             self.imports.add(_CURRENT)
         top = module.partition(".")[0]
+        if not is_conditional:
+            self.certain.add(top)
         if module in self.imports or top in ("builtins", PACKAGE) or is_own(module):
             return
         self.imports.add(module)
@@ -122,4 +126,5 @@ class Needs:
         """Adds the needs of other values."""
         self.imports |= other.imports
         self.modules = other.modules | self.modules
+        self.certain |= other.certain
         self.optional |= other.optional

@@ -25,6 +25,8 @@ class Import(NamedTuple):
     names: dict[str, str]
     #: Whether the code handles `ImportError`.
     is_optional: bool
+    #: Whether it is within an `if`, a `match` or an exception handler.
+    is_conditional: bool
 
 
 @_cached
@@ -125,13 +127,16 @@ def imports_of(node: ast.AST, package: str) -> list[Import]:
         for statement in it.body
         for inner in ast.walk(statement)
     }
+    branches = (it for it in ast.walk(node) if isinstance(it, ast.If | ast.Match | ast.ExceptHandler))
+    conditional = {inner for it in branches for inner in ast.walk(it)}
     found = []
     for it in ast.walk(node):
         if isinstance(it, ast.Import):
-            found += [Import(alias.name, {}, it in guarded) for alias in it.names]
+            found += [Import(alias.name, {}, it in guarded, it in conditional) for alias in it.names]
         elif isinstance(it, ast.ImportFrom):
             module = importlib.util.resolve_name("." * it.level + (it.module or ""), package)
-            found.append(Import(module, {alias.name: alias.asname or alias.name for alias in it.names}, it in guarded))
+            names = {alias.name: alias.asname or alias.name for alias in it.names}
+            found.append(Import(module, names, it in guarded, it in conditional))
     return found
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
-from .._device import _remote
+from .._device import _own_packages, _remote
 from .._device._lookups import BUILTINS
 from .._errors import CannotTravel
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
@@ -25,6 +25,8 @@ Namespace = dict[str, Any]
 
 #: `inspect.CO_COROUTINE` and `CO_ASYNC_GENERATOR`
 _ASYNCHRONOUS = 0x80 | 0x200
+#: Code that may look for data files or modules in the directory of its package.
+_SEARCHES_PACKAGE = re.compile(r"\b(resources|files|get_data|import_module|iter_modules|__import__|__path__)\b")
 #: Globals that the import system or the compiler maintains.
 _MAINTAINED = frozenset(
     f"__{it}__" for it in ("annotations", "builtins", "cached", "conditional_annotations", "loader", "name", "spec")
@@ -353,14 +355,22 @@ class Pickler(pickle.Pickler):
         if "__file__" in definition.text and "__file__" in namespace:
             found["__file__"] = _portable("__file__", namespace["__file__"])
         package = str(namespace.get("__package__") or "")
-        for module, names_there, is_optional in _names.imports_of(definition.node, package):
+        if (
+            package
+            and _SEARCHES_PACKAGE.search(definition.text)
+            and namespace.get("__file__")
+            and _modules.is_own(package)
+        ):
+            located = Call(_own_packages.locate, package, _portable("__file__", namespace["__file__"]))
+            found[f"import {package}.__init__"] = Call(_remote.first, _remote.Absent, located)
+        for module, names_there, is_optional, is_conditional in _names.imports_of(definition.node, package):
             if _modules.is_own(module):
                 imported = self._imported(module, names_there, definition.node, user)
                 found[f"import {module}"] = Call(_remote.first, _remote.Absent, imported)
             elif is_optional:
                 self.needs.optional.add(module.partition(".")[0])
             else:
-                self.needs.note(module, user)
+                self.needs.note(module, user, is_conditional=is_conditional)
                 # `from scipy import stats` imports a module too.
                 self.needs.imports.update(f"{module}.{name}" for name in names_there if name.islower())
         return found
