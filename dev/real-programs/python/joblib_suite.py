@@ -31,18 +31,12 @@ NOT_APPLICABLE: dict[str, tuple[str, ...]] = {
         "test_nested_parallelism_limit",
     ),
     "expects n_jobs=-1 to be this machine's CPU count": ("test_effective_n_jobs_None",),
-    "expects joblib's warnings about nested processes": (
-        "test_nested_parallel_warnings",
-    ),
-    "names a backend that is registered only in the caller, which is an error": (
-        "test_nested_loop",
-    ),
+    "expects joblib's warnings about nested processes": ("test_nested_parallel_warnings",),
+    "names a backend that is registered only in the caller, which is an error": ("test_nested_loop",),
     "expects an error for an argument that cannot be pickled; it runs locally with a warning": (
         "test_parallel_pickling",
     ),
-    "expects KeyboardInterrupt from a task, which arrives as RemoteError": (
-        "test_error_capture",
-    ),
+    "expects KeyboardInterrupt from a task, which arrives as RemoteError": ("test_error_capture",),
     "shares a multiprocessing manager with tasks, which is an error": (
         "test_dispatch_multiprocessing",
         "test_initializer_context",
@@ -94,9 +88,7 @@ class Plugin:
         items[:] = selected
 
     def pytest_runtest_setup(self) -> None:
-        signal.signal(
-            signal.SIGALRM, lambda *_: pytest.fail(f"no result after {TEST_SECONDS} s")
-        )
+        signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"no result after {TEST_SECONDS} s"))
         signal.alarm(TEST_SECONDS)
 
     @pytest.hookimpl(wrapper=True)
@@ -110,9 +102,7 @@ class Plugin:
             report.outcome, report.wasxfail = "skipped", reason
             self.counts[f"does not apply: {reason}"] += 1
         elif report.passed and report.when == "call":
-            self.counts[
-                f"passed {max(places, key=len, default='without reaching the backend')}"
-            ] += 1
+            self.counts[f"passed {max(places, key=len, default='without reaching the backend')}"] += 1
         elif not report.passed:
             self.counts["FAILED" if report.failed else "skipped by joblib"] += 1
         places.clear()
@@ -123,17 +113,13 @@ def is_of_other_backend(item: Any) -> bool:
     """Whether the parameters of a test name backends, and none of them is the replaced one."""
     parameters = item.callspec.params if hasattr(item, "callspec") else {}
     backends = [it for name, it in parameters.items() if name.endswith("backend")]
-    return bool(backends) and not any(
-        it in (None, "loky") or isinstance(it, Observed) for it in backends
-    )
+    return bool(backends) and not any(it in (None, "loky") or isinstance(it, Observed) for it in backends)
 
 
 def main() -> int:
     """Returns the exit status."""
     joblib.register_parallel_backend("loky", Observed)
-    joblib.Parallel(n_jobs=2)(
-        joblib.delayed(abs)(it) for it in range(8)
-    )  # Some tests have short timeouts.
+    joblib.Parallel(n_jobs=2)(joblib.delayed(abs)(it) for it in range(8))  # Some tests have short timeouts.
     plugin = Plugin()
     with tempfile.TemporaryDirectory() as directory:
         # As a copy, the tests are the caller's own code. The devices' joblib has no tests.
@@ -149,9 +135,7 @@ def main() -> int:
         ]
         status = pytest.main([str(copy), *options, *sys.argv[1:]], plugins=[plugin])
     signal.alarm(0)
-    sys.stdout.writelines(
-        f"{count:4} {outcome}\n" for outcome, count in sorted(plugin.counts.items())
-    )
+    sys.stdout.writelines(f"{count:4} {outcome}\n" for outcome, count in sorted(plugin.counts.items()))
     return int(status)
 
 
