@@ -13,6 +13,7 @@ import os
 import queue
 import sys
 import threading
+import types
 import typing
 import warnings
 from dataclasses import MISSING
@@ -32,6 +33,7 @@ from cluster_client._pickling._program import packed
 SECRET = "-".join(["never", "sent"])
 LIMIT = 7
 FACTOR = 3
+STEPS = ["shift"]
 Amount = typing.NewType("Amount", int)
 Number = typing.TypeVar("Number", bound=float)
 
@@ -163,9 +165,9 @@ def typed(number: int, a: Connection = None, b: Checker = None, c: pytest.Item =
     return number, list(inspect.signature(typed).parameters)
 
 
-def test_annotations_do_not_keep_a_function_from_travelling(pool):
+def test_annotations_do_not_keep_a_function_from_travelling(tmp_path):
     assert packed(typed).needs.modules == {}
-    same_there(pool, functools.partial(typed, 1))
+    assert call(tmp_path, typed, 1) == list(typed(1))
 
 
 SCRIPT = """
@@ -183,7 +185,7 @@ def work(node: Node, leaf: Leaf = None) -> decimal.Decimal:
     hints = typing.get_type_hints(Node), typing.get_type_hints(work)
     price = dataclasses.fields(Node)[0].type
     return [price == "decimal.Decimal", len(dataclasses.fields(Node)), hints[0]["next"] == Node | None,
-            hints[1]["leaf"] in (Leaf, Leaf | None) if leaf else "Leaf" in repr(hints[1]), __file__, __doc__]
+            hints[1]["leaf"] in (Leaf, Leaf | None) if leaf else "Leaf" in repr(hints[1]), __file__[-9:], __doc__]
 
 assert cluster_client.ClusterExecutor().submit(work, Node(1)).result() == work(Node(1)), work(Node(1))
 """
@@ -195,7 +197,7 @@ def run_script(python, account, file):
     run([python, file], env=os.environ | variables, check=True)
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="__file__ has slashes on devices")
+@pytest.mark.slow
 def test_postponed_annotations_stay_text(account, tmp_path):
     script = '"""Text."""\nfrom __future__ import annotations' + SCRIPT.format(node="Node | None")
     (tmp_path / "script.py").write_text(script)
@@ -250,30 +252,37 @@ def test_globals_that_strings_name_are_sent(pool):
         lambda: (eval("LIMIT + math.floor(shift(1))"), eval(f"{2} * FACTOR"), eval("helper_text.ELLIPSIS")),
         lambda: (getattr(sys.modules[__name__], "LIMIT"), sys.modules[__name__].FACTOR),  # noqa: B009
         lambda: [globals()[f"step_{it}"](2) for it in ("double", "scale")],
+        lambda: ("{LIMIT}".format(**globals()), eval("FACTOR + one", {**globals(), "one": 1})),
+        lambda: [by_name(it, 1) for it in STEPS],
         assigned,
     )
+
+    def commented(name):
+        """Does not upload, or call upload()."""
+        return by_name(name) or "no upload"
+
+    assert not is_sent(commented)
     assert b"LIMIT\x94K\x07" in packed(select).payload
     for function in (select, by_name, lambda row: row["SECRET"], lambda: print("@SECRET"), lambda: eval("SECRET", {})):
         assert not is_sent(function)
     assert is_sent(lambda: eval("SECRET")) and math.pi and helper_text
 
 
-def test_computed_names_find_functions_and_warn_of_values(account):
-    with ClusterExecutor(**account, progress=False) as pool:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", DeviceDiffers)
-            assert list(pool.map(by_name, ["step_double", "shift", "nothing"], [1] * 3)) == [2, 8, None]
-            assert type(pool.submit(lambda name: by_name(name.title()), "unit").result()) is Unit
-        with pytest.warns(DeviceDiffers, match="global `SECRET` of test_meaning"):
-            assert pool.submit(lambda name: globals().get(name), "SECRET").result() is None
-        with pytest.warns(DeviceDiffers, match="global `FACTOR`"):
-            assert pool.submit(lambda name: getattr(sys.modules[__name__], name, 0), "FACTOR").result() == 0
-        with pytest.warns(DeviceDiffers, match="went through the globals"):
-            steps = pool.submit(lambda: [it for it in globals() if it.startswith("step_")]).result()
-        assert steps == ["step_double", "step_scale"]
-        for function, argument in (lambda it: eval(it), "SECRET"), (lambda it: by_name(it.lower()), "UPLOAD"):
-            error = pool.submit(function, argument).exception()
-            assert isinstance(error, NameError) and "global `SECRET`" in error.__notes__[0]
+def test_computed_names_find_functions_and_warn_of_values(pool):
+    with warnings.catch_warnings():
+        warnings.simplefilter("error", DeviceDiffers)
+        assert list(pool.map(by_name, ["step_double", "shift", "nothing"], [1] * 3)) == [2, 8, None]
+        assert type(pool.submit(lambda name: by_name(name.title()), "unit").result()) is Unit
+    with pytest.warns(DeviceDiffers, match="global `SECRET` of test_meaning"):
+        assert pool.submit(lambda name: globals().get(name), "SECRET").result() is None
+    with pytest.warns(DeviceDiffers, match="global `FACTOR`"):
+        assert pool.submit(lambda name: getattr(sys.modules[__name__], name, 0), "FACTOR").result() == 0
+    with pytest.warns(DeviceDiffers, match="went through the globals"):
+        steps = pool.submit(lambda: [it for it in globals() if it.startswith("step_")]).result()
+    assert steps == ["step_double", "step_scale"]
+    for function, argument in (lambda it: eval(it), "SECRET"), (lambda it: by_name(it.lower()), "UPLOAD"):
+        error = pool.submit(function, argument).exception()
+        assert isinstance(error, NameError) and "global `SECRET`" in error.__notes__[0]
 
 
 def test_namespaces_stay_separate(pool):
@@ -297,6 +306,20 @@ def test_namespaces_stay_separate(pool):
         lambda: (Path(__file__).name, __doc__, Path(helper_text.__file__).name),
     )
     assert pool.submit(lambda: __file__).result() == Path(__file__).as_posix()
+
+
+def test_modules_that_code_made_are_sent(tmp_path, monkeypatch):
+    made = types.ModuleType("made_by_code")
+    exec("RATE = 4\ndef rated(n):\n    return n * RATE", vars(made))
+    monkeypatch.setitem(sys.modules, made.__name__, made)
+
+    def work():
+        try:
+            import helpers.missing  # noqa: F401
+        except ImportError:
+            return made.rated(2)
+
+    assert call(tmp_path, work) == 8
 
 
 NAMES = []
@@ -416,6 +439,10 @@ def test_shared_objects_are_refused_with_their_alternative(pool, account):
                         future.result()
                 with pytest.raises(CannotTravel, match=words):
                     ClusterExecutor(**account, initializer=keep, initargs=(shared,))
+        view = pytest.importorskip("numpy").ndarray(8, "u1", memory.buf)
+        with pytest.raises(CannotTravel, match="an array in shared memory"):
+            packed(lambda: view.fill(1))
     finally:
+        view = None
         memory.close()
         memory.unlink()

@@ -9,11 +9,13 @@ import sys
 import pytest
 
 from cluster_client._pickling._effects import writes_state
+from cluster_client._pickling._program import packed
+from cluster_client._pickling._statements import Statements
 
 #: Lines that end in `# !` must be reported.
 SCRIPT = """
 import calendar, collections.abc, copy, copyreg, csv, dataclasses, decimal, functools, json, logging, math, mimetypes
-import os, random, sys, tempfile, time, warnings
+import os, random, shutil, subprocess, sys, tempfile, time, warnings
 import xml.etree.ElementTree as ET
 from string import Template
 from unittest import mock
@@ -39,6 +41,8 @@ sys.path.insert(0, "more")
 os.environ["NAME"] = "value"
 os.makedirs("made", exist_ok=True)
 time.sleep(0)
+shutil.rmtree("made")
+subprocess.run([sys.executable, "-V"], capture_output=True)
 rows = [2, 1]
 random.shuffle(rows)
 rows.append(3)
@@ -70,7 +74,7 @@ def initialize():
 
 def work():
     return [calendar, collections.abc, copy, csv, dataclasses, decimal, functools, json, logging, math, mimetypes, os,
-            random.random(), sys, tempfile, time, warnings, Template, Sent, Row] and 1
+            random.random(), shutil, subprocess, sys, tempfile, time, warnings, Template, Sent, Row] and 1
 
 def main():
     csv.field_size_limit(10)  # !
@@ -126,6 +130,23 @@ def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
     assert [it if it == "0" else "random.seed(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True, "0"], (
         done
     )
+
+
+@pytest.mark.scientific
+def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly():
+    import numpy as np
+    import pandas as pd
+
+    np.random.seed(0)
+    np.set_printoptions()
+
+    def reported(function):
+        return re.findall(r"np\.[\w.]+", Statements().warning(packed(function), None) or "")
+
+    assert reported(lambda: pd.Series([1]).sample()) == ["np.random.seed", "np.set_printoptions"]
+    assert "np.random.seed" not in reported(lambda: pd.Series([1]).sample(random_state=1))
+    assert "np.random.seed" not in reported(lambda: np.random.default_rng().random())
+    assert "np.random.seed" in reported(lambda: np.random.rand())
 
 
 _digits = 3

@@ -18,10 +18,10 @@ def lookups_of(*parts: Packed | None) -> Explain:
     return partial(_explained, [it for part in parts if part for it in part.namespaces])
 
 
-def _explained(namespaces: Iterable[dict[str, Any]], text: str) -> str | None:
+def _explained(namespaces: Iterable[tuple[dict[str, Any], bool]], text: str) -> str | None:
     """The name is only looked for, and its value is never shown."""
     module, _, name = text.partition(" ")
-    own = [it for it in namespaces if name_of(it) == module]
+    own = [it for it, is_searched in namespaces if name_of(it) == module and (is_searched or name != ALL)]
     if name == ALL and own:
         return (
             f"went through the globals of {module}, of which devices have only functions, classes and the variables "

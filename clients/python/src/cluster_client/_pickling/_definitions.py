@@ -84,7 +84,7 @@ def is_definition(value: object) -> bool:
     if isinstance(value, type):
         return is_own_class(value) or _is_record(value)
     if isinstance(value, FunctionType):
-        is_own = _modules.is_own(str(value.__module__)) or _modules.is_own(str(value.__globals__.get("__name__")))
+        is_own = _is_own(str(value.__module__)) or _is_own(str(value.__globals__.get("__name__")))
         return is_own or not _is_importable(value) or bool(wrapped(value))
     if isinstance(value, ModuleType):
         return is_own_module(value)
@@ -94,13 +94,20 @@ def is_definition(value: object) -> bool:
 def is_own_module(module: ModuleType) -> bool:
     """Whether it is the caller's, or one that code made and that cannot be imported."""
     name = module.__name__
-    return _modules.is_own(name) or (name not in sys.modules and vars(module).get("__spec__") is None)
+    return _is_own(name) or (name not in sys.modules and vars(module).get("__spec__") is None)
+
+
+def _is_own(name: str) -> bool:
+    """Also true of a top-level module that code made and put into `sys.modules`."""
+    module = sys.modules.get(name)
+    is_made = type(module) is ModuleType and vars(module).get("__spec__") is None and "__file__" not in vars(module)
+    return _modules.is_own(name) or (is_made and "." not in name and name not in sys.stdlib_module_names)
 
 
 def is_own_class(kind: type) -> bool:
     """Whether it is the caller's, or one that a call or `exec` made, and that its module lacks."""
     module = str(kind.__module__)
-    if _modules.is_own(module):
+    if _is_own(module):
         return True
     if (module in sys.modules and module not in ("abc", "builtins", "types")) or named(module, [kind.__name__]) is kind:
         return False
@@ -126,7 +133,7 @@ def is_attached(namespace: dict[str, Any]) -> bool:
 
 def is_own_function(function: FunctionType) -> bool:
     """Whether its globals must be sent, whatever a decorator says about its module."""
-    return _modules.is_own(name_of(function.__globals__)) or not is_attached(function.__globals__)
+    return _is_own(name_of(function.__globals__)) or not is_attached(function.__globals__)
 
 
 def named(module: str, path: Sequence[str]) -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import inspect
 import re
+import sys
 import textwrap
 from functools import lru_cache
 from types import FunctionType, MethodType, ModuleType
@@ -15,7 +16,9 @@ from . import _names
 #: Words of a name that always mean configuration.
 _CERTAIN = re.compile(r"^set_|^set[A-Z]|(^|_)(un|de)?register|seed$")
 #: Words that mean it if the result is discarded.
-_LIKELY = re.compile(r"^set|(^|_)(config|configure|disable|enable|init|install|limit|patch|reset|setup|use)(_|$)")
+_LIKELY = re.compile(
+    r"^set[a-z]*$|^add_|^config|_limit$|(^|_)(configure|disable|enable|init|install|patch|reset|use)(_|$)"
+)
 _MUTATORS = frozenset(("add", "append", "clear", "extend", "insert", "pop", "remove", "setdefault", "update"))
 #: State that only makes a library faster.
 _CACHE = re.compile(r"cache|memo|warned", re.IGNORECASE)
@@ -36,7 +39,11 @@ def configures(name: str, callee: Any, *, is_discarded: bool) -> bool:
 def writes_state(callee: Any) -> bool:
     """Whether a function, or one that it calls directly, changes a global or the object that it is bound to."""
     function = inspect.unwrap(callee.__func__ if isinstance(callee, MethodType) else callee) if callable(callee) else 0
-    return isinstance(function, FunctionType) and _writes(function, isinstance(callee, MethodType), 1)
+    if not isinstance(function, FunctionType):
+        return False
+    # The helpers of Python's own functions only remember what the system can do.
+    is_of_python = str(function.__module__).partition(".")[0] in sys.stdlib_module_names
+    return _writes(function, isinstance(callee, MethodType), 0 if is_of_python else 1)
 
 
 @lru_cache(maxsize=256)
@@ -45,16 +52,18 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
         tree = ast.parse(textwrap.dedent(inspect.getsource(function)))
     except (OSError, SyntaxError, TypeError):
         return False
-    variables = _names.variables_of(tree) - set(function.__code__.co_varnames[:1] if is_bound else ())
+    variables = _names.variables_of(tree)
+    owners = (function.__globals__.keys() - variables) | set(function.__code__.co_varnames[:1] if is_bound else ())
 
     def is_state(node: ast.expr) -> bool:
         root = _root(node)
-        if not isinstance(root, ast.Name) or root.id in variables or _CACHE.search(ast.unparse(node)):
+        if not isinstance(root, ast.Name) or root.id not in owners or _CACHE.search(ast.unparse(node)):
             return False
         # `os.remove(path)` calls a function, whatever its name.
         return root is not node or not isinstance(function.__globals__.get(root.id), ModuleType)
 
-    for node in ast.walk(tree):
+    # Its decorators ran long ago.
+    for node in (it for statement in getattr(tree.body[0], "body", ()) for it in ast.walk(statement)):
         match node:
             case ast.Global(names=names) if not _CACHE.search(" ".join(names)):
                 return True
@@ -67,7 +76,8 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
             case ast.Expr(ast.Call(func=ast.Attribute(value=owner, attr=method))) if is_state(owner):
                 if method in _MUTATORS or _CERTAIN.search(method):
                     return True
-                if depth and writes_state(getattr(function.__globals__.get(ast.unparse(owner)), method, None)):
+                inner = getattr(type(function.__globals__.get(ast.unparse(owner))), method, None)
+                if depth and isinstance(inner, FunctionType) and _writes(inner, True, depth - 1):
                     return True
             case ast.Call(func=ast.Name(id=name)) if depth and name not in variables:
                 inner = function.__globals__.get(name)
@@ -77,7 +87,7 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
 
 
 def _root(node: ast.expr) -> ast.expr:
-    """`a` of `a.b()[0].c`."""
-    while isinstance(node, ast.Attribute | ast.Subscript | ast.Call):
+    """`a` of `a.b[0].c` and of `a().b`. A call with arguments makes a new object."""
+    while isinstance(node, ast.Attribute | ast.Subscript) or (isinstance(node, ast.Call) and not node.args):
         node = node.func if isinstance(node, ast.Call) else node.value
     return node

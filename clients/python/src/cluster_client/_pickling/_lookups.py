@@ -40,6 +40,8 @@ class Lookups:
     is_computed: bool = False
     #: Regular expressions for the computed names that are partly spelled out, as in `f"step_{name}"`.
     patterns: set[str] = field(default_factory=set)
+    #: The words of all strings, which may end up in a computed name.
+    words: set[str] = field(default_factory=set)
     #: The dotted names in all strings, which tell the used attributes of a module.
     paths: ast.Tuple = field(default_factory=lambda: ast.Tuple([], ast.Load()))
 
@@ -68,6 +70,7 @@ class _Finder:
             self._visit(it)
         if any(_is_namespace(it) and it not in self._explained for it in self._nodes):
             self.found.is_computed = True
+        self.found.words = {it for text in self._literals() for it in _words(text)}
         if self.found.names or self.found.called or self.found.evaluated:
             for dotted in sorted({it for text in self._literals() for it in _DOTTED.findall(text)}):
                 with contextlib.suppress(SyntaxError):
@@ -86,7 +89,8 @@ class _Finder:
             case ast.Subscript(value=where, ctx=ast.Store()):
                 self._is_globals(where)
             case ast.Call(func=ast.Name(id="eval" | "exec"), args=[source, *rest]):
-                if not rest or self._is_globals(rest[0]) or any(map(_is_namespace, ast.walk(rest[0]))):
+                given = [it for argument in rest[:1] for it in ast.walk(argument) if isinstance(it, ast.expr)]
+                if not rest or any(map(self._is_globals, given)):
                     for text in self._texts(source):
                         self.found.names |= _identifiers(text) - self._variables
                         self.found.is_computed |= _HOLE in text
@@ -99,7 +103,7 @@ class _Finder:
                     names = {it for text in self._texts(node.args[0]) for it in _identifiers(text)}
                     self.found.evaluated.setdefault(owner.id, set()).update(names - self._variables)
             case ast.Call(func=ast.Attribute(value=text, attr="format" | "format_map")):
-                given = (*node.args, *(it.value for it in node.keywords if it.arg is None))
+                given = [*node.args, *(it.value for it in node.keywords if it.arg is None)]
                 if isinstance(text, ast.Constant) and any(map(self._is_globals, given)):
                     self.found.names.update(re.findall(r"(?<!\{)\{(\w+)", str(text.value)))
             case ast.Call(func=ast.Attribute(attr="startswith" | "endswith" as method), args=[ast.Constant(str(part))]):
@@ -174,6 +178,11 @@ def _is_module(node: ast.AST) -> bool:
             is_own = isinstance(name, ast.Name | ast.Constant) and ast.unparse(name) in ("__name__", "'__main__'")
             return is_own and bool({"modules", "import_module", "__import__"} & set(_names.path_of(way) or ()))
     return False
+
+
+def _words(text: str) -> list[str]:
+    """A name by itself, or the names that an expression calls. Prose names nothing."""
+    return [text] if text.isidentifier() else _CALLED.findall(text)
 
 
 def _identifiers(code: str) -> set[str]:

@@ -7,20 +7,28 @@ from collections.abc import Iterator, Sequence
 from types import ModuleType
 
 from .._device import _remote
-from . import _definitions
+from . import _definitions, _lookups
 from ._definitions import Call
 from ._modules import PACKAGE
 from ._pickler import Deferred, Pickler
 
 #: Signs that code reads annotations, so that the packages which only annotations name are worth sending.
 _INTROSPECTION = re.compile(r"get_type_hints|_annotations|signature|getfullargspec")
+_STATE_KEYS = ("attributes", "defaults", "deleted", "free", "registered", "uses")
 
 
-def is_mentioned(name: str, content: bytes | memoryview) -> bool:
-    """Whether a name is a word in a pickle."""
+def is_mentioned(name: str, content: bytes) -> bool:
+    """Whether a pickle has a string that is this name, or in which it is called, as in `"sin(x)"` or `"np.e"`."""
     word = re.escape(name.encode())
-    # The byte before a short string is its length, which is no letter, and a pattern that starts with text is fast.
-    return re.search(rb"%s(?<!\w%s)(?!\w)" % (word, word), content) is not None
+    # A short string is 0x8c, its length, its text and 0x94. Patterns that start with text are fast.
+    return re.search(rb"%s(?:(?<=\x8c.%s)\x94|(?<!\w%s)(?:\(|\.\w))" % (word, word, word), content, re.S) is not None
+
+
+def _is_value(name: str, content: bytes) -> bool:
+    """The same in a payload, which also has source text and words of its own."""
+    is_reserved = hasattr(_remote, name) or name in _STATE_KEYS
+    text = name.encode()[:255]
+    return not is_reserved and b"\x8c%c%s\x94" % (len(text), text) in content
 
 
 class Payload:
@@ -74,11 +82,14 @@ class Payload:
 
     def _add_named(self) -> bool:
         """The candidates for computed names that the code or its values spell out, at least in part."""
-        content = self.pickler.file.getvalue() if self.pickler.searched else b""
+        if not self.pickler.searched:
+            return False
+        content = self.pickler.file.getvalue()
+        words = {word for it, _ in self.pickler.code for word in _lookups.of_definition(it.node).words}
         found = [
             it
             for it, patterns in self._candidates()
-            if is_mentioned(it.name, content) or any(re.fullmatch(pattern, it.name) for pattern in patterns)
+            if it.name in words or _is_value(it.name, content) or any(re.fullmatch(one, it.name) for one in patterns)
         ]
         return self._add([it for it in found if not _is_own_module(it)], is_wanted=True)
 

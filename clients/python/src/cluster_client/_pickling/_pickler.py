@@ -9,7 +9,8 @@ import io
 import pickle
 import re
 import sys
-from collections.abc import Iterable, Sequence
+from collections import ChainMap
+from collections.abc import Iterable, Mapping, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
@@ -63,8 +64,8 @@ class Pickler(pickle.Pickler):
         #: Where the source files are here, by the names that devices know them by.
         self.places: dict[str, str] = {}
         self.needs = Needs()
-        #: The definitions so far, with their globals.
-        self.code: list[tuple[Definition, Namespace]] = []
+        #: The definitions so far, with their globals and the modules in their closures.
+        self.code: list[tuple[Definition, Mapping[str, Any]]] = []
         #: Names that only the annotations of plain functions have.
         self.annotated: list[Deferred] = []
         #: Globals in which code looks up computed names, by `id`, with regular expressions for what it spells out.
@@ -106,9 +107,9 @@ class Pickler(pickle.Pickler):
         return _remote.cached, (value.__wrapped__, value.cache_parameters())
 
     @property
-    def namespaces(self) -> list[Namespace]:
-        """The globals of which a part was pickled."""
-        return [namespace for namespace, _ in self._homes.values()]
+    def namespaces(self) -> list[tuple[Namespace, bool]]:
+        """The globals of which a part was pickled, and whether code looks up computed names in them."""
+        return [(namespace, key in self.searched) for key, (namespace, _) in self._homes.items()]
 
     def home(self, namespace: Namespace) -> Call:
         """The module that stands for a function's globals on devices."""
@@ -188,9 +189,10 @@ class Pickler(pickle.Pickler):
             names, _ = _names.of_definition(definition.text)
             before += self._required(namespace, self._used(names, namespace, definition, user))
         uses = self._later(_names.globals_of(function.__code__), namespace, definition, user)
-        for name, value in _definitions.free_of(function).items():
-            if isinstance(value, ModuleType) and not _definitions.is_own_module(value):
-                self._lessened(value, definition.node, name, user)
+        free = _definitions.free_of(function)
+        self.code.append((definition, ChainMap(_modules_in(free), namespace)))
+        for name, module in _modules_in(free).items():
+            self._lessened(module, definition.node, name, user)
         made = self._define(definition, self.home(namespace), function, self._known(definition, function, namespace))
         if function.__closure__ and not is_decorated:
             cells = dict(zip(function.__code__.co_freevars, function.__closure__, strict=True))
@@ -255,6 +257,7 @@ class Pickler(pickle.Pickler):
         namespace, free = _classes.surroundings(kind)
         before, later = _names.of_definition(definition.text, tuple(free))
         user = f"the class {kind.__qualname__}"
+        self.code.append((definition, ChainMap(_modules_in(free), namespace)))
         has_hooks = _classes.has_hooks(kind)
         early = _annotations.of_definition(definition.node, True, has_hooks).early
         # Libraries look for the names of postponed annotations among the variables around the class.
@@ -302,7 +305,6 @@ class Pickler(pickle.Pickler):
 
     def _later(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> list[Call]:
         """The bindings of the globals that a definition uses when it is called."""
-        self.code.append((definition, namespace))
         lookups = _lookups.of_definition(definition.node)
         spelled = lookups.names | {it for it in lookups.called if _is_bare_code(namespace.get(it))}
         for owner, evaluated in lookups.evaluated.items():
@@ -365,8 +367,9 @@ class Pickler(pickle.Pickler):
             found[f"import {package}.__init__"] = Call(_remote.first, _remote.Absent, located)
         for module, names_there, is_optional, is_conditional in _names.imports_of(definition.node, package):
             if _modules.is_own(module):
-                imported = self._imported(module, names_there, definition.node, user)
-                found[f"import {module}"] = Call(_remote.first, _remote.Absent, imported)
+                with contextlib.suppress(ModuleNotFoundError):  # The import then fails there as it does here.
+                    imported = self._imported(module, names_there, definition.node, user)
+                    found[f"import {module}"] = Call(_remote.first, _remote.Absent, imported)
             elif is_optional:
                 self.needs.optional.add(module.partition(".")[0])
             else:
@@ -413,6 +416,12 @@ class Pickler(pickle.Pickler):
         if names - known.keys():
             names = names | {"__getattr__"}
         return {name: _portable(name, known[name]) for name in sorted(names - _MAINTAINED) if name in known}
+
+
+def _modules_in(variables: dict[str, Any]) -> dict[str, Any]:
+    """The variables that hold modules of libraries."""
+    modules = {name: it for name, it in variables.items() if isinstance(it, ModuleType)}
+    return {name: it for name, it in modules.items() if not _definitions.is_own_module(it)}
 
 
 def _submodules(module: ModuleType, node: ast.AST, name: str) -> set[str]:

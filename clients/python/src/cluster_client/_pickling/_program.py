@@ -78,9 +78,9 @@ class Packed(NamedTuple):
     #: The classes whose instances may come back.
     classes: Sequence[type]
     #: The definitions with their globals.
-    code: Sequence[tuple[Definition, dict[str, Any]]]
-    #: All globals of which devices get a part.
-    namespaces: Sequence[dict[str, Any]]
+    code: Sequence[tuple[Definition, Mapping[str, Any]]]
+    #: All globals of which devices get a part, and whether code looks up computed names in them.
+    namespaces: Sequence[tuple[dict[str, Any], bool]]
     #: The functions for computed names that come with their values only once an argument names them.
     unnamed: Mapping[str, object]
 

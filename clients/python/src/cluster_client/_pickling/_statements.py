@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import importlib.metadata
 import inspect
 import linecache
 import re
 import sys
 import threading
 import traceback
-from collections.abc import Iterable, Iterator, Sequence
+import types
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from pathlib import PurePath
 from types import CodeType, FrameType, FunctionType, ModuleType
@@ -34,6 +36,11 @@ _IRRELEVANT = re.compile(
 )
 #: Parts of Python whose settings act on other modules; with none listed, on all code.
 _ACTING_ON = {"builtins": (), "codecs": (), "locale": (), "copyreg": ("copy", "pickle")}
+#: Functions that return an object of their library, such as `get_config`.
+_GETTER = re.compile(r"\.get\w+$")
+#: Signs that code has a library draw random numbers, and that it brings its own generator.
+_DRAWS = re.compile(r"\b(rvs|\w*(sample|shuffle|[rR]andom)\w*)\(")
+_OWN_GENERATOR = re.compile(r"random_state|seed|rng|Random(State)?\(")
 _MAX_LISTED, _MAX_TEXT = 8, 100
 _Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
 
@@ -128,7 +135,7 @@ def _worded(found: Sequence[_Statement]) -> str:
 class _Names:
     """Resolves the expressions of some code to the dotted names of libraries."""
 
-    def __init__(self, namespace: dict[str, Any]) -> None:
+    def __init__(self, namespace: Mapping[str, Any]) -> None:
         self.namespace = namespace
         #: What the code's imports and assignments have bound. None hides a global.
         self.aliases: dict[str, str | None] = {}
@@ -144,7 +151,9 @@ class _Names:
                 for it in names:
                     self._bind(it.asname or it.name, f"{module}.{it.name}")
             case ast.Assign(targets=[ast.Name(id=name)], value=value):
-                self.aliases[name] = self.dotted(value) if _names.path_of(value) else None
+                target = self.dotted(value) or ""
+                is_alias = _names.path_of(value) or (isinstance(value, ast.Call) and _GETTER.search(target))
+                self.aliases[name] = (is_alias and target) or _exported(self.namespace.get(name))
 
     def _bind(self, name: str, target: str) -> None:
         if not _modules.is_own(target.partition(".")[0]):
@@ -168,18 +177,20 @@ class _Names:
         """The value of a global, or of a global of one of the caller's modules."""
         if isinstance(node, ast.Attribute):
             module = self.own(node.value)
-            return vars(module).get(node.attr) if isinstance(module, ModuleType) else None
+            return vars(module).get(node.attr) if type(module) is ModuleType else None
         return self.namespace.get(node.id) if isinstance(node, ast.Name) else None
 
 
 def _exported(value: Any) -> str | None:
     """The dotted name of a library's module, function, class or global object."""
-    if isinstance(value, ModuleType):
-        return None if _definitions.is_own_module(value) else value.__name__
-    kind = type(value)
+    kind: type = type(value)  # `isinstance` would run the code of a proxy.
+    if issubclass(kind, ModuleType):
+        return None if _definitions.is_own_module(value) else str(value.__name__)
     if found := _libraries.globals_of_type(kind).get(id(value)):
         return f"{found[0]}.{found[1]}"
-    if isinstance(value, (type, FunctionType, *_libraries.METHODS)):
+    if issubclass(kind, (type, FunctionType, types.BuiltinFunctionType)) or (
+        kind is types.MethodType and isinstance(value.__func__, FunctionType)
+    ):
         module = str(value.__module__ or type(getattr(value, "__self__", None)).__module__)
         is_exported = getattr(sys.modules.get(module), value.__name__, None) is value
         return f"{module}.{value.__name__}" if is_exported and not _modules.is_own(module) else None
@@ -204,7 +215,7 @@ def _resolved(dotted: str) -> Any:
 class _Scanner(_Names):
     """Goes through code that has run, and through the caller's functions that this code has called."""
 
-    def __init__(self, namespace: dict[str, Any], running: dict[CodeType, int]) -> None:
+    def __init__(self, namespace: Mapping[str, Any], running: dict[CodeType, int]) -> None:
         super().__init__(namespace)
         self._running = running
         self._followed: set[CodeType] = set(running)
@@ -226,7 +237,9 @@ class _Scanner(_Names):
                 return self._of_function(node, self.namespace, code.co_filename, frame.f_lineno)
         return []
 
-    def _of_function(self, node: ast.AST, namespace: dict[str, Any], file: str, until: int | None) -> list[_Statement]:
+    def _of_function(
+        self, node: ast.AST, namespace: Mapping[str, Any], file: str, until: int | None
+    ) -> list[_Statement]:
         inner = _Scanner(namespace, self._running)
         inner._followed = self._followed
         inner.aliases = (self.aliases if namespace is self.namespace else {}) | dict.fromkeys(_names.variables_of(node))
@@ -262,7 +275,7 @@ class _Scanner(_Names):
 
     def _called(self, node: ast.expr) -> list[_Statement]:
         function = self.own(node.func) if isinstance(node, ast.Call) else None
-        if not isinstance(function, FunctionType) or function.__code__ in self._followed:
+        if type(function) is not FunctionType or function.__code__ in self._followed:
             return []
         self._followed.add(function.__code__)
         if not _modules.is_own(_definitions.name_of(function.__globals__)):
@@ -306,7 +319,7 @@ class _Scanner(_Names):
             return None
         owner, _, name = target.rpartition(".")
         # The method of a result, as in `read_csv(path).set_index("id")`, acts on that result.
-        if isinstance(callee, ast.Attribute) and not _names.path_of(callee) and not re.search(r"\.get_?[^.]*$", owner):
+        if isinstance(callee, ast.Attribute) and not _names.path_of(callee) and not _GETTER.search(owner):
             return None
         return target if _effects.configures(name, _resolved(target), is_discarded=is_discarded) else None
 
@@ -351,7 +364,9 @@ class _Sent:
                 self._decorated.add((definition.file, definition.node.lineno))  # type: ignore[attr-defined]
         # An initializer such as `random.seed` has no source to look at.
         self._initialized = {it.partition(".")[0] for part in parts[1:] if not part.code for it in part.needs.imports}
-        self._packages |= {it.partition(".")[0] for it in self._used}
+        self._packages |= {it.partition(".")[0] for it in self._used if it}
+        self._installed = {it for it in self._packages if not _modules.is_of_python(it)}
+        self._text = "".join(it.text for it, _ in parts[0].code)
 
     def is_affected(self, statement: _Statement) -> bool:
         """Whether the code uses what the statement configures."""
@@ -362,8 +377,12 @@ class _Sent:
         module = _resolved(owner)
         # A seed is for the hidden generator behind a module's functions, not for the generators that code makes.
         if name == "seed" and isinstance(module, ModuleType) and any(map(_is_bound, vars(module).values())):
-            return any(it.startswith(f"{owner}.") and _is_bound(_resolved(it)) for it in self._used)
-        return top in self._packages
+            is_indirect = (
+                self._installed - {top} and _DRAWS.search(self._text) and not _OWN_GENERATOR.search(self._text)
+            )
+            used = (it for it in self._used if it.startswith(f"{owner}."))
+            return bool(is_indirect) or any(_is_bound(_resolved(it)) for it in used)
+        return top in self._packages or any(top in _dependencies(it) for it in self._installed)
 
     def repeats(self, statement: _Statement) -> bool:
         """Whether the code or the initializer does the same."""
@@ -371,6 +390,16 @@ class _Sent:
             return True
         same = {statement.target, _exported(_resolved(statement.target))} - {None}
         return statement.target.partition(".")[0] in self._initialized or not self._changed.isdisjoint(same)
+
+
+@lru_cache(maxsize=256)
+def _dependencies(package: str) -> set[str]:
+    """The packages that one always needs, as sympy needs mpmath."""
+    try:
+        requirements = importlib.metadata.requires(package) or ()
+    except importlib.metadata.PackageNotFoundError:
+        return set()
+    return {re.split(r"[^\w-]", it)[0].replace("-", "_") for it in requirements if "extra" not in it}
 
 
 def _is_bound(value: object) -> bool:
