@@ -20,12 +20,20 @@ function fileOffset(value) {
 
 /**
  * Reads into a list of buffers, and returns the number of bytes.
- * @type {(process: WasiProcess, file: RegularFile, position: number, list: number, count: number) => number}
+ * @type {(process: WasiProcess, file: RegularFile | Device, position: number, list: number, count: number) => number}
  */
 function readVector(process, file, position, list, count) {
   const { view, bytes } = process;
-  const content = file.content();
   let total = 0;
+  if (file instanceof Device) {
+    for (let at = list; file.fill !== null && at < list + 8 * count; at += 8) {
+      const part = process.slice(view.getUint32(at, true), view.getUint32(at + 4, true));
+      file.fill(part);
+      total += part.length;
+    }
+    return total;
+  }
+  const content = file.content();
   for (let at = list; at < list + 8 * count; at += 8) {
     const part = content.subarray(position + total, position + total + view.getUint32(at + 4, true));
     if (part.length > 0) bytes.set(part, view.getUint32(at, true));

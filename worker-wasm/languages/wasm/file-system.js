@@ -9,7 +9,7 @@ const MAX_SYMLINK_HOPS = 40;
 // 2001-09-09 in nanoseconds, where the deterministic clock starts. Real times would differ between devices.
 const FILE_TIME = 10n ** 18n;
 const NO_BYTES = new Uint8Array(0);
-const FileType = Object.freeze({ DIRECTORY: 3, REGULAR: 4, SYMLINK: 7 });
+const FileType = Object.freeze({ CHARACTER: 2, DIRECTORY: 3, REGULAR: 4, SYMLINK: 7 });
 
 /** A limit that ends the shard. An error number would not stop a program that ignores failed writes. */
 class Quota {
@@ -116,13 +116,22 @@ class RegularFile extends Inode {
 
 class Directory extends Inode {
   /** @type {Map<string, Inode>} */
-  entries = new Map();
+  #entries = new Map();
+  /** @type {{ prefix: string, load: () => void } | null} Job files that are added when the program first looks inside. */
+  unread = null;
   /** @type {Directory} The root is its own parent. */
   parent = this;
 
   /** @param {number} number */
   constructor(number) {
     super(FileType.DIRECTORY, number);
+  }
+
+  get entries() {
+    const { unread } = this;
+    this.unread = null;
+    unread?.load();
+    return this.#entries;
   }
 }
 
@@ -144,8 +153,10 @@ class Symlink extends Inode {
  * @property {string} name The last component; `.` if the path ends with `.` or `..`.
  * @property {Inode | undefined} node
  * @property {boolean} hasSlash Whether the path ends with a slash.
+ * @property {Directory} [implied] `/dev` while it has no entry: it can be opened and examined, but its name is free.
  *
  * @typedef {{ size: number, bytes: () => Uint8Array }} InputFile
+ * @typedef {Map<string, InputFile | InputTree>} InputTree
  */
 
 class MemoryFileSystem {
@@ -164,9 +175,28 @@ class MemoryFileSystem {
   root = new Directory(this.nextNumber++);
   /** @type {Map<string, RegularFile>} */
   inputs = new Map();
+  /** @type {Directory | undefined} */
+  #impliedDev;
+  /** @type {Map<string, Inode | undefined>} */
+  #specialFiles = new Map();
 
   constructor() {
     this.root.links = 1;
+  }
+
+  /**
+   * What a name means that has no entry: `/dev`, or a file in it.
+   * @type {(parent: Directory, name: string) => Inode | undefined}
+   */
+  #unlisted(parent, name) {
+    const { root } = this;
+    if (parent === root && name === DEVICE_DIRECTORY) {
+      return (this.#impliedDev ??= Object.assign(new Directory(this.nextNumber++), { parent: root, links: 1 }));
+    }
+    const create = SPECIAL_FILES.get(name);
+    if (create === undefined || parent !== (root.entries.get(DEVICE_DIRECTORY) ?? this.#impliedDev)) return undefined;
+    if (!this.#specialFiles.has(name)) this.#specialFiles.set(name, create(this.nextNumber++));
+    return this.#specialFiles.get(name);
   }
 
   /**
@@ -194,7 +224,7 @@ class MemoryFileSystem {
         continue;
       }
       if (name.length > MAX_NAME_LENGTH) throw Errno.NAMETOOLONG;
-      const node = parent.entries.get(name);
+      const node = parent.entries.get(name) ?? this.#unlisted(parent, name);
       const isLast = pending.length === 0;
       if (node instanceof Symlink && (follow || !isLast)) {
         if (++hops > MAX_SYMLINK_HOPS) throw Errno.LOOP;
@@ -202,6 +232,7 @@ class MemoryFileSystem {
         hasSlash ||= isLast && target.endsWith('/');
         pending.push(...componentsOf(target));
       } else if (isLast) {
+        if (node instanceof Directory && node === this.#impliedDev) return { parent, name, node: undefined, hasSlash, implied: node };
         return { parent, name, node, hasSlash };
       } else if (node instanceof Directory) {
         parent = node;
@@ -220,6 +251,20 @@ class MemoryFileSystem {
   link(parent, name, node) {
     if (parent.links === 0) throw Errno.NOENT;
     this.entries.charge(1);
+    if (parent === this.#impliedDev) {
+      this.#impliedDev = undefined;
+      if (!this.root.entries.has(DEVICE_DIRECTORY)) this.root.entries.set(DEVICE_DIRECTORY, parent);
+    }
+    return this.#attach(parent, name, node);
+  }
+
+  /**
+   * @template {Inode} T
+   * @param {Directory} parent
+   * @param {string} name
+   * @param {T} node
+   */
+  #attach(parent, name, node) {
     parent.entries.set(name, node);
     node.links += 1;
     if (node instanceof Directory) node.parent = parent;
@@ -232,8 +277,9 @@ class MemoryFileSystem {
    * @param {Inode} node
    */
   unlink(parent, name, node) {
+    // A special file has no entry, and stays.
+    if (!parent.entries.delete(name)) return;
     this.entries.charge(-1);
-    parent.entries.delete(name);
     node.links -= 1;
     node.release();
   }
@@ -273,11 +319,32 @@ class MemoryFileSystem {
     const name = /** @type {string} */ (components.pop());
     const parent = this.ensureDirectory(components);
     if (parent === null || parent.entries.has(name)) return false;
-    const file = this.createFile(parent, name);
-    file.source = input.bytes;
-    file.size = input.size;
-    this.inputs.set(path, file);
+    this.mount(new Map([[name, input]]), parent, path.slice(0, -name.length));
     return true;
+  }
+
+  /**
+   * Adds those inputs whose paths are free. A shard pays only for the directories that it looks into.
+   * @param {InputTree} tree
+   * @param {Directory} directory
+   * @param {string} prefix The path of `directory`, ending with a slash unless it is the root.
+   */
+  mount(tree, directory = this.root, prefix = '') {
+    for (const [name, input] of tree) {
+      const taken = directory.entries.get(name);
+      if (input instanceof Map) {
+        const inner = `${prefix}${name}/`;
+        if (taken instanceof Directory) this.mount(input, taken, inner);
+        if (taken !== undefined) continue;
+        const child = this.#attach(directory, name, new Directory(this.nextNumber++));
+        child.unread = { prefix: inner, load: () => this.mount(input, child, inner) };
+      } else if (taken === undefined) {
+        const file = this.#attach(directory, name, new RegularFile(this.nextNumber++, this.bytes));
+        file.source = input.bytes;
+        file.size = input.size;
+        this.inputs.set(prefix + name, file);
+      }
+    }
   }
 
   /** The regular files that the program created, changed or moved, by path. */
@@ -286,6 +353,7 @@ class MemoryFileSystem {
     const files = new Map();
     const pending = [{ prefix: '', directory: this.root }];
     for (const { prefix, directory } of pending) {
+      if (directory.unread?.prefix === prefix) continue;
       for (const [name, node] of directory.entries) {
         const path = prefix + name;
         if (node instanceof Directory) pending.push({ prefix: `${path}/`, directory: node });

@@ -12,11 +12,11 @@
  * @property {number} seed
  * @property {string[]} env The variables of `command`.
  * @property {string[]} argVariables
- * @property {[string, InputFile][]} files
+ * @property {InputTree} files
  * @property {() => InputFiles} itemFiles
  *
  * @typedef {{ item: string | null, index: number, units: number, offset: number }} WasiShard
- * @typedef {Invocation & { outPaths: string[] }} ShardInvocation
+ * @typedef {Invocation & { outPaths: string[], notes: string[] }} ShardInvocation
  */
 
 const PROGRAM_NAME = 'job.wasm';
@@ -41,9 +41,44 @@ function readJob({ code = '', args, seed, files }, itemFiles) {
     seed,
     env: Object.entries(command.env ?? {}).map(([name, value]) => `${name}=${value}`),
     argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
-    files: names.sort().map((name) => [name, readOnce(files[name])]),
+    files: treeOf(names.sort(), files),
     itemFiles,
   };
+}
+
+/** @type {(names: string[], files: Record<string, InputFile>) => InputTree} */
+function treeOf(names, files) {
+  /** @type {InputTree} */
+  const root = new Map();
+  for (const name of names) {
+    const components = name.split('/');
+    /** @type {InputTree | InputFile | undefined} */
+    let node = root;
+    for (const [depth, component] of components.entries()) {
+      if (!(node instanceof Map)) break;
+      if (!node.has(component)) node.set(component, depth === components.length - 1 ? readOnce(files[name]) : new Map());
+      node = node.get(component);
+    }
+  }
+  return root;
+}
+
+/**
+ * The value of `{seed}`: from 1 to 2³¹ − 1, because programs read it as an `int`, and often take 0 for "use the time".
+ * It is a permutation of the indices, so no two of a job's first 2³¹ − 1 shards have the same.
+ * @type {(jobSeed: number, index: number) => number}
+ */
+function shardSeed(jobSeed, index) {
+  const mask = 2 ** 31 - 1;
+  const keys = [jobSeed & mask, Math.floor(jobSeed / 2 ** 31), jobSeed & mask];
+  let seed = (index % mask) + 1;
+  do {
+    for (const key of keys) {
+      seed = Math.imul(seed ^ key, 0x2c1b3c6d) & mask;
+      seed ^= seed >>> 15;
+    }
+  } while (seed === 0);
+  return seed;
 }
 
 /**
@@ -56,16 +91,16 @@ function variableOf(name, json) {
 }
 
 /**
- * Adds the job's files, and those that the item names. Where two want the same path, the earlier prefix wins.
- * @type {(fileSystem: MemoryFileSystem, job: WasiJob, item: string | null, prefixes: string[]) => MemoryFileSystem}
+ * Adds the job's files, and those that the item names. Where two want the same path, the earlier directory wins.
+ * @type {(fileSystem: MemoryFileSystem, job: WasiJob, item: string | null, directories: string[]) => MemoryFileSystem}
  */
-function addInputs(fileSystem, job, item, prefixes) {
+function addInputs(fileSystem, job, item, directories) {
   // Not all of `itemFiles`, which has the files of the other items in the batch too.
   for (const [, hash] of item?.matchAll(FILE_REFERENCE) ?? []) {
     const file = job.itemFiles()[hash];
     if (file !== undefined) fileSystem.addInput(`items/${hash}`, readOnce(file));
   }
-  for (const prefix of prefixes) for (const [name, file] of job.files) fileSystem.addInput(prefix + name, file);
+  if (job.files.size > 0) for (const name of directories) fileSystem.mount(name === '' ? job.files : new Map([[name, job.files]]));
   fileSystem.ensureDirectory(['tmp']);
   return fileSystem;
 }
@@ -77,6 +112,7 @@ function jsonInvocation(job, { item, index, units, offset }) {
   let env;
   return {
     outPaths: [],
+    notes: [],
     resultIsFiles: Boolean(job.command.collect?.length),
     args: () => [PROGRAM_NAME],
     env() {
@@ -91,10 +127,13 @@ function jsonInvocation(job, { item, index, units, offset }) {
     fileSystem() {
       const fileSystem = new MemoryFileSystem();
       for (const name of ['data', 'items']) fileSystem.ensureDirectory([name]);
-      return addInputs(fileSystem, job, item, ['data/', '']);
+      return addInputs(fileSystem, job, item, ['data', '']);
     },
   };
 }
+
+/** @param {string} path */
+const isReserved = (path) => path.startsWith(OUT_PATH) || path === CHECKPOINT_NAME;
 
 /**
  * Puts the item's file into the working directory under its name, or into `/tmp` if that is taken or is not a plain
@@ -103,27 +142,57 @@ function jsonInvocation(job, { item, index, units, offset }) {
  */
 function addItemFile(fileSystem, name, file) {
   const components = name.split('/').filter((part) => !['', '.', '..'].includes(part));
-  const isPlain = name !== '' && components.join('/') === name && !name.startsWith(OUT_PATH) && name !== CHECKPOINT_NAME;
+  const isPlain = name !== '' && components.join('/') === name && !isReserved(name);
   const paths = [...(isPlain ? [name] : []), `tmp/in/${components.at(-1) ?? 'item'}`];
   const path = paths.find((it) => fileSystem.addInput(it, file));
   if (path === undefined) throw new ShardError('ArgumentError', `a job file is in the way of /${paths.at(-1)}; rename it`);
   return `/${path}`;
 }
 
+/** @param {string} path With the separators of any system. */
+const componentsOfCell = (path) => path.split(/[/\\]/).filter((part) => !['', '.', '..'].includes(part));
+
+/**
+ * Puts a cell's file at the path that the cell names, so that an index stays beside its data. Returns the argument for it:
+ * the cell's text if that leads there.
+ * @type {(fileSystem: MemoryFileSystem, cell: string, column: number, file: InputFile) => string}
+ */
+function addCellFile(fileSystem, cell, column, file) {
+  const components = componentsOfCell(cell.replace(/^[A-Za-z]:[/\\]/, ''));
+  const path = components.join('/');
+  if (path !== '' && !isReserved(path) && fileSystem.addInput(path, file)) {
+    return cell.replace(/^(?:\.{0,2}\/)+/, '') === path ? cell : `/${path}`;
+  }
+  const aside = `tmp/columns/${column}/${components.at(-1) ?? 'item'}`;
+  if (fileSystem.addInput(aside, file)) return `/${aside}`;
+  throw new ShardError('ArgumentError', `a job file is in the way of /${aside}; rename it`);
+}
+
 /** @type {(job: WasiJob, shard: WasiShard) => ShardInvocation} */
-function commandInvocation(job, { item, index }) {
-  const fileSystem = addInputs(new MemoryFileSystem(), job, item, ['', 'data/']);
+function commandInvocation(job, { item, index, units, offset }) {
+  const fileSystem = addInputs(new MemoryFileSystem(), job, item, ['', 'data']);
   const stored = job.itemFiles();
   const fields = fieldsOf(item ?? '');
+  const cells = Object.values(fields);
   /** @type {(json: string) => string} */
   const textOf = (json) => (json.startsWith('"') ? JSON.parse(json) : json === 'null' ? '' : json);
-  // As in --output-name, an item without a name goes by its index.
-  const name = fields.name === undefined ? String(index) : textOf(fields.name);
-  const fileJson = [item ?? undefined, fields.file, ...Object.values(fields)].find((json) => fileInValue(json, stored));
+  /** @type {Map<string | undefined, string>} The arguments for the files that cells name, by the cell's JSON. */
+  const cellPaths = new Map();
+  for (const [column, cell] of cells.entries()) {
+    const path = cellPaths.has(cell) ? undefined : pathInCell(cell);
+    const cellFile = path === undefined ? undefined : fileInValue(cell, stored);
+    if (path !== undefined && cellFile !== undefined) cellPaths.set(cell, addCellFile(fileSystem, path, column, cellFile));
+  }
+  // As in --output-name (`shared/src/outputs/template.rs`).
+  const unnamed = componentsOfCell(pathInCell([...cellPaths.keys()][0]) ?? '').at(-1) ?? String(index);
+  const name = fields.name === undefined ? unnamed : (pathInCell(fields.name) ?? textOf(fields.name));
+  const fileJson = [item ?? undefined, fields.in, fields.file, ...cells].find((json) => fileInValue(json, stored));
   const file = fileInValue(fileJson, stored);
-  const inPath = file && addItemFile(fileSystem, name, file);
+  const inPath = file && (cellPaths.get(fileJson) ?? addItemFile(fileSystem, name, file));
   /** @type {Set<string>} */
   const outPaths = new Set();
+  /** @type {Set<string>} */
+  const unknown = new Set();
 
   /** @type {(key: string) => string | undefined} */
   const valueOf = (key) => {
@@ -133,8 +202,13 @@ function commandInvocation(job, { item, index }) {
     if (key === 'name') return name;
     if (key === 'stem') return name.replace(/([^/])\.[^./]*$/, '$1');
     const cell = fields[key];
-    if (cell === undefined) return undefined;
+    if (cell === undefined) {
+      if (key === 'seed') return String(shardSeed(job.seed, index));
+      if (key === 'units') return String(units);
+      return key === 'offset' ? String(offset) : undefined;
+    }
     if (cell === fileJson) return inPath;
+    if (cellPaths.has(cell)) return cellPaths.get(cell);
     const other = fileInValue(cell, stored);
     if (other === undefined) return textOf(cell);
     const path = `tmp/columns/${Object.keys(fields).indexOf(key)}`;
@@ -152,9 +226,16 @@ function commandInvocation(job, { item, index }) {
     const value = valueOf(key);
     if (value?.includes('\0')) throw new ShardError('ArgumentError', `${match} contains a NUL character; use --stdin item`);
     if (value !== undefined) return value;
-    if (key === 'in') throw new ShardError('ArgumentError', 'cannot fill in {in}: there is no input file; use a directory as --input');
+    if (key === 'in') {
+      const advice = 'use a directory as --input, --format files or --file-column';
+      throw new ShardError('ArgumentError', `cannot fill in {in}: there is no input file; ${advice}`);
+    }
     // Other braces belong to the argument: JSON, or the repeat count of a regular expression.
-    if (!IDENTIFIER.test(key) || !item?.startsWith('{')) return match;
+    if (!IDENTIFIER.test(key)) return match;
+    if (!item?.startsWith('{')) {
+      unknown.add(match);
+      return match;
+    }
     const advice = `its columns are ${Object.keys(fields).join(', ')}. For literal braces, write {${match}}`;
     throw new ShardError('ArgumentError', `cannot fill in ${match}: the item has no such column; ${advice}`);
   };
@@ -163,6 +244,7 @@ function commandInvocation(job, { item, index }) {
   const hasStdin = job.command.stdin === 'item' && item !== null;
   return {
     outPaths: [...outPaths],
+    notes: [...unknown].map((it) => `unknown placeholder ${it} was passed on literally; write {${it}} if that is meant`),
     resultIsFiles: outPaths.size > 0 || Boolean(job.command.collect?.length),
     args: () => args,
     env: () => job.env,

@@ -61,6 +61,17 @@ function fileInValue(json, stored) {
 }
 
 /**
+ * The path that a table's cell had before it became `{"$file": …, "name": PATH}`; `undefined` for other values.
+ * @param {string | undefined} json
+ * @returns {string | undefined}
+ */
+function pathInCell(json) {
+  if (json === undefined || !/^\{\s*"\$file"/.test(json)) return undefined;
+  const { name } = JSON.parse(json);
+  return typeof name === 'string' ? name : undefined;
+}
+
+/**
  * The item with all bytes as base64, however they travelled.
  * @param {string} json
  * @param {() => InputFiles} stored

@@ -15,6 +15,41 @@ const lenientUtf8 = new TextDecoder();
 const realTime = Performance.prototype.now.bind(performance);
 
 /**
+ * Decodes UTF-8 for a person to read. A byte that is not part of a valid sequence becomes `\xNN`.
+ * @param {Uint8Array} bytes
+ */
+function readableText(bytes) {
+  const decoded = lenientUtf8.decode(bytes);
+  if (!decoded.includes('\ufffd')) return decoded;
+  let [text, start] = ['', 0];
+  for (let at = 0; at < bytes.length; ) {
+    const length = sequenceLength(bytes, at);
+    if (length === 0) {
+      if (at > start) text += lenientUtf8.decode(bytes.subarray(start, at));
+      text += `\\x${bytes[at].toString(16)}`;
+      start = at + 1;
+    }
+    at += length || 1;
+  }
+  return text + lenientUtf8.decode(bytes.subarray(start));
+}
+
+/**
+ * The length of the UTF-8 sequence at a position; 0 if it is invalid.
+ * @type {(bytes: Uint8Array, at: number) => number}
+ */
+function sequenceLength(bytes, at) {
+  const [lead, second] = [bytes[at], bytes[at + 1]];
+  if (lead < 0x80) return 1;
+  const isOverlong = lead < 0xc2 || (lead === 0xe0 && second < 0xa0) || (lead === 0xf0 && second < 0x90);
+  const isNoCharacter = (lead === 0xed && second > 0x9f) || (lead === 0xf4 && second > 0x8f) || lead > 0xf4;
+  if (isOverlong || isNoCharacter) return 0;
+  const length = Math.clz32(~lead << 24);
+  for (let i = 1; i < length; i += 1) if (bytes[at + i] >> 6 !== 2) return 0;
+  return length;
+}
+
+/**
  * The lines of a text that are not empty.
  * @param {string} text
  */
@@ -87,6 +122,6 @@ class LogFile extends RegularFile {
   #take(end) {
     const bytes = this.content().subarray(Math.max(this.#printed, end - LOG_TAIL_BYTES), end);
     this.#printed = end;
-    return linesOf(lenientUtf8.decode(bytes));
+    return linesOf(readableText(bytes));
   }
 }

@@ -5,15 +5,15 @@
 
 // A result's log keeps its last 160 lines, and standard output must leave some of them to standard error.
 const LATE_STDOUT_LINES = 100;
-
-/** @param {RegularFile} stream */
-const streamText = (stream) => (stream.size === 0 ? '' : lenientUtf8.decode(stream.content()));
+// A result's note has 280 characters, and may have to make other points too.
+const LISTED_NAMES_CHARS = 70;
+const CACHE_PATH = /(?:^|\/)(?:__pycache__|\.cache)\//;
 
 /**
  * The end of a stream, for the log.
  * @param {RegularFile} stream
  */
-const streamTail = (stream) => (stream.size === 0 ? '' : lenientUtf8.decode(stream.content().subarray(-LOG_TAIL_BYTES)));
+const streamTail = (stream) => (stream.size === 0 ? '' : readableText(stream.content().subarray(-LOG_TAIL_BYTES)));
 
 /**
  * Prints what is left to log when the program has ended.
@@ -55,51 +55,102 @@ function filesJson(files, bytesJson) {
   return `{"$files":{${files.map(([name, file]) => `${JSON.stringify(name)}:${bytesJson(file.content().slice())}`).join()}}}`;
 }
 
+/** @type {(path: string, parent: string) => boolean} */
+const isWithin = (path, parent) => path === parent || path.startsWith(`${parent}/`);
+
+/** @param {string[]} paths */
+function listedNames(paths) {
+  const shown = [shortened(paths[0], LISTED_NAMES_CHARS)];
+  while (shown.length < paths.length && [...shown, paths[shown.length]].join(', ').length <= LISTED_NAMES_CHARS) {
+    shown.push(paths[shown.length]);
+  }
+  return shown.join(', ') + (shown.length < paths.length ? ` and ${paths.length - shown.length} more` : '');
+}
+
 /**
- * One file is the result itself. Several, or a directory, are `$files`.
- * @type {(process: WasiProcess, paths: string[], bytesJson: BytesJson) => string}
+ * Takes the result out of `outputs`. One file is the result itself. Several, or a directory, are `$files`.
+ * @type {(outputs: Map<string, RegularFile>, paths: string[], bytesJson: BytesJson) => string}
  */
-function outJson(process, paths, bytesJson) {
-  const outputs = process.fileSystem.outputs();
-  const single = paths.length === 1 ? outputs.get(paths[0]) : undefined;
-  if (single !== undefined) return bytesJson(single.content().slice());
-  const prefix = paths.length === 1 ? `${paths[0]}/` : 'tmp/';
+function outJson(outputs, paths, bytesJson) {
   const files = paths.flatMap((path) => {
-    const found = [...outputs].filter(([name]) => name === path || name.startsWith(`${path}/`));
+    const found = [...outputs].filter(([name]) => isWithin(name, path));
     if (found.length > 0) return found;
-    const written = [...outputs.keys()].slice(0, 3).map((name) => `/${name}`);
-    const advice = written.length > 0 ? `it wrote ${written.join(', ')}, which --collect can fetch` : 'check its arguments';
+    const written = [...outputs.keys()].map((name) => `/${name}`);
+    const advice = written.length > 0 ? `it wrote ${listedNames(written)}, which --collect can fetch` : 'check its arguments';
     throw new ShardError('MissingOutput', `the program succeeded but did not write {out} (/${path}); ${advice}`);
   });
+  for (const [name] of files) outputs.delete(name);
+  if (paths.length === 1 && files[0][0] === paths[0]) return bytesJson(files[0][1].content().slice());
+  const prefix = paths.length === 1 ? `${paths[0]}/` : 'tmp/';
   return filesJson(files.map(([name, file]) => [name.slice(prefix.length), file]), bytesJson);
 }
 
 /**
- * The runtime's reply if the result consists of files; `null` if it is standard output.
- * @type {(process: WasiProcess, outPaths: string[], globs: string[] | undefined, bytesJson: BytesJson) => string | null}
+ * Takes the files that match a glob out of `outputs`.
+ * @type {(outputs: Map<string, RegularFile>, globs: string[]) => [string, RegularFile][]}
  */
-function filesReply(process, outPaths, globs, bytesJson) {
-  if (outPaths.length > 0) return `=\n${outJson(process, outPaths, bytesJson)}`;
-  if (!globs?.length) return null;
+function takeMatching(outputs, globs) {
   const patterns = globs.map(globPattern);
-  const outputs = process.fileSystem.outputs();
-  const { checkpoint } = process;
-  const isNamed = globs.some((glob) => glob.replace(/^\.?\//, '') === CHECKPOINT_NAME);
-  if (!isNamed && outputs.get(CHECKPOINT_NAME) === checkpoint.file) outputs.delete(CHECKPOINT_NAME);
   const files = [...outputs].filter(([path]) => patterns.some((it) => it.test(`/${path}`)));
-  for (const [, file] of files) checkpoint.load(file);
-  const note = files.length === 0 ? 'the program wrote no file that matches --collect' : '';
-  return `=${note}\n${filesJson(files, bytesJson)}`;
+  for (const [path] of files) outputs.delete(path);
+  return files;
 }
 
 /**
- * Standard output in command mode: exactly its text, or its bytes if they are not UTF-8.
- * @type {(stdout: RegularFile, bytesJson: BytesJson) => string}
+ * The note on files that are in no result. It leaves out caches, and files in `/tmp` that no argument points to.
+ * @type {(paths: string[], invocation: ShardInvocation) => string[]}
  */
-function stdoutJson(stdout, bytesJson) {
+function uncollectedNote(paths, invocation) {
+  if (paths.length === 0) return [];
+  const named = invocation.args().flatMap((argument) => argument.match(/tmp(?:\/[^\s.,:;%]*|$)/g) ?? []);
+  const isScratch = (/** @type {string} */ path) => isWithin(path, 'tmp') && !named.some((it) => path.startsWith(it));
+  const lost = paths.filter((path) => !isScratch(path) && !CACHE_PATH.test(path)).sort();
+  if (lost.length === 0) return [];
+  const advice = invocation.outPaths.length > 0 ? 'for more than {out}, use --collect in its place' : 'use --collect or {out}';
+  return [`nothing collected ${listedNames(lost)}, which the program wrote; ${advice}`];
+}
+
+/**
+ * Exactly the text of a stream; `null` if it is not UTF-8.
+ * @param {RegularFile} stream
+ */
+function exactText(stream) {
   try {
-    return JSON.stringify(strictUtf8.decode(stdout.content()));
+    return stream.size === 0 ? '' : strictUtf8.decode(stream.content());
   } catch {
-    return bytesJson(stdout.content().slice());
+    return null;
   }
+}
+
+/**
+ * The runtime's reply for a program that succeeded.
+ * @param {WasiProcess} process
+ * @param {WasiJob} job
+ * @param {ShardInvocation} invocation
+ * @param {BytesJson} bytesJson
+ * @param {(text: string) => string} textJson For standard output that is the result.
+ */
+function successReply(process, job, invocation, bytesJson, textJson) {
+  const { checkpoint, stdout } = process;
+  const globs = job.command.collect ?? [];
+  // A restored checkpoint can be collected even if the program has not touched the file system.
+  const outputs = globs.length > 0 ? process.fileSystem.outputs() : process.outputs();
+  const wantsCheckpoint = globs.some((glob) => glob.replace(/^\.?\//, '') === CHECKPOINT_NAME);
+  if (!wantsCheckpoint && outputs.get(CHECKPOINT_NAME) === checkpoint.file) outputs.delete(CHECKPOINT_NAME);
+  const notes = [];
+  let json;
+  if (invocation.outPaths.length > 0) {
+    json = outJson(outputs, invocation.outPaths, bytesJson);
+  } else if (globs.length > 0) {
+    const files = takeMatching(outputs, globs);
+    for (const [, file] of files) checkpoint.load(file);
+    if (files.length === 0) notes.push('the program wrote no file that matches --collect');
+    json = filesJson(files, bytesJson);
+  } else {
+    const text = exactText(stdout);
+    if (text === null && !job.isCommand) notes.push('standard output is not UTF-8, so the result is its bytes');
+    json = text === null ? bytesJson(stdout.content().slice()) : textJson(text);
+  }
+  notes.push(...uncollectedNote([...outputs.keys()], invocation), ...invocation.notes);
+  return `=${notes.join('; ').replaceAll('\n', ' ')}\n${json}`;
 }

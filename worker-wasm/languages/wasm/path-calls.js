@@ -21,6 +21,12 @@ function existingNode({ node, hasSlash }) {
 }
 
 /**
+ * The node that a call reads.
+ * @param {ResolvedPath} path
+ */
+const visibleNode = (path) => path.node === undefined && path.implied !== undefined ? path.implied : existingNode(path);
+
+/**
  * Checks that a link can be created at a path.
  * @param {ResolvedPath} path
  */
@@ -42,11 +48,15 @@ const PATH_CALLS = {
       if (path.hasSlash) throw Errno.ISDIR;
       path.node ??= process.fileSystem.createFile(path.parent, path.name);
     }
-    const node = process.checkpoint.load(existingNode(path));
+    const node = process.checkpoint.load(visibleNode(path));
+    if (how & OpenFlag.DIRECTORY && !(node instanceof Directory || node instanceof Symlink)) throw Errno.NOTDIR;
+    if (node instanceof StreamLink) {
+      process.descriptors[opened] = process.reopen(node.fd);
+      return process.put32(fdAt, opened);
+    }
     const canWrite = (rights & WRITE_RIGHT) !== 0n;
     if (node instanceof Symlink) throw Errno.LOOP;
-    if (node instanceof RegularFile) {
-      if (how & OpenFlag.DIRECTORY) throw Errno.NOTDIR;
+    if (node instanceof RegularFile || node instanceof Device) {
       if (how & OpenFlag.TRUNCATE) node.resize(0);
     } else if (canWrite || how & (OpenFlag.CREATE | OpenFlag.TRUNCATE)) {
       throw Errno.ISDIR;
@@ -58,7 +68,8 @@ const PATH_CALLS = {
   },
 
   path_filestat_get(process, fd, lookup, at, length, statAt) {
-    putFileStat(process, process.checkpoint.load(existingNode(resolvePath(process, fd, at, length, lookup))), statAt);
+    const node = process.checkpoint.load(visibleNode(resolvePath(process, fd, at, length, lookup)));
+    putFileStat(process, node instanceof StreamLink ? process.descriptor(node.fd).node : node, statAt);
   },
   path_filestat_set_times(process, fd, lookup, at, length, accessTime, modifyTime, flags) {
     setFileTimes(existingNode(resolvePath(process, fd, at, length, lookup)), accessTime, modifyTime, flags);
@@ -124,7 +135,7 @@ const PATH_CALLS = {
     fileSystem.link(parent, name, new Symlink(fileSystem.nextNumber++, target));
   },
   path_readlink(process, fd, at, length, bufferAt, bufferLength, usedAt) {
-    const node = existingNode(resolvePath(process, fd, at, length));
+    const node = visibleNode(resolvePath(process, fd, at, length));
     if (!(node instanceof Symlink)) throw Errno.INVAL;
     const part = node.target.subarray(0, bufferLength);
     process.bytes.set(part, bufferAt);

@@ -53,11 +53,7 @@ const PROCESS_CALLS = {
     process.put64(at, clock === REALTIME_CLOCK ? BigInt(Date.now()) * 1_000_000n : Math.round(performance.now() * 1e6));
   },
 
-  // `Math.random` follows the job's seed.
-  random_get(process, at, length) {
-    const bytes = process.slice(at, length);
-    for (let i = 0; i < length; i += 1) bytes[i] = Math.random() * 256;
-  },
+  random_get: (process, at, length) => fillRandom(process.slice(at, length)),
 
   // Files are always ready, so it only waits if all subscriptions are clocks. An executor cannot block: it spins.
   poll_oneoff(process, subscriptions, events, count, countAt) {

@@ -80,6 +80,11 @@ class WasiProcess {
     return (this.#fileSystem ??= this.checkpoint.mount(this.invocation.fileSystem()));
   }
 
+  /** The files that the program created, changed or moved. Most programs never need a file system to be built. */
+  outputs() {
+    return this.#fileSystem?.outputs() ?? /** @type {Map<string, RegularFile>} */ (new Map());
+  }
+
   /** Prints lines that a burst has left waiting. */
   flushLogs() {
     if (this.stdout instanceof LogFile) this.stdout.flush();
@@ -151,14 +156,14 @@ class WasiProcess {
   }
 
   /**
-   * The descriptor of a regular file.
+   * The descriptor of a regular file or a device.
    * @param {number} fd
    * @param {'canRead' | 'canWrite'} [access]
    */
   file(fd, access) {
     const descriptor = this.descriptor(fd);
-    if (descriptor.node.type !== FileType.REGULAR || (access && !descriptor[access])) throw Errno.BADF;
-    return /** @type {Descriptor & { node: RegularFile }} */ (descriptor);
+    if (descriptor.node.type === FileType.DIRECTORY || (access && !descriptor[access])) throw Errno.BADF;
+    return /** @type {Descriptor & { node: RegularFile | Device }} */ (descriptor);
   }
 
   /** @param {number} fd */
@@ -166,6 +171,17 @@ class WasiProcess {
     const { node } = this.descriptor(fd);
     if (!(node instanceof Directory)) throw Errno.NOTDIR;
     return node;
+  }
+
+  /**
+   * Opens a standard stream again. As with redirections in a shell, input restarts, and output continues in order.
+   * @param {number} fd
+   */
+  reopen(fd) {
+    const descriptor = this.descriptor(fd);
+    if (fd === 0) return new Descriptor(descriptor.node, true, false);
+    descriptor.node.descriptors += 1;
+    return descriptor;
   }
 
   /** The lowest descriptor number that is not in use. */

@@ -71,17 +71,6 @@ function resultOf(output) {
   }
 }
 
-// What went wrong, in the program's own last words if it had some, and where, if Rust said so.
-function explained(name, message, stack, errors) {
-  const panic = /panicked at (\S+?):(\d+):(\d+):\n(.*)/.exec(errors);
-  const words = panic === null ? errors.trim().split('\n').at(-1) : `${panic[4]} (${panic[1]})`;
-  const said = panic === null && words !== '' ? `${message}: ${words}` : words || message;
-  const frames = String(stack).split('\n').filter((line) => line.includes('wasm-function'));
-  // The first would say that no device can compile it.
-  const place = panic === null ? frames.join('\n') : `at ${panic[1]}\njob.wasm:${panic[2]}:${panic[3]}`;
-  return `!${JSON.stringify([`${panic === null ? name : 'Panic'}: ${said}`, place])}`;
-}
-
 function start(program, memory, process) {
   // Before there is an instance, as a module may start by itself.
   process.memory = memory;
@@ -91,26 +80,25 @@ function start(program, memory, process) {
 }
 
 function runShard(job, program, freshMemory, shard) {
-  const { okExit = [0], collect } = job.command;
+  const { okExit = [0] } = job.command;
   let process = null;
+  let command = null;
   let logsStdout = job.isCommand;
   try {
-    const invocation = job.isCommand ? commandInvocation(job, shard) : jsonInvocation(job, shard);
+    const invocation = job.isCommand ? (command = commandInvocation(job, shard)) : jsonInvocation(job, shard);
     process = new WasiProcess(invocation, host);
     const code = runProcess(process, () => start(program, freshMemory(), process));
     if (!okExit.includes(code)) {
       // Many commands report errors on standard output.
       const words = streamTail(process.stderr) || (job.isCommand ? streamTail(process.stdout) : '');
-      return explained('ExitCode', String(code), '', words);
+      return failureReply({ name: 'ExitCode', message: String(code) }, words, command);
     }
-    const files = filesReply(process, invocation.outPaths, collect, host.bytesJson);
+    const textJson = job.isCommand ? JSON.stringify : (text) => resultOf(text.replace(/^\ufeff/, ''));
+    const reply = successReply(process, job, invocation, host.bytesJson, textJson);
     logsStdout = false;
-    if (files !== null) return files;
-    const { stdout } = process;
-    return `=\n${job.isCommand ? stdoutJson(stdout, host.bytesJson) : resultOf(streamText(stdout))}`;
+    return reply;
   } catch (error) {
-    const words = error instanceof ShardError || process === null ? '' : streamTail(process.stderr);
-    return explained(error.name ?? 'Exception', error.message ?? 'the program did not catch an exception', error.stack, words);
+    return failureReply(error, process === null ? '' : streamTail(process.stderr), command);
   } finally {
     if (process !== null) finishLogs(process, logsStdout ? host.console.log : null);
   }

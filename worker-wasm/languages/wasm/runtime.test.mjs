@@ -4,7 +4,7 @@ import { test } from 'node:test';
 
 const directory = new URL('.', import.meta.url);
 const scripts = fs.readdirSync(directory).filter((name) => name.endsWith('.js') && name !== 'run.js').sort();
-const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, filesReply, stdoutJson, finishLogs';
+const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, successReply, failureReply, finishLogs, readableText';
 const source = scripts.map((name) => fs.readFileSync(new URL(name, directory), 'utf8')).join('');
 const wasi = new Function(`"use strict";${source}; return { ${names} };`)();
 const { Errno } = wasi;
@@ -15,14 +15,14 @@ const stored = (text) => ({ size: Buffer.byteLength(text), bytes: () => new Text
 const asText = (bytes) => JSON.stringify(`<${Buffer.from(bytes).toString('latin1')}>`);
 const fileItem = (name) => JSON.stringify({ name, file: { $file: A } });
 
-function jobOf(command, { files = {}, args = '{}' } = {}) {
+function jobOf(command, { files = {}, args = '{}', seed = 7 } = {}) {
   const given = Object.fromEntries(Object.entries(files).map(([name, text]) => [name, stored(text)]));
   const itemFiles = () => ({ [A]: stored('own'), [B]: stored('other') });
-  return wasi.readJob({ code: `title\n${JSON.stringify(command)}\n`, args, seed: 7, files: given }, itemFiles);
+  return wasi.readJob({ code: `title\n${JSON.stringify(command)}\n`, args, seed, files: given }, itemFiles);
 }
 
-const invocationOf = (job, item = null) =>
-  (job.isCommand ? wasi.commandInvocation : wasi.jsonInvocation)(job, { item, index: 5, units: 1, offset: 0 });
+const invocationOf = (job, item = null, shard = {}) =>
+  (job.isCommand ? wasi.commandInvocation : wasi.jsonInvocation)(job, { item, index: 5, units: 1, offset: 0, ...shard });
 
 // Records what the runtime hands to the executor.
 function hostOf(checkpoint) {
@@ -36,7 +36,7 @@ function hostOf(checkpoint) {
   return host;
 }
 
-// Runs `program` in place of a module's `_start`, and returns the value of its output files.
+// Runs `program` in place of a module's `_start`, and returns its result. `host` gets the result's note.
 function run(job, item, program, host = hostOf()) {
   const invocation = invocationOf(job, item);
   const process = new wasi.WasiProcess(invocation, host);
@@ -72,8 +72,9 @@ function run(job, item, program, host = hostOf()) {
   };
   const code = wasi.runProcess(process, () => program(system));
   wasi.finishLogs(process, code === 0 ? null : host.console.log);
-  const reply = wasi.filesReply(process, invocation.outPaths, job.command.collect, asText);
-  return JSON.parse(reply?.split('\n')[1] ?? wasi.stdoutJson(process.stdout, asText));
+  const [note, json] = wasi.successReply(process, job, invocation, asText, JSON.stringify).slice(1).split('\n');
+  host.note = note;
+  return JSON.parse(json);
 }
 
 const argsOf = (argv, item) => invocationOf(jobOf({ argv }), item).args().slice(1);
@@ -301,4 +302,141 @@ test('the standard output of a failed command leaves space in the log for standa
     call('proc_exit', 1);
   }, host);
   assert.deepEqual(host.lines, ['warn cause', ...Array(100).fill('log output')]);
+});
+
+test('devices can be read and written, and no listing shows them', (t) => {
+  t.mock.method(Math, 'random', () => 65 / 256);
+  for (const job of [jobOf({}), jobOf({ argv: [] }), jobOf({ argv: [] }, { files: { 'dev/set.txt': 'job' } })]) {
+    const host = hostOf();
+    run(job, null, ({ call, must, open, read, write, list, memory }) => {
+      const hasDirectory = job.files.size > 0;
+      const sink = open('dev/null', CREATE | TRUNCATE);
+      write(sink, 'gone');
+      must('path_unlink_file', 3, 'dev/null');
+      assert.deepEqual([read(sink), read(open('./dev/../dev/null'))], ['', '']);
+      assert.equal(read(open('dev/urandom')), 'A'.repeat(4096));
+      assert.equal(read(open('zero', 0, open('dev', DIRECTORY))), '\0'.repeat(4096));
+      must('path_filestat_get', 3, 1, 'dev/null', 64);
+      assert.equal(memory[80], 2);
+      assert.equal(call('path_readlink', 3, 'dev', 64, 8, 0), Errno.INVAL);
+      assert.equal(call('path_filestat_get', 3, 1, 'null', 64), Errno.NOENT);
+      assert.equal(list('.').includes('dev'), hasDirectory);
+      assert.deepEqual(list('dev'), hasDirectory ? ['set.txt'] : []);
+    }, host);
+    assert.equal(host.note, '');
+  }
+});
+
+test('a program can still have a directory named dev', () => {
+  for (const creates of [true, false]) {
+    const { $files } = run(jobOf({ argv: [], collect: ['**'] }), null, ({ must, open, write }) => {
+      write(open('dev/null'), 'a');
+      if (creates) must('path_create_directory', 3, 'dev');
+      write(open('dev/scores', CREATE), 'b');
+      write(open('dev/null', CREATE), 'c');
+    });
+    assert.deepEqual($files, { 'dev/scores': '<b>' });
+  }
+});
+
+test('the standard streams have paths, and output through them stays in order', () => {
+  const host = hostOf();
+  const stdout = run(jobOf({ stdin: 'item' }), '"input"', ({ must, open, read, write }) => {
+    assert.deepEqual([read(open('dev/stdin')), read(open('dev/stdin')), read(0)], ['input', 'input', 'input']);
+    write(1, 'a');
+    const again = open('dev/stdout', CREATE | TRUNCATE);
+    write(again, 'b');
+    must('fd_close', again);
+    write(1, 'c');
+    write(open('dev/stderr', CREATE | TRUNCATE), 'd\n');
+  }, host);
+  assert.deepEqual([stdout, host.lines], ['abc', ['warn d']]);
+});
+
+test('{seed}, {offset} and {units} are filled in unless the item has such a column', () => {
+  const filled = (item, shard, seed) => invocationOf(jobOf({ argv: ['{seed}', '{offset}', '{units}'] }, { seed }), item, shard).args().slice(1);
+  assert.deepEqual(filled(null, { offset: 2 ** 40, units: 3 }).slice(1), ['1099511627776', '3']);
+  assert.deepEqual(filled('{"seed":"007","offset":1.50,"units":1e5}'), ['007', '1.50', '1e5']);
+  assert.deepEqual(filled('{"a":1}'), filled(null));
+  const seeds = [0, 1, 2 ** 31, 2 ** 53 - 1].map((seed) => Array.from({ length: 500 }, (_, index) => Number(filled(null, { index }, seed)[0])));
+  assert.equal(new Set(seeds.flat()).size, 2000);
+  assert.ok(seeds.flat().every((seed) => Number.isInteger(seed) && seed > 0 && seed < 2 ** 31));
+});
+
+test('an unknown placeholder is passed on with a note', () => {
+  const noteOf = (argv, item) => {
+    const host = hostOf();
+    run(jobOf({ argv }), item, () => {}, host);
+    return host.note;
+  };
+  for (const item of [null, '"line"']) assert.match(noteOf(['-s{sede}', '{sede}'], item), /^unknown placeholder \{sede\}[^;]*; write \{\{sede\}\}[^;]*$/);
+  assert.equal(noteOf(['{{print}}', '{}', 'x{2}', '{"a":1}', '{seed}'], null), '');
+});
+
+test('files that nothing collected are named, but not scratch files, caches or checkpoints', () => {
+  const noteOf = (command, paths) => {
+    const host = hostOf();
+    run(jobOf(command, { files: { 'lib/a': '' } }), fileItem('in.png'), ({ must, open, write, save }) => {
+      save('state');
+      must('path_create_directory', 3, 'lib/__pycache__');
+      for (const path of ['tmp/scratch', 'lib/__pycache__/a.pyc', ...paths]) write(open(path, CREATE), 'x');
+    }, host);
+    return host.note;
+  };
+  assert.equal(noteOf({ argv: ['{in}', '{out}'] }, ['tmp/out']), '');
+  assert.equal(noteOf({}, ['b\n', 'a.png']), 'nothing collected a.png, b , which the program wrote; use --collect or {out}');
+  assert.match(noteOf({ argv: ['{in}'] }, ['in.png']), /^nothing collected in\.png,/);
+  assert.match(noteOf({ argv: ['-o/tmp/a.png'] }, ['tmp/a.png']), /^nothing collected tmp\/a\.png,/);
+  assert.match(noteOf({ argv: ['{out}.bam'] }, ['tmp/out.bam', 'tmp/out.bam.bai']), /^nothing collected tmp\/out\.bam\.bai,.*in its place$/);
+  assert.match(noteOf({ argv: [], collect: ['*.png'] }, ['a.png', 'a.log']), /^nothing collected a\.log,/);
+  assert.match(noteOf({ argv: [], collect: ['*.gif'] }, ['a.png']), /no file that matches --collect; nothing collected a\.png,/);
+  assert.match(noteOf({ argv: [] }, Array.from({ length: 500 }, (_, i) => `${i}.png`)), /^.{80,90} and 49\d more,/);
+});
+
+test('a failure shows the last lines and the command line', () => {
+  const messageOf = (printed, command = null) => JSON.parse(wasi.failureReply({ name: 'ExitCode', message: '2' }, printed, command).slice(1))[0];
+  const command = invocationOf(jobOf({ argv: ['-x', '{in}', ''] }), fileItem("it's.txt"));
+  assert.equal(messageOf('error: bad\r\n\nTry --help.\n', command), `ExitCode: 2: error: bad\nTry --help.\n(command: job.wasm -x '/it'\\''s.txt' '')`);
+  assert.equal(messageOf(''), 'ExitCode: 2');
+  assert.equal(messageOf(`tool 1.0\nError: bad\n${'usage\n'.repeat(50)}`), `ExitCode: 2: Error: bad\n…${'\nusage'.repeat(10)}`);
+  assert.equal(messageOf("thread 'main' panicked at a.rs:1:2:\nboom\n"), 'Panic: boom (a.rs)');
+  const long = 'x'.repeat(9000);
+  assert.ok(messageOf(`${long}\n`.repeat(30), invocationOf(jobOf({ argv: [long] }))).length < 4096);
+});
+
+test('output that is not UTF-8 keeps its bytes, in results and in the log', () => {
+  const host = hostOf();
+  const result = run(jobOf({}), null, ({ write }) => {
+    write(1, '"caf\xe9"\n');
+    write(2, 'caf\xe9 \xc3\xa4\n');
+  }, host);
+  assert.deepEqual([result, host.lines], ['<"caf\xe9"\n>', ['warn caf\\xe9 ä']]);
+  assert.match(host.note, /not UTF-8/);
+  const bytes = Buffer.concat([Buffer.from('\ufffd€😀'), Buffer.from('c0afeda080f4908080e282', 'hex')]);
+  assert.equal(wasi.readableText(bytes), '\ufffd€😀\\xc0\\xaf\\xed\\xa0\\x80\\xf4\\x90\\x80\\x80\\xe2\\x82');
+});
+
+test('the files of a row are at the paths that its cells name', () => {
+  const job = jobOf({ argv: ['{a}', '{b}', '{in}', '{stem}'] }, { files: { taken: 'job' } });
+  for (const [a, b, expected] of [
+    ['reads/s.bam', 'reads/s.bam.bai', ['reads/s.bam', 'reads/s.bam.bai', 'reads/s.bam', 's']],
+    ['../x y.fq', '/home/u/x.fq', ['../x y.fq', '/home/u/x.fq', '../x y.fq', 'x y']],
+    ['C:\\d\\x.fq', 'd/x.fq', ['/d/x.fq', '/tmp/columns/2/x.fq', '/d/x.fq', 'x']],
+    ['taken', 'tmp/out.txt', ['/tmp/columns/1/taken', '/tmp/columns/2/out.txt', '/tmp/columns/1/taken', 'taken']],
+  ]) {
+    const row = JSON.stringify({ id: 1, a: { $file: A, name: a }, b: { $file: B, name: b } });
+    assert.deepEqual(invocationOf(job, row).args().slice(1), expected);
+    run(job, row, ({ open, read }) => assert.deepEqual(expected.slice(0, 2).map((path) => read(open(path.replace(/^\//, '')))), ['own', 'other']));
+  }
+});
+
+test('a shard creates only the job files in directories that it looks into', () => {
+  const files = Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`lib/${i % 100}/${i}/a/b/file`, `${i}`]));
+  const job = jobOf({ argv: [], collect: ['**'] }, { files });
+  assert.ok(invocationOf(job).fileSystem().nextNumber < 20);
+  const { $files } = run(job, null, ({ must, open, read }) => {
+    assert.equal(read(open('data/lib/7/19907/a/b/file')), '19907');
+    must('path_rename', 3, 'lib/7/7', 3, 'moved');
+  });
+  assert.deepEqual($files, { 'moved/a/b/file': '<7>' });
 });
