@@ -291,21 +291,18 @@ impl Sink for Reading {
     }
 }
 
-/// Collects the hashes of all `{"$file": "<hash>"}` in an item.
+/// Collects the hashes of all `{"$file": "<hash>"}` in an item. Workers wait for such a file even if its object has
+/// other fields too.
 fn collect_files(value: &Value, files: &mut BTreeSet<Digest32>) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         Value::Array(values) => values.iter().for_each(|value| collect_files(value, files)),
         Value::Object(fields) => {
             let hash = fields.get(FILE_FIELD).and_then(Value::as_str);
-            match hash.and_then(|hash| hash.parse().ok()) {
-                Some(hash) if fields.len() == 1 => {
-                    files.insert(hash);
-                }
-                Some(_) | None => fields
-                    .values()
-                    .for_each(|value| collect_files(value, files)),
-            }
+            files.extend(hash.and_then(|hash| hash.parse::<Digest32>().ok()));
+            fields
+                .values()
+                .for_each(|value| collect_files(value, files));
         }
     }
 }
@@ -320,10 +317,10 @@ mod tests {
         let item = serde_json::json!({
             "name": "$file", "file": {"$file": one.to_string()},
             "more": [{"$file": two.to_string()}, {"$file": "no hash"}],
-            "other": {"$file": three.to_string(), "$file2": 1},
+            "other": {"$file": three.to_string(), "name": "a.txt"},
         });
         let mut files = BTreeSet::new();
         collect_files(&item, &mut files);
-        assert_eq!(files, BTreeSet::from([one, two]));
+        assert_eq!(files, BTreeSet::from([one, two, three]));
     }
 }

@@ -194,12 +194,23 @@ impl Table {
         match serde_json::from_str::<Fields<'t>>(json) {
             Ok(Fields(fields)) => {
                 for (name, value) in fields {
-                    set(&name, value.get());
+                    let path = (whole == ITEM).then(|| path_in(value.get())).flatten();
+                    set(&name, path.unwrap_or(value.get()));
                 }
             }
             Err(_) => set(whole, json),
         }
     }
+}
+
+/// Returns the JSON of the path that a sample sheet's cell had before it became `{"$file": …, "name": PATH}`.
+fn path_in(cell: &str) -> Option<&str> {
+    if !cell.starts_with(r#"{"$file""#) {
+        return None;
+    }
+    let Fields(fields) = serde_json::from_str(cell).ok()?;
+    let path = fields.into_iter().find(|(name, _)| name == "name");
+    path.map(|(_, path)| path.get())
 }
 
 async fn blocking<T: Send + 'static>(
