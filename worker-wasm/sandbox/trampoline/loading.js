@@ -2,12 +2,69 @@
 // JavaScript modules that have run in this executor. The next job of the session reuses one with all that it has loaded.
 
 const MAX_MODULES = 4;
+const PACK_PREFIX = '.cluster/packs/';
 
 /** @typedef {{ code: string, fileList: string, main: unknown, seed: number | null }} LoadedModule */
 
 /** @type {Record<number, LoadedModule | undefined>} */
 const loadedModules = Object.create(null);
 let nextModule = 0;
+
+/**
+ * Whether a file's content is a range of a pack. A blob for each would take seconds to create.
+ * @param {object} content
+ */
+const isPacked = (content) => getPrototypeOf(content) === null;
+
+/**
+ * The position in its pack at which reading a packed file ends.
+ * @type {(content: { from: number, size: number }, to?: number) => number}
+ */
+const endInPack = ({ from, size }, to = size) => from + (to < size ? to : size);
+
+/**
+ * Replaces each pack among a job's files by the files in it (`crates/cli/src/job/program/packs.rs`). A pack that is
+ * malformed stays a file of its own.
+ * @param {{ files: any[], hashes?: string[] }} load Its `files` alternate between name and content.
+ */
+function unpackFiles(load) {
+  const listed = load.files;
+  /** @type {any[]} */
+  const list = [];
+  /** @type {string[]} */
+  const hashes = [];
+  /** @type {Record<string, boolean>} */
+  const isTaken = { __proto__: /** @type {any} */ (null) };
+  /** @type {(name: string, content: unknown, hash: string) => void} */
+  const add = (name, content, hash) => {
+    isTaken[name] = true;
+    define(list, list.length, name, true);
+    define(list, list.length, content, true);
+    define(hashes, hashes.length, hash, true);
+  };
+  for (let i = 0; i < listed.length; i += 2) isTaken[listed[i]] = true;
+  for (let i = 0; i < listed.length; i += 2) {
+    const pack = listed[i + 1];
+    try {
+      if (indexOf(listed[i], PACK_PREFIX) === 0) {
+        let from = 8 + +textIn(pack, 0, 8);
+        const members = parse(textIn(pack, 8, from));
+        for (let m = 0; m < members.length; m += 1) {
+          const { 0: name, 1: size, 2: hash } = members[m];
+          // The server vouches for names with a colon, and caches that all keys share are derived from those files.
+          if (typeof name === 'string' && name[0] !== ':' && !isTaken[name]) add(name, { __proto__: null, pack, from, size }, hash);
+          from += size;
+        }
+        continue;
+      }
+    } catch {
+      // The program finds the pack in place of the files that it expects.
+    }
+    add(listed[i], pack, load.hashes?.[i / 2] ?? listed[i]);
+  }
+  define(load, 'files', list, true);
+  define(load, 'hashes', hashes, true);
+}
 
 /** Makes `Math.random` follow from the job alone, as it must while a module loads. */
 function seedForLoading() {

@@ -18,6 +18,7 @@ let keepsLines = false;
 async function load(message, hasItems) {
   const isFirst = job === null;
   job = message;
+  unpackFiles(job);
   files = filesOf(job.files, job.hashes);
   isForeign = job.files[0] === RUNTIME;
   linesWritten = 0;

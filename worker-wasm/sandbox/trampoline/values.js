@@ -17,6 +17,7 @@ function isBuffer(file) {
 
 // A copy; up to the end without `to`.
 function bytesIn(file, from, to) {
+  if (isPacked(file)) return bytesIn(file.pack, file.from + from, endInPack(file, to));
   if (!isBuffer(file)) return new Bytes(readBytes(reader, sliceFile(file, from, to)));
   return new Bytes(new Bytes(file, from, (to ?? bufferLength(file)) - from));
 }
@@ -25,6 +26,7 @@ const DECODERS = { __proto__: null, 0xfffe: new TextDecoder('utf-16le'), 0xfeff:
 
 // In UTF-8, unless a byte order mark says otherwise.
 function textIn(file, from, to) {
+  if (isPacked(file)) return textIn(file.pack, file.from + from, endInPack(file, to));
   if (!isBuffer(file)) return readText(reader, sliceFile(file, from, to));
   const bytes = bytesIn(file, from, to);
   return decode(DECODERS[(bytes[0] << 8) | bytes[1]] ?? DECODERS[0], bytes);
@@ -38,7 +40,7 @@ function fileOf(file, hash) {
     if (known === null) known = textIn(file, 0);
     return known;
   };
-  const size = isBuffer(file) ? bufferLength(file) : blobSize(file);
+  const size = isPacked(file) ? file.size : isBuffer(file) ? bufferLength(file) : blobSize(file);
   return freeze({ text, json: () => parse(text()), bytes: () => bytesIn(file, 0), size, hash });
 }
 
@@ -55,7 +57,11 @@ let itemFiles = null;
 function revived(name, value) {
   if (typeof value !== 'object' || value === null) return value;
   const hash = getOwnPropertyDescriptor(value, '$file');
-  if (hash !== undefined) return itemFiles[hash.value] ?? value;
+  if (hash !== undefined) {
+    const file = itemFiles[hash.value];
+    const path = getOwnPropertyDescriptor(value, 'name');
+    return file === undefined || path === undefined ? file ?? value : freeze({ ...file, name: path.value });
+  }
   const base64 = getOwnPropertyDescriptor(value, '$bytes');
   if (base64 === undefined) return value;
   if (typeof base64.value?.bytes === 'function') return base64.value.bytes();
