@@ -956,3 +956,129 @@ fn a_run_prints_each_line_once_and_sends_its_requirements() {
         json!({"memoryMb": 9, "gpu": true, "features": ["simd", "gc"]})
     );
 }
+
+/// Returns the items that the last upload lists.
+fn listed_items(server: &Routes) -> String {
+    String::from_utf8(server.requests("put /api/files/").pop().unwrap().body).unwrap()
+}
+
+#[test]
+fn each_file_is_an_item_if_the_format_or_the_placeholder_asks_for_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    fs::create_dir(root.join("in")).unwrap();
+    for name in ["p.wasm", "in/a.svg", "in/b.svg", "in/c.txt"] {
+        fs::write(root.join(name), name).unwrap();
+    }
+    fs::write(root.join("rows.csv"), "in,n\nx,1\n").unwrap();
+    let server = Routes::new(succeeding);
+    let map = |flags: &str| {
+        let line = format!(
+            "map p.wasm --host {} --client-token key --input {flags}",
+            server.host
+        );
+        command(root, &Vec::from_iter(line.split(' ')))
+            .output()
+            .unwrap()
+    };
+    let item = |name: &str| json!({"name": name, "file": {"$file": hash(&format!("in/{name}"))}});
+    let files = format!("{}\n{}\n", item("a.svg"), item("b.svg"));
+    for (flags, expected) in [
+        ("in/a.svg in/b.svg --format files", files.as_str()),
+        ("in/*.svg -- -i={in}", &files),
+        ("in/a.svg -- {{in}}", "in/a.svg"),
+        ("in/a.svg --format lines -- {in}", "in/a.svg"),
+        ("rows.csv -- {in}", "in,n\nx,1\n"),
+    ] {
+        let output = map(flags);
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        assert_eq!(listed_items(&server), expected, "{flags}");
+    }
+    for (flags, problem) in [
+        (
+            "in/*.svg --format files --output in",
+            "could replace the input in/a.svg",
+        ),
+        ("in/a.svg --format files --header none", "unparsed"),
+        ("in/a.svg in", "--format files"),
+    ] {
+        let output = map(flags);
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(stderr(&output).contains(problem), "{output:?}");
+    }
+}
+
+#[test]
+fn file_columns_send_each_file_with_its_row() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    fs::create_dir_all(root.join("run/reads")).unwrap();
+    for name in ["f.js", "1.10", "run/reads/a.fq", "run/reads/unused.fq"] {
+        fs::write(root.join(name), name).unwrap();
+    }
+    let sheet = "id;z;a;dose\n007;reads\\a.fq;1.10;1.50\n008;reads/a.fq;;2\n009;gone.fq;1.10;3\n010;run;;4\n";
+    fs::write(root.join("run/sheet.csv"), sheet).unwrap();
+    fs::write(
+        root.join("sheet.json"),
+        r#"[{"a": "1.10", "z": null, "n": 1e5}]"#,
+    )
+    .unwrap();
+    let server = Routes::new(succeeding);
+    let map = |sheet: &str, column: &str| {
+        let columns = ["--file-column", "a", "--file-column", column];
+        cluster(
+            &server,
+            root,
+            &[&["map", "f.js", "--input", sheet][..], &columns].concat(),
+        )
+    };
+    let file = |path: &str, cell: &str| json!({"$file": hash(path), "name": cell});
+    let number = file("1.10", "1.10");
+    let [windows, unix] = ["reads\\a.fq", "reads/a.fq"].map(|cell| file("run/reads/a.fq", cell));
+
+    let output = map("run/sheet.csv", "z");
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    let first = format!(r#"{{"id":"007","z":{windows},"a":{number},"dose":1.50}}"#);
+    let second = format!(r#"{{"id":"008","z":{unix},"a":null,"dose":2}}"#);
+    assert_eq!(listed_items(&server), format!("{first}\n{second}\n"));
+    assert_eq!(server.requests("put /api/files/").len(), 3);
+    for line in [
+        "and are read from run\n",
+        "Cannot read gone.fq, which row 3 of run/sheet.csv names: ",
+        "Cannot read run, which row 4 of run/sheet.csv names: it is not a regular file\n",
+        "left out 2 rows",
+    ] {
+        assert!(stderr(&output).contains(line), "{line}: {output:?}");
+    }
+
+    assert_eq!(map("sheet.json", "z").status.code(), Some(0));
+    let item = listed_items(&server);
+    assert!(
+        item.contains(&number.to_string()) && item.contains("1e5"),
+        "{item}"
+    );
+    for sheet in ["run/sheet.csv", "sheet.json"] {
+        let problem = "--file-column reads is not one of its columns, which are ";
+        assert!(stderr(&map(sheet, "reads")).contains(problem), "{sheet}");
+    }
+}
+
+#[test]
+fn too_many_job_files_are_rejected_before_any_request() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
+    fs::create_dir(directory.path().join("lib")).unwrap();
+    for number in 0..200 {
+        fs::write(directory.path().join(format!("lib/{number}")), "").unwrap();
+    }
+    let flags = Vec::from_iter((0..101).map(|number| format!("--file=d{number}=lib")));
+    let args = ["run", "f.js"]
+        .into_iter()
+        .chain(flags.iter().map(String::as_str));
+    let server = Routes::new(succeeding);
+    let output = cluster(&server, directory.path(), &Vec::from_iter(args));
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    let problem = "--file d100=lib brings the job to 20,200 files, and the limit is 20,000";
+    assert!(stderr(&output).contains(problem), "{output:?}");
+    assert!(server.requests("").is_empty());
+}

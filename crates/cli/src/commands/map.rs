@@ -41,8 +41,8 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         args.program.program = args.input.input.pop();
     }
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
-    let input = Input::read(&args.input)?;
-    let destination = Destination::read(&args.output, None, input.is_directory())?;
+    let input = Input::read(&args.input, args.program.command.needs_file())?;
+    let destination = Destination::read(&args.output, None, input.has_files())?;
     if program
         .request
         .reducer
@@ -55,7 +55,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let client = args.server.checked_client()?;
     program.add_python_needs(&args.program, &client)?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
-    let uploaded = input.upload(&client, destination.path())?;
+    let uploaded = input.upload(&client, &destination)?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
     (destination.check_name(first_item))
         .and_then(|()| {

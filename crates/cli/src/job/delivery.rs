@@ -8,6 +8,7 @@ mod format;
 mod items;
 mod lines;
 mod partial_file;
+mod stale;
 mod stamp;
 mod summary;
 
@@ -16,6 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use sdk::{Client, Line};
+use serde_json::Value;
 use serde_json::value::RawValue;
 use shared::api::{JobStatus, ResultLine, ResultsEnd, TaskView};
 use shared::outputs::{self, NameTemplate};
@@ -84,7 +86,7 @@ pub(crate) fn deliver(
         return job_status::check_status(&client.job(job)?);
     }
     sample_results(client, job, &mut summary, &end);
-    if let Some(warning) = summary.warning() {
+    for warning in summary.warnings() {
         output::err(&format!("Note: {warning}"));
     }
     let name = summary.first_failed().and_then(|index| {
@@ -114,6 +116,28 @@ fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &Resul
             false => Ok(()),
         }
     });
+}
+
+/// Keeps an earlier output from passing for that of a job which has ended without a result.
+pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool) {
+    match destination {
+        Destination::Directory(path, template) if is_single_run => {
+            let mut directory = Directory::new(path, template.clone());
+            directory.fail(0, &Value::Null);
+            directory.report();
+        }
+        Destination::File(path, _) | Destination::Archive(path, _) if path.is_file() => {
+            let note = format!(
+                "Note: {} is unchanged, and not from this run",
+                path.display()
+            );
+            output::err(&output::one_line(&note));
+        }
+        Destination::Stdout(_)
+        | Destination::File(..)
+        | Destination::Directory(..)
+        | Destination::Archive(..) => {}
+    }
 }
 
 /// Writes the aggregate or the single result of a job.
@@ -269,7 +293,12 @@ fn fill_directory(
     let mut directory = Directory::new(path, template.cloned());
     let unwritable = |error| unwritable(path, &error);
     let end = follow(client, job, 0, summary, unwritable, |line| {
+        let index = line.result.index.unwrap_or_default();
         let value = match &line.result {
+            ResultLine { error: Some(_), .. } if directory.was_in_use() => {
+                directory.fail(index, items.get(index)?);
+                return Ok(());
+            }
             ResultLine {
                 rows: Some(rows), ..
             } => format!(r#"{{"$rows":{rows}}}"#),
@@ -279,10 +308,20 @@ fn fill_directory(
             // A `null` value is read as none, and gets no file.
             ResultLine { .. } => return Ok(()),
         };
-        let index = line.result.index.unwrap_or_default();
-        directory.write(index, items.get(index)?, &value, &mut downloads)
+        let item = items.get(index)?;
+        let written = directory.write(index, item, &value, &mut downloads);
+        if matches!(written, Err(WriteError::Unavailable(_))) {
+            directory.fail(index, item);
+        }
+        written
     })?;
     directory.report();
+    if end.status != "done" && directory.was_in_use() {
+        output::err(&output::one_line(&format!(
+            "Note: the job did not finish, so {} may still have results of an earlier run",
+            path.display()
+        )));
+    }
     Ok(end)
 }
 

@@ -1,36 +1,48 @@
 //! The input of `cluster map`: files, standard input or directories, uploaded as one dataset.
 
 mod directory;
+mod files;
+mod item_list;
+mod local_table;
+mod sample_sheet;
 
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use sdk::{CallError, Client, ReadOptions};
-use shared::api::{DataFormat, DatasetItems, DatasetView};
+use shared::api::{Column, DataFormat, DatasetItems, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 
 use crate::connection::upload::{FileResult, Pieces, Uploader, rejection};
 use crate::job::advice;
+use crate::job::delivery::Destination;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 pub(crate) use directory::{files_in, name_in};
+use files::NamesFrom;
+use sample_sheet::Sheets;
 
 const CHUNK_BYTES: usize = 64 << 10;
 /// The most items that the server returns at once.
 const PAGE_ITEMS: u64 = 10_000;
 const STDIN: &str = "-";
+/// The `--format` that makes each file one item. The server does not know it.
+const FILES_FORMAT: &str = "files";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InputArgs {
-    /// The data: files (also .gz or .zst), directories, or - for standard input. Several are concatenated (required)
+    /// The data: files (also .gz or .zst), glob patterns, directories, or - for standard input. Several are concatenated (required)
     #[arg(long, value_name = "PATH", num_args = 1..)]
     pub(crate) input: Vec<String>,
-    /// Input format: csv, ndjson, json, xlsx, parquet or lines [default: detected from the name and content]
+    /// Input format: csv, ndjson, json, xlsx, parquet, lines, or files to make each file one item [default: detected from the name and content]
     #[arg(long)]
     format: Option<String>,
+    /// A column whose cells are paths; each file is sent with its row (repeatable)
+    #[arg(long, value_name = "NAME")]
+    file_column: Vec<String>,
     /// Column types, like zip:text,price:number (also boolean, date) [default: inferred]
     #[arg(long)]
     types: Option<String>,
@@ -60,10 +72,21 @@ impl InputArgs {
     }
 }
 
+/// The way in which the input becomes items.
+#[derive(Debug)]
+enum Kind {
+    /// The server parses each file.
+    Rows,
+    /// Each file is an item.
+    Files(NamesFrom),
+    /// Rows, with the files that these columns name.
+    SampleSheet(Vec<String>),
+}
+
 #[derive(Debug)]
 pub(crate) struct Input {
     paths: Vec<PathBuf>,
-    is_directory: bool,
+    kind: Kind,
     options: ReadOptions,
 }
 
@@ -78,15 +101,19 @@ pub(crate) struct Uploaded {
 }
 
 impl Input {
-    pub(crate) fn read(args: &InputArgs) -> Result<Self, Failure> {
+    /// `needs_file` is set for a command with `{in}`.
+    pub(crate) fn read(args: &InputArgs, needs_file: bool) -> Result<Self, Failure> {
         if args.input.is_empty() {
             return Err(Failure::usage(
                 "Missing --input, the file or directory with your data; - is standard input",
             ));
         }
-        let format = args.format.as_deref().map(str::parse).transpose();
+        let is_files = args.format.as_deref() == Some(FILES_FORMAT);
+        let format = args.format.as_deref().filter(|_| !is_files);
+        let format = format.map(str::parse).transpose();
         let options = ReadOptions {
-            format: format.map_err(|error| Failure::usage(format!("--format {error}")))?,
+            format: format
+                .map_err(|error| Failure::usage(format!("--format {error}, {FILES_FORMAT}")))?,
             types: args.types.clone(),
             header: args.header.clone(),
             delimiter: args.delimiter.clone(),
@@ -95,32 +122,51 @@ impl Input {
             quote: args.quote.clone(),
             comment: args.comment.clone(),
         };
-        let paths: Vec<PathBuf> = args.input.iter().map(PathBuf::from).collect();
-        let directories = paths
-            .iter()
-            .filter(|path| *path != STDIN && path.is_dir())
-            .count();
-        if directories > 0 && directories < paths.len() {
+        let paths = Vec::from_iter(args.input.iter().flat_map(|it| files::expand(it)));
+        let is_directory = |path: &&PathBuf| *path != STDIN && path.is_dir();
+        let directories = paths.iter().filter(is_directory).count();
+        let is_parsed = options != ReadOptions::default() || !args.file_column.is_empty();
+        let kind = if is_files {
+            if is_parsed || args.stdin_count() > 0 {
+                return Err(Failure::usage(
+                    "--format files passes files to the program unparsed, so it takes neither standard input nor \
+                     --file-column or other reading options",
+                ));
+            }
+            Kind::Files(NamesFrom::CommonParent)
+        } else if directories == paths.len() {
+            if is_parsed {
+                return Err(Failure::usage(
+                    "--format and the other reading options do not apply to a directory, whose files are passed to the \
+                     program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
+                ));
+            }
+            Kind::Files(NamesFrom::EachDirectory)
+        } else if needs_file && !is_parsed && paths.iter().all(|path| lacks_in(path)) {
+            output::err(
+                "Note: the arguments have {in}, so each input file is one item, as with --format files",
+            );
+            Kind::Files(NamesFrom::CommonParent)
+        } else if directories > 0 {
             return Err(Failure::usage(
                 "--input mixes files and directories. A file's items are its rows, and a directory's items are its \
-                 files: give only one kind",
+                 files: give only one kind, or --format files",
             ));
-        }
-        if directories > 0 && options != ReadOptions::default() {
-            return Err(Failure::usage(
-                "--format and the other reading options do not apply to a directory, whose files are passed to the \
-                 program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
-            ));
-        }
+        } else if args.file_column.is_empty() {
+            Kind::Rows
+        } else {
+            Kind::SampleSheet(args.file_column.clone())
+        };
         Ok(Self {
             paths,
-            is_directory: directories > 0,
+            kind,
             options,
         })
     }
 
-    pub(crate) fn is_directory(&self) -> bool {
-        self.is_directory
+    /// Returns whether the items have files, so that results are likely to be files too.
+    pub(crate) fn has_files(&self) -> bool {
+        !matches!(self.kind, Kind::Rows)
     }
 
     /// Fails if the results would replace an input.
@@ -141,12 +187,23 @@ impl Input {
         }
     }
 
-    /// Uploads the input and reports how the server read it. `output` is left out of input directories.
-    pub(crate) fn upload(&self, client: &Client, output: &Path) -> Result<Uploaded, Failure> {
+    /// Uploads the input and reports how it was read. The output is left out of input directories.
+    pub(crate) fn upload(
+        &self,
+        client: &Client,
+        destination: &Destination,
+    ) -> Result<Uploaded, Failure> {
         let progress = Progress::of("files");
-        let (pieces, failed_files) = match self.paths.as_slice() {
-            paths if self.is_directory => directory::upload(client, &progress, paths, output)?,
-            [path] => {
+        let (pieces, failed_files) = match (&self.kind, self.paths.as_slice()) {
+            (Kind::Files(origin), paths) => {
+                files::upload(client, &progress, paths, *origin, destination)?
+            }
+            (Kind::SampleSheet(columns), _) => {
+                let (sheets, failed_sheets) = self.read_sheets(columns)?;
+                let (pieces, failed) = sheets.upload(client, &progress, destination)?;
+                (pieces, failed_sheets + failed)
+            }
+            (Kind::Rows, [path]) => {
                 let read = self.read_file(client, path)?;
                 let (dataset, fingerprint) =
                     read.map_err(|error| Failure::message(error.describe(path)))?;
@@ -157,7 +214,7 @@ impl Input {
                     failed_files: 0,
                 });
             }
-            _ => self.concatenate(client, &progress)?,
+            (Kind::Rows, _) => self.concatenate(client, &progress)?,
         };
         let options = ReadOptions {
             format: Some(DataFormat::Ndjson),
@@ -167,15 +224,43 @@ impl Input {
             Uploader::new(client, &progress).retry(|| client.create_dataset(&pieces, &options));
         progress.clear();
         let dataset: DatasetView = dataset?;
-        output::err(&match self.is_directory {
-            true => format!("Read {}", output::counted(dataset.items, "file")),
-            false => format!("Read {} in total", output::counted(dataset.items, "item")),
-        });
+        let count = |noun| output::counted(dataset.items, noun);
+        if matches!(self.kind, Kind::Files(_)) {
+            output::err(&format!("Read {}", count("file")));
+        } else if self.paths.len() > 1 {
+            output::err(&format!("Read {} in total", count("item")));
+        }
         Ok(Uploaded {
             dataset: dataset.dataset,
             fingerprint: format!("{pieces:?}"),
             failed_files,
         })
+    }
+
+    /// Reads tables with file columns. Also returns the number of tables that failed.
+    fn read_sheets(&self, columns: &[String]) -> Result<(Sheets<'_>, u64), Failure> {
+        let (mut sheets, mut failed) = (Sheets::default(), 0);
+        let is_only = self.paths.len() == 1;
+        for path in &self.paths {
+            let mut options = options_for(path, &self.options);
+            options.format = options.format.filter(|it| *it != DataFormat::Lines);
+            match sheets.add(path, path == STDIN, &options, columns) {
+                Ok(read) => {
+                    let prefix = format!("{}: ", path.display());
+                    let prefix = if is_only { "" } else { &prefix };
+                    report_items(read.items, read.format, &read.columns, &read.notes, prefix);
+                }
+                Err(error) if is_only => return Err(Failure::message(error.describe(path))),
+                Err(error) => {
+                    output::err(&error.describe(path));
+                    failed += 1;
+                }
+            }
+        }
+        match failed < self.paths.len() {
+            true => Ok((sheets, failed as u64)),
+            false => Err(Failure::message("None of the input files could be read")),
+        }
     }
 
     /// Makes a dataset of one file. Also returns its fingerprint.
@@ -185,8 +270,7 @@ impl Input {
             Ok(pieces) => pieces,
             Err(error) => return Ok(Err(error)),
         };
-        let mut options = self.options.clone();
-        options.format = options.format.or_else(|| self.format_of(path));
+        let options = options_for(path, &self.options);
         let create = || {
             client
                 .create_dataset(&pieces, &options)
@@ -250,28 +334,45 @@ impl Input {
             None => Err(Failure::message("None of the input files could be read")),
         }
     }
+}
 
-    /// Returns the format that a file's extension implies; `None` lets the server detect it.
-    fn format_of(&self, path: &Path) -> Option<DataFormat> {
-        let name = path.file_name()?.to_str()?.to_lowercase();
-        let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
-        let ReadOptions {
-            types,
-            header,
-            delimiter,
-            quote,
-            ..
-        } = &self.options;
-        let is_table = [types, header, delimiter, quote]
-            .iter()
-            .any(|it| it.is_some());
-        match name.rsplit_once('.')?.1 {
-            "csv" | "tsv" => Some(DataFormat::Csv),
-            "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
-            "json" => Some(DataFormat::Json),
-            "txt" | "log" if !is_table => Some(DataFormat::Lines),
-            _ => None,
+/// Returns whether no item of an input could fill in `{in}`. A pipe cannot be examined, as that would empty it.
+fn lacks_in(path: &Path) -> bool {
+    match fs::metadata(path) {
+        _ if path == Path::new(STDIN) => false,
+        Ok(target) if target.is_file() => {
+            !local_table::has_in(path, &options_for(path, &ReadOptions::default()))
         }
+        Ok(target) => target.is_dir(),
+        Err(_) => true,
+    }
+}
+
+/// Adds the format that a file's extension implies. Without one, the format is detected from the content.
+fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name = name.unwrap_or_default().to_lowercase();
+    let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
+    let ReadOptions {
+        types,
+        header,
+        delimiter,
+        quote,
+        ..
+    } = options;
+    let is_table = [types, header, delimiter, quote]
+        .iter()
+        .any(|it| it.is_some());
+    let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
+        "csv" | "tsv" => Some(DataFormat::Csv),
+        "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
+        "json" => Some(DataFormat::Json),
+        "txt" | "log" if !is_table => Some(DataFormat::Lines),
+        _ => None,
+    };
+    ReadOptions {
+        format: options.format.or(implied),
+        ..options.clone()
     }
 }
 
@@ -308,20 +409,35 @@ fn upload_file(client: &Client, progress: &Progress, path: &Path) -> FileResult<
 }
 
 fn report(dataset: &DatasetView, prefix: &str) {
-    let columns = dataset.columns.iter();
+    report_items(
+        dataset.items,
+        dataset.format,
+        &dataset.columns,
+        &dataset.notes,
+        prefix,
+    );
+}
+
+fn report_items(
+    items: u64,
+    format: DataFormat,
+    columns: &[Column],
+    notes: &[String],
+    prefix: &str,
+) {
     let columns: Vec<_> = columns
+        .iter()
         .map(|column| format!("{} ({})", column.name, column.kind))
         .collect();
     let columns = match columns.as_slice() {
         [] => String::new(),
         columns => format!(": {}", columns.join(", ")),
     };
-    let items = output::counted(dataset.items, "item");
+    let items = output::counted(items, "item");
     output::err(&output::one_line(&format!(
-        "{prefix}Read {items} of {}{columns}",
-        dataset.format
+        "{prefix}Read {items} of {format}{columns}"
     )));
-    for note in &dataset.notes {
+    for note in notes {
         output::err(&output::one_line(&format!(
             "Note: {prefix}{}",
             advice::with_flags(note)

@@ -46,6 +46,11 @@ pub(crate) fn fetch(
         TaskView::Add { .. } => None,
     };
     let fetched = fetch_results(client, job, &state, options);
+    if let Err(Failure::WithReason(Reason::JobFailed | Reason::TimedOut | Reason::Cancelled, _)) =
+        fetched
+    {
+        delivery::flag_earlier_output(&options.destination, !state.is_sharded());
+    }
     let is_running = || {
         !client
             .job::<JobState>(job)

@@ -3,6 +3,7 @@
 mod args;
 mod command;
 mod job_files;
+mod packs;
 mod python;
 mod reducer;
 mod redundancy;
@@ -43,7 +44,7 @@ pub(crate) struct ProgramArgs {
     /// Set args from JSON, @FILE, or - for standard input
     #[arg(long, value_name = "JSON")]
     args_json: Option<String>,
-    /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"] (repeatable)
+    /// Make a file available to the program as files["NAME"], or a directory as files["NAME/…"]; up to 20,000 files (repeatable)
     #[arg(long, value_name = "[NAME=]PATH")]
     file: Vec<String>,
     /// Load a Python package: a name such as numpy or 'numpy>=2', fetched with pip if the server lacks it, or a .whl file; imported ones that the server has are found without it (repeatable)
@@ -90,6 +91,7 @@ pub(crate) struct Program {
     temporary: Vec<NamedTempFile>,
     /// Hashes of JavaScript job files whose names the server would reject.
     aliased: BTreeMap<String, String>,
+    packs: packs::Packs,
     pub(crate) project: Option<Project>,
 }
 
@@ -118,6 +120,7 @@ impl Program {
             files: BTreeMap::new(),
             temporary: Vec::new(),
             aliased: BTreeMap::new(),
+            packs: packs::Packs::default(),
             project: None,
         };
         redundancy::read(
@@ -128,9 +131,7 @@ impl Program {
         args.options.apply(&mut program.request)?;
         program.read_code(path)?;
         args.command.apply(&mut program.request)?;
-        for file in &args.file {
-            program.read_file(file)?;
-        }
+        program.read_files(&args.file)?;
         for package in &args.package {
             let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
             let package = if is_wheel {
@@ -186,8 +187,10 @@ impl Program {
     pub(crate) fn send_files(&self, client: &Client) -> Result<(), Failure> {
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
-        for (path, named) in self.files.values() {
-            uploader.send(path, *named)?;
+        for (hash, (path, named)) in &self.files {
+            if !self.packs.members.contains(hash) {
+                uploader.send(path, *named)?;
+            }
         }
         progress.clear();
         Ok(())

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::command_line::cluster;
+use crate::command_line::{cluster, prepared};
 use crate::languages::map;
 
 /// A module that writes its arguments, environment and standard input to `<fd>`, then runs `<end>`.
@@ -74,7 +74,7 @@ async fn commands_get_their_inputs_and_return_their_outputs() -> Result<()> {
         r#"{"$bytes":"am9iLndhc20A/w=="}"#
     );
     let failed = outcome("1", "--").await?;
-    assert!(failed.starts_with("ExitCode 0:0 10"), "{failed}");
+    assert_eq!(failed, "ExitCode 0:0 10: job.wasm\0\n(command: job.wasm)");
     let json_mode = outcome("9007199254740993", "--ok-exit 10").await?;
     assert!(json_mode.contains("item=9007199254740993"), "{json_mode}");
 
@@ -99,5 +99,53 @@ async fn commands_get_their_inputs_and_return_their_outputs() -> Result<()> {
     build(FILE, FLOOD)?;
     let full = outcome("1", "--").await?;
     assert!(full.starts_with("FileSystemFull 0:0 "), "{full}");
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sample_sheets_and_large_libraries_reach_programs() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let directory = tempfile::tempdir()?;
+    let root = directory.path();
+    // Returns standard error.
+    let run = async |line: &str| -> Result<String> {
+        let mut command = prepared(net.server.base(), &Vec::from_iter(line.split(' ')))?;
+        command.current_dir(root);
+        let ran = tokio::task::spawn_blocking(move || command.output()).await??;
+        Ok(String::from_utf8(ran.stderr)?)
+    };
+    fs::create_dir_all(root.join("lib/c++"))?;
+    fs::write(root.join("lib/c++/vector"), "odd name")?;
+    for number in 0..1100 {
+        fs::write(root.join(format!("lib/{number}")), format!("<{number}>"))?;
+    }
+    fs::write(
+        root.join("sheet.csv"),
+        "sample,reads\n007,lib/7\n008,lib/8\n",
+    )?;
+    let program = "return [files['lib/999'].text(), await (await fetch('lib/c++/vector')).text(), \
+                   item.reads.name, item.reads.text()].join()";
+    fs::write(root.join("p.js"), program)?;
+    let sheet = "--input sheet.csv --file-column reads --file lib";
+    let stderr = run(&format!("map p.js {sheet} --output out.csv")).await?;
+    let table = fs::read_to_string(root.join("out.csv")).context(stderr)?;
+    let row = r#"008,lib/8,"<999>,odd name,lib/8,<8>""#;
+    assert_eq!(table.lines().last(), Some(row));
+
+    let echo = ECHO.replace("<fd>", STDOUT).replace("<end>", "");
+    fs::write(root.join("echo.wasm"), wat::parse_str(echo)?)?;
+    let map =
+        format!("map echo.wasm {sheet} --stdin item --output out --output-name {{sample}}.txt");
+    let stderr = run(&format!("{map} -- {{sample}} {{units}}")).await?;
+    let result = fs::read_to_string(root.join("out/007.txt")).context(stderr)?;
+    assert_eq!(result, "job.wasm\x00007\x001\0<7>");
+    let stderr = run(&format!("{map} --ok-exit 1 --")).await?;
+    assert!(stderr.contains("(command: echo.wasm)"), "{stderr}");
+    assert!(
+        stderr.contains("renamed to out/007.txt.old, out/008.txt.old"),
+        "{stderr}"
+    );
+    assert!(!root.join("out/007.txt").exists());
     net.close().await
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use shared::api::RESULT_FORMATS;
-use shared::outputs::NameTemplate;
+use shared::outputs::{Layout, NameTemplate};
 
 use super::csv::CsvOptions;
 use super::format::Format;
@@ -23,16 +23,15 @@ pub(crate) enum Destination {
 }
 
 impl Destination {
-    /// Returns the destination that the flags and `--format` select. `from_directory` is set if the input is a
-    /// directory.
+    /// Returns the destination that the flags and `--format` select. `from_files` is set if the items have files.
     pub(crate) fn read(
         args: &OutputArgs,
         format: Option<&str>,
-        from_directory: bool,
+        from_files: bool,
     ) -> Result<Self, Failure> {
         let template = args.output_name.as_deref().map(NameTemplate::new);
         let template = template.transpose().map_err(invalid_name)?;
-        let is_for_files = from_directory || template.is_some();
+        let is_for_files = from_files || template.is_some();
         let destination = Self::parse(args.output.as_deref(), format, is_for_files)?;
         destination.check_csv(args.csv)?;
         match (destination, template) {
@@ -118,6 +117,15 @@ impl Destination {
         let item = first()?.and_then(|item| serde_json::from_str(&item).ok());
         let name = template.name(0, &item.unwrap_or(Value::Null));
         name.map(drop).map_err(invalid_name)
+    }
+
+    /// Returns the path that the bytes of an item's result would get; `None` unless results go to a directory.
+    pub(crate) fn result_path(&self, index: u64, item: &str) -> Option<PathBuf> {
+        let Self::Directory(root, template) = self else {
+            return None;
+        };
+        let item: Value = serde_json::from_str(item).ok()?;
+        Some(root.join(Layout::new(template.clone(), false).name(index, &item)))
     }
 
     fn template(&self) -> Option<&NameTemplate> {

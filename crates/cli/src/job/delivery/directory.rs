@@ -10,6 +10,7 @@ use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
 use super::downloads::{Downloads, WriteError};
+use super::stale::StaleFiles;
 use super::stamp;
 use crate::terminal::output;
 
@@ -19,7 +20,9 @@ pub(super) struct Directory {
     root: PathBuf,
     /// Each file is written here first, and then renamed.
     temporary: PathBuf,
+    template: Option<NameTemplate>,
     layout: Layout,
+    stale: StaleFiles,
     /// The first notes about changed names. `renamed` counts all of them.
     notes: Vec<String>,
     renamed: usize,
@@ -32,7 +35,9 @@ impl Directory {
         Self {
             root: root.to_owned(),
             temporary: root.join(format!(".{}.part", std::process::id())),
-            layout: Layout::new(template, cfg!(any(target_os = "macos", windows))),
+            layout: Layout::new(template.clone(), cfg!(any(target_os = "macos", windows))),
+            template,
+            stale: StaleFiles::new(root),
             notes: Vec::new(),
             renamed: 0,
             written: None,
@@ -73,14 +78,33 @@ impl Directory {
         let wanted = MAX_NOTES - self.notes.len();
         self.notes.extend(placed.notes.into_iter().take(wanted));
         for file in placed.files {
+            self.stale.exclude(&file.path);
             let count = self.written.as_ref().map_or(0, |(count, _)| *count);
             self.written = Some((count + 1, file.path));
         }
         Ok(())
     }
 
+    /// Returns whether the directory had content before this run.
+    pub(super) fn was_in_use(&self) -> bool {
+        self.stale.are_possible()
+    }
+
+    /// Keeps an earlier result of an item that has failed from passing for a new one.
+    pub(super) fn fail(&mut self, index: u64, item: &Value) {
+        let name = self.layout.name(index, item);
+        // Bytes, rows and other values get different names. A layout of their own leaves those free in this run.
+        for value in [r#"{"$bytes":""}"#, r#"{"$rows":[]}"#, "0"] {
+            let placed = Layout::new(self.template.clone(), false).place(index, &name, value);
+            for file in placed.unwrap_or_default().files {
+                self.stale.set_aside(&file.path);
+            }
+        }
+    }
+
     /// Prints the changed names, and where the results are.
     pub(super) fn report(&self) {
+        self.stale.report();
         for note in &self.notes {
             output::err(&format!("Note: {}", output::one_line(note)));
         }
@@ -116,14 +140,15 @@ impl Directory {
             }
             fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
             if let [Piece::File(hash)] = pieces[..] {
+                if has_content(&path, pieces) {
+                    continue;
+                }
                 self.download(hash, &path, downloads)?;
             } else {
                 downloads.write(pieces, &mut File::create(&self.temporary)?)?;
                 fs::rename(&self.temporary, &path)?;
             }
-            if placed.is_directory {
-                stamp::apply(&path);
-            }
+            stamp::apply(&path);
         }
         Ok(())
     }
@@ -152,16 +177,13 @@ impl Directory {
         Ok(())
     }
 
-    /// Downloads a stored file unless `path` already has its content. Resumes an interrupted download.
+    /// Downloads a stored file, or the rest of an interrupted download.
     fn download(
         &self,
         hash: Digest32,
         path: &Path,
         downloads: &mut Downloads<'_>,
     ) -> Result<(), WriteError> {
-        if has_content(path, &[Piece::File(hash)]) {
-            return Ok(());
-        }
         let partial = self.root.join(format!(".{hash}.part"));
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
@@ -325,6 +347,47 @@ mod tests {
         let failed = run(r#"{"mine":"theirs"}"#);
         assert!(matches!(failed, Err(WriteError::Unavailable(_))));
         assert_eq!(read("7/mine"), "edited");
+    }
+
+    #[test]
+    fn earlier_result_of_a_failed_item_is_renamed_and_other_files_stay() {
+        let root = tempfile::tempdir().unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let run = |results: &[(&str, Option<&str>)]| {
+            let mut directory = Directory::new(root.path(), None);
+            for (index, (name, value)) in (0..).zip(results) {
+                let item = serde_json::json!({"name": name});
+                let mut downloads = Downloads::new(&client);
+                match value {
+                    Some(value) => directory
+                        .write(index, &item, value, &mut downloads)
+                        .unwrap(),
+                    None => directory.fail(index, &item),
+                }
+            }
+            let names = fs::read_dir(root.path()).unwrap();
+            let mut names =
+                Vec::from_iter(names.map(|it| it.unwrap().file_name().into_string().unwrap()));
+            names.sort();
+            names.join(" ")
+        };
+        let (bytes, files) = (
+            Some(r#"{"$bytes":"eA=="}"#),
+            Some(r#"{"$files":{"x/y":"t"}}"#),
+        );
+        let names = ["a", "b", "c", "d", "e", "../f"];
+        let values = [bytes, Some("1"), files, files, bytes, bytes];
+        assert_eq!(
+            run(&Vec::from_iter(names.into_iter().zip(values))),
+            "5 a b.json c d e"
+        );
+        for name in ["a.old", "d/mine", "e"] {
+            fs::write(root.path().join(name), "mine").unwrap();
+        }
+        let expected = "5.old a.2.old a.old b.json.old c.old d e";
+        assert_eq!(run(&names.map(|name| (name, None))), expected);
+        assert_eq!(fs::read(root.path().join("a.old")).unwrap(), b"mine");
+        assert_eq!(run(&[("g", bytes), ("g", None)]), format!("{expected} g"));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! A mark on files whose names a device chose, so that a later run may replace them but none of the user's own.
+//! A mark on result files, by which a later run tells them from the user's own. It renames only marked files, and lets
+//! names that a device chose replace only those.
 //!
 //! The mark is a fixed fraction of a second in the modification time. It needs no extra file in the output, and an edit
 //! removes it. A file system with coarse times loses it, and then nothing is replaced.

@@ -7,6 +7,9 @@ use crate::job::job_status;
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 
+/// The most kinds of notes that are printed.
+const MAX_NOTES: usize = 5;
+
 /// Statistics of the results seen so far, with the first example of each problem.
 #[derive(Debug, Default)]
 pub(super) struct Summary {
@@ -15,8 +18,8 @@ pub(super) struct Summary {
     nulls: u64,
     /// The number of errors, including unreadable lines, which the server counts as results.
     errors: u64,
-    /// The first note about a value that was changed in conversion.
-    change: Option<String>,
+    /// The first note of each kind, with the index of its item.
+    notes: Vec<(u64, String)>,
     /// The index of the first result of which only a preview exists.
     cut: Option<u64>,
     /// The number of results that could not be downloaded, and the first of them with the reason.
@@ -45,10 +48,14 @@ impl Summary {
         if self.cut.is_none() && value.is_some_and(|it| is_preview(it.get(), &result.notes)) {
             self.cut = Some(index);
         }
-        if self.change.is_none()
+        if self.notes.len() < MAX_NOTES
             && let Some(note) = result.notes.first()
+            && !self
+                .notes
+                .iter()
+                .any(|(_, known)| is_same_kind(known, note))
         {
-            self.change = Some(format!("item {index}: {note}"));
+            self.notes.push((index, note.clone()));
         }
     }
 
@@ -69,17 +76,18 @@ impl Summary {
         self.seen
     }
 
-    /// Returns a warning if a value was changed in conversion, or if every result is null.
-    pub(super) fn warning(&self) -> Option<String> {
-        if let Some(change) = &self.change {
-            return Some(output::one_line(change));
+    /// Returns the results' notes, or else a warning if every result is null.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        if self.notes.is_empty() && self.seen > 0 && self.nulls == self.seen {
+            return vec![
+                "every result is null: does the program return something? JavaScript wants a `return`, or a function \
+                 after `export default`"
+                    .to_owned(),
+            ];
         }
-        let are_all_null = self.seen > 0 && self.nulls == self.seen;
-        are_all_null.then(|| {
-            "every result is null: does the program return something? JavaScript wants a `return`, or a function \
-             after `export default`"
-                .to_owned()
-        })
+        let line =
+            |(index, note): &(u64, String)| output::one_line(&format!("item {index}: {note}"));
+        self.notes.iter().map(line).collect()
     }
 
     /// Fails if any item failed, could not be saved or is only a preview. `name` is the first failed item's name, and
@@ -124,4 +132,9 @@ impl Summary {
             ),
         ))
     }
+}
+
+/// Notes of one kind start with the same words, and go on with an item's own names and values.
+fn is_same_kind(one: &str, other: &str) -> bool {
+    one.split(' ').take(2).eq(other.split(' ').take(2))
 }

@@ -1,106 +1,15 @@
-//! Directories as input: each file becomes the item `{"name": …, "file": {"$file": …}}`.
+//! The files of a directory, without hidden ones, special ones and earlier results.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::{io, thread};
+use std::{fs, io};
 
-use sdk::{Client, FileDigest};
-use serde_json::json;
-use shared::ids::Digest32;
-
-use crate::connection::upload::{FileError, Pieces, Uploader};
-use crate::terminal::failure::Failure;
+use crate::connection::upload::FileError;
 use crate::terminal::output;
-use crate::terminal::progress::Progress;
 
-const PARALLEL_UPLOADS: usize = 8;
 /// The number of paths named in a note about skipped entries.
 const EXAMPLES: usize = 3;
-
-/// Uploads all files. Returns the pieces of the list of items, and the number of files that failed.
-pub(super) fn upload(
-    client: &Client,
-    progress: &Progress,
-    roots: &[PathBuf],
-    output: &Path,
-) -> Result<(Vec<Digest32>, u64), Failure> {
-    let mut list = Pieces::new(Uploader::new(client, progress));
-    let (mut uploaded, mut failed) = (0, 0);
-    let mut report = |path: &Path, error: FileError| {
-        progress.suspend(|| output::err(&error.describe(path)));
-        failed += 1;
-    };
-    for root in roots {
-        let files = files_in(root, output, &mut report);
-        for (path, hash) in files.iter().zip(upload_files(client, progress, &files)?) {
-            match hash {
-                Ok(hash) => {
-                    let item =
-                        json!({"name": name_in(root, path), "file": {"$file": hash.to_string()}});
-                    list.push(format!("{item}\n").as_bytes())?;
-                    uploaded += 1;
-                }
-                Err(error) => report(path, error),
-            }
-        }
-    }
-    if uploaded == 0 {
-        return Err(Failure::message(format!(
-            "{} has no files to process",
-            roots[0].display()
-        )));
-    }
-    Ok((list.finish()?, failed))
-}
-
-/// Uploads files in parallel. Returns the hash or error of each, in order.
-fn upload_files(
-    client: &Client,
-    progress: &Progress,
-    files: &[PathBuf],
-) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
-    let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
-    let upload_some = || {
-        let mut uploader = Uploader::new(client, progress);
-        let mut results = Vec::new();
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            let Some(path) = files.get(index) else {
-                return Ok(results);
-            };
-            let result = match File::open(path).and_then(FileDigest::of) {
-                Ok(digest) => {
-                    // A failure that is not about this file stops the other threads too.
-                    let sent = uploader
-                        .try_send(path, digest)
-                        .inspect_err(|_| next.store(files.len(), Ordering::Relaxed));
-                    sent?.map(|()| digest.hash)
-                }
-                Err(error) => Err(error.into()),
-            };
-            results.push((index, result));
-            progress.count(
-                done.fetch_add(1, Ordering::Relaxed) + 1,
-                files.len() as u64,
-                0,
-            );
-        }
-    };
-    let results = thread::scope(|scope| {
-        let threads: Vec<_> = (0..PARALLEL_UPLOADS)
-            .map(|_| scope.spawn(upload_some))
-            .collect();
-        let results = threads
-            .into_iter()
-            .map(|thread| thread.join().expect("an upload does not panic"));
-        results.collect::<Result<Vec<_>, Failure>>()
-    });
-    let in_order: BTreeMap<_, _> = results?.into_iter().flatten().collect();
-    Ok(in_order.into_values().collect())
-}
 
 /// All regular files below `root`, sorted by path. Prints a note for each kind of entry that is skipped.
 pub(crate) fn files_in(

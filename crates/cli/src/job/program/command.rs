@@ -3,6 +3,12 @@
 use shared::api::{CommandFields, Language, RunRequest, Stdin};
 
 use crate::terminal::failure::Failure;
+use crate::terminal::output;
+
+/// The placeholders that need no column.
+const PLACEHOLDERS: [&str; 8] = [
+    "{in}", "{out}", "{name}", "{stem}", "{index}", "{seed}", "{offset}", "{units}",
+];
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct CommandArgs {
@@ -18,7 +24,7 @@ pub(crate) struct CommandArgs {
     /// Return the files that a .wasm program wrote and that match, such as 'out/*.png' (repeatable)
     #[arg(long, value_name = "GLOB")]
     collect: Vec<String>,
-    /// After --, the arguments of a .wasm command; {in}, {out}, {name}, {stem}, {index}, {} and {COLUMN} are filled in
+    /// After --, the arguments of a .wasm command; {in}, {out}, {name}, {stem}, {index}, {seed}, {offset}, {units}, {} and {COLUMN} are filled in
     #[arg(last = true, id = "arguments", value_name = "ARGUMENTS")]
     // Starts with the `--` itself, which `command_line` repeats because clap does not report one without arguments.
     separated: Vec<String>,
@@ -37,6 +43,12 @@ impl CommandArgs {
             return None;
         }
         std::mem::take(&mut self.separated).pop()
+    }
+
+    /// Returns whether an argument has the placeholder `{in}`.
+    pub(crate) fn needs_file(&self) -> bool {
+        let has_in = |argument: &String| argument.split("{{in}}").any(|it| it.contains("{in}"));
+        self.separated.iter().any(has_in)
     }
 
     /// Sets the command fields of a request that has its language and `args`.
@@ -61,6 +73,13 @@ impl CommandArgs {
         if has_args && (command.argv.is_some() || command.stdin.is_some()) {
             return Err(Failure::usage(
                 "A command does not receive --arg or --args-json; pass values after --, or with --env",
+            ));
+        }
+        let literal = command.env.values().chain(&command.collect);
+        let is_used = |it: &&str| literal.clone().any(|text| text.contains(it));
+        if let Some(placeholder) = PLACEHOLDERS.into_iter().find(is_used) {
+            output::err(&format!(
+                "Note: {placeholder} is filled in only in the arguments after --; --env and --collect take it literally"
             ));
         }
         request.command = command;

@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use indicatif::HumanCount;
 use sdk::FileDigest;
 use shared::api::RunRequest;
 use tempfile::NamedTempFile;
 
+use super::packs::is_listable;
 use super::{Program, ProgramArgs};
 use crate::job::input::{files_in, name_in};
 use crate::job::project::{GENERATED, Project};
 use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
-/// The server's limit on a job file name.
-const MAX_NAME_BYTES: usize = 200;
+/// Every executor builds an index of a job's files before its first shard.
+const MAX_FILES: usize = 20_000;
 
 impl ProgramArgs {
     /// Builds arguments from only the flags that decide which files a job has.
@@ -60,47 +63,29 @@ impl Program {
         Ok(hash)
     }
 
-    /// Adds a `--file`: `NAME=PATH`, or a path whose last part is the name. A directory's files are named
-    /// `NAME/RELATIVE_PATH`.
-    pub(super) fn read_file(&mut self, typed: &str) -> Result<(), Failure> {
-        let (name, path) = match typed.split_once('=') {
-            Some((name, path)) => (name.into(), Path::new(path)),
-            None => {
-                let path = Path::new(typed);
-                (path.file_name().unwrap_or_default().to_string_lossy(), path)
+    /// Adds the files of all `--file` flags. They are counted before any is read.
+    pub(super) fn read_files(&mut self, flags: &[String]) -> Result<(), Failure> {
+        let mut files = Vec::new();
+        for typed in flags {
+            files.extend(files_of_flag(typed)?);
+            if files.len() > MAX_FILES {
+                return Err(Failure::usage(output::one_line(&format!(
+                    "--file {typed} brings the job to {} files, and the limit is {}; name only the directories that the \
+                     program needs, or pass data with --input",
+                    HumanCount(files.len() as u64),
+                    HumanCount(MAX_FILES as u64)
+                ))));
             }
-        };
-        if !path.is_dir() {
-            if name.is_empty() {
-                return Err(Failure::usage(format!("--file {typed} has no file name")));
-            }
-            return self.add_file(name.into_owned(), path);
         }
-        let mut unreadable = None;
-        let files = files_in(path, Path::new(""), |path, error| {
-            unreadable = Some(error.describe(path))
-        });
-        if let Some(error) = unreadable {
-            return Err(Failure::message(error));
-        }
-        if files.is_empty() {
-            return Err(Failure::usage(format!(
-                "--file {typed}: the directory has no files"
-            )));
-        }
-        for file in files {
-            let name = match name.trim_end_matches('/') {
-                "" | "." => name_in(path, &file),
-                prefix => format!("{prefix}/{}", name_in(path, &file)),
-            };
-            self.add_file(name, &file)?;
+        for (name, path) in files {
+            self.add_file(name, &path)?;
         }
         Ok(())
     }
 
     fn add_file(&mut self, name: String, path: &Path) -> Result<(), Failure> {
         let hash = self.named_file(path)?;
-        let is_aliased = self.request.language.is_none() && needs_alias(&name);
+        let is_aliased = self.request.language.is_none() && !is_listable(&name);
         let names = if is_aliased {
             &mut self.aliased
         } else {
@@ -114,7 +99,8 @@ impl Program {
         }
     }
 
-    /// Returns the request with the aliased files and the library files in `more`, which are keyed by address.
+    /// Returns the request with the aliased files and the library files in `more`, which are keyed by address. Files
+    /// that it cannot list are in packs.
     pub(crate) fn with_files(
         &mut self,
         more: &BTreeMap<String, (PathBuf, FileDigest)>,
@@ -129,19 +115,19 @@ impl Program {
             self.files.insert(hash.clone(), file.clone());
             aliased.entry(address.clone()).or_insert(hash);
         }
-        if aliased.is_empty() {
-            return Ok(request);
-        }
         let mut addresses = BTreeMap::new();
         for (address, hash) in aliased {
             let name = format!("{GENERATED}/{hash}");
             request.files.insert(name.clone(), hash);
             addresses.insert(address, name);
         }
-        let hash = self.named_text(&serde_json::json!(addresses).to_string())?;
-        request
-            .files
-            .insert(format!("{GENERATED}/addresses.json"), hash);
+        if !addresses.is_empty() {
+            let hash = self.named_text(&serde_json::json!(addresses).to_string())?;
+            request
+                .files
+                .insert(format!("{GENERATED}/addresses.json"), hash);
+        }
+        self.pack_files(&mut request)?;
         Ok(request)
     }
 
@@ -152,8 +138,37 @@ impl Program {
     }
 }
 
-/// Returns whether the server would reject the name for its length or characters. Names with `..` are not aliased.
-fn needs_alias(name: &str) -> bool {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte);
-    name.len() > MAX_NAME_BYTES || !name.bytes().all(is_plain)
+/// Returns the names and paths of a `--file`: `NAME=PATH`, or a path whose last part is the name. A directory's files
+/// are named `NAME/RELATIVE_PATH`.
+fn files_of_flag(typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
+    let (name, path) = match typed.split_once('=') {
+        Some((name, path)) => (name.into(), Path::new(path)),
+        None => {
+            let path = Path::new(typed);
+            (path.file_name().unwrap_or_default().to_string_lossy(), path)
+        }
+    };
+    if !path.is_dir() {
+        if name.is_empty() {
+            return Err(Failure::usage(format!("--file {typed} has no file name")));
+        }
+        return Ok(vec![(name.into_owned(), path.to_owned())]);
+    }
+    let mut unreadable = None;
+    let files = files_in(path, Path::new(""), |path, error| {
+        unreadable = Some(error.describe(path))
+    });
+    if let Some(error) = unreadable {
+        return Err(Failure::message(error));
+    }
+    if files.is_empty() {
+        return Err(Failure::usage(format!(
+            "--file {typed}: the directory has no files"
+        )));
+    }
+    let named = |file: PathBuf| match name.trim_end_matches('/') {
+        "" | "." => (name_in(path, &file), file),
+        prefix => (format!("{prefix}/{}", name_in(path, &file)), file),
+    };
+    Ok(files.into_iter().map(named).collect())
 }

@@ -1,0 +1,128 @@
+//! Tables that are read on this machine, with the server's parsers.
+//!
+//! Their content decides which local files are sent, and no server may decide that.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::path::Path;
+
+use datasets::{DatasetError, Options, Sink};
+use flate2::read::MultiGzDecoder;
+use sdk::ReadOptions;
+use serde_json::value::RawValue;
+use shared::api::Understood;
+
+/// The server applies its own, lower limit when the items are uploaded.
+const MAX_ITEM_BYTES: usize = 16 << 20;
+/// The part of a large text file that shows what kind of items it has.
+const HEAD_BYTES: usize = 1 << 20;
+
+/// The cells of an item that is an object, unparsed.
+pub(super) type Cells<'a> = BTreeMap<String, &'a RawValue>;
+
+pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError> {
+    let format = options.format.map(|format| format.to_string());
+    let pairs = [
+        ("format", &format),
+        ("types", &options.types),
+        ("header", &options.header),
+        ("delimiter", &options.delimiter),
+        ("sheet", &options.sheet),
+        ("encoding", &options.encoding),
+        ("quote", &options.quote),
+        ("comment", &options.comment),
+    ];
+    let given = pairs.into_iter();
+    let given = given.filter_map(|(name, value)| Some((name, value.as_deref()?)));
+    Options::from_query(given, MAX_ITEM_BYTES)
+}
+
+/// Passes the JSON text of each item to `each`, until that returns an error.
+pub(super) fn read(
+    file: &File,
+    options: &Options,
+    each: impl FnMut(&str) -> io::Result<()>,
+) -> Result<Understood, DatasetError> {
+    struct Each<F>(F);
+    impl<F: FnMut(&str) -> io::Result<()>> Sink for Each<F> {
+        fn item(&mut self, json: &[u8]) -> io::Result<()> {
+            self.0(str::from_utf8(json).map_err(io::Error::other)?)
+        }
+    }
+    datasets::read(file, options, &mut Each(each))
+}
+
+/// Returns whether the file has an item from which `{in}` can be filled in: one with a file, or with a column `in`.
+pub(super) fn has_in(path: &Path, options: &ReadOptions) -> bool {
+    let (Ok(file), Ok(options)) = (File::open(path), options_of(options)) else {
+        return false;
+    };
+    // `None` if the file is malformed, as its head may be where it was cut.
+    let search = |file: &File| {
+        let mut is_found = false;
+        let outcome = read(file, &options, |item| {
+            let has_column =
+                || serde_json::from_str(item).is_ok_and(|it: Cells| it.contains_key("in"));
+            is_found = item.contains(r#""$file""#)
+                || item.contains(r#""$bytes""#)
+                || (item.contains(r#""in""#) && has_column());
+            match is_found {
+                true => Err(io::ErrorKind::Other.into()),
+                false => Ok(()),
+            }
+        });
+        (is_found || matches!(outcome, Ok(_) | Err(DatasetError::NotText { .. })))
+            .then_some(is_found)
+    };
+    let head = head_of(&file).ok().flatten();
+    let found = head.as_ref().and_then(search).or_else(|| search(&file));
+    found == Some(true)
+}
+
+/// Copies the first lines of a large file, which may be compressed with gzip. Returns `None` for a small one, and for
+/// workbooks and Parquet, which are read from their end.
+fn head_of(mut file: &File) -> io::Result<Option<File>> {
+    let mut head = Vec::new();
+    file.take(HEAD_BYTES as u64).read_to_end(&mut head)?;
+    if head.starts_with(b"\x1f\x8b") {
+        file.rewind()?;
+        head.clear();
+        let mut text = MultiGzDecoder::new(file).take(HEAD_BYTES as u64);
+        text.read_to_end(&mut head)?;
+    }
+    if head.len() < HEAD_BYTES || head.starts_with(b"PK") || head.starts_with(b"PAR1") {
+        return Ok(None);
+    }
+    let end = head.iter().rposition(|byte| *byte == b'\n');
+    let mut copy = tempfile::tempfile()?;
+    copy.write_all(&head[..end.unwrap_or(head.len())])?;
+    Ok(Some(copy))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_items_with_a_file_or_a_column_fill_in() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("input");
+        let long = |header: &str| format!("{header}\n{}", "some words,more words\n".repeat(50_000));
+        for (content, expected) in [
+            (&b"in,out\na,b\n"[..], true),
+            (b"{\"a\":1}\n{\"in\":2}\n", true),
+            (b"{\"a\":{\"$bytes\":\"AA==\"}}\n", true),
+            (long("in,out").as_bytes(), true),
+            (long("a,b").as_bytes(), false),
+            (b"{\"unit\":\"in\",\"a\":{\"in\":1}}\n", false),
+            (b"<svg/>\n", false),
+            (b"\x89PNG\r\n\x1a\n\0\0", false),
+            (b"", false),
+        ] {
+            std::fs::write(&path, content).unwrap();
+            let found = has_in(&path, &ReadOptions::default());
+            assert_eq!(found, expected, "{:.40}", String::from_utf8_lossy(content));
+        }
+    }
+}
