@@ -35,6 +35,12 @@ export function wheels(...names) {
 }
 
 /**
+ * The source of a job in this directory.
+ * @param {string} name
+ */
+export const program = (name) => readFileSync(join(import.meta.dirname, name), 'utf8');
+
+/**
  * @param {string} code
  * @param {{ files?: Contents, args?: unknown, seed?: number, hasItems?: boolean, isRepeatable?: boolean }} options
  */

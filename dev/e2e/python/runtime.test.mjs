@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { job, startExecutor, wheels } from './executor.mjs';
+import { job, program, startExecutor, wheels } from './executor.mjs';
 
 const { call, runtime, lines, buffers } = await startExecutor();
 const counter = 'print("top")\ncalls = []\ndef run(n=0):\n  calls.append(n)\n  return calls\n';
@@ -109,6 +109,10 @@ test('a top level that ends the interpreter does not fail the next job', async (
   t.mock.method(console, 'error', () => {});
   await assert.rejects(call(job('import os\nos.abort()\ndef run(): pass')));
   assert.equal(await call(job('6 * 7')), 42);
+});
+
+test('recursion through C ends in RecursionError when the one stack of the engine is full', async () => {
+  assert.equal(await call(job(program('recursion.py'), { args: { depth: 100 } })), 'no problems');
 });
 
 test('wheels are installed by their scheme, and uploaded ones are never compiled for the cache', async () => {

@@ -1,7 +1,8 @@
 // This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
 //
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules`. Each MODULE is a file of the Python client that joins those of this directory.
+// holds `node_modules`. Each MODULE is a file of the Python client that joins those of
+// this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
@@ -9,6 +10,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { FASTER_LINKING } from './linking.mjs';
+import { EXPOSED_TRAMPOLINE, withStackGuards } from './stack-guards.mjs';
 
 const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
@@ -23,7 +25,7 @@ function replaceOnce(text, from, to) {
 // `new Function` takes no module.
 function factory() {
   const text = read('pyodide.asm.mjs').toString().replaceAll('import.meta.url', '""');
-  return [['export default', 'return'], ...FASTER_LINKING].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
+  return [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
 }
 
 // The server has this copy built in.
@@ -35,7 +37,7 @@ const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name
 const files = {
   'pyodide.js': Buffer.from(`${read('pyodide.js')}\nreturn loadPyodide.loadPyodide;`),
   'pyodide.asm.js': Buffer.from(factory()),
-  'pyodide.asm.wasm': read('pyodide.asm.wasm'),
+  'pyodide.asm.wasm': withStackGuards(read('pyodide.asm.wasm')),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
   ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])),
@@ -116,7 +118,7 @@ const definitions = Object.entries({
   BYTECODE_TAG: `cpython-${info.python.split('.', 2).join('')}`,
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
-const scripts = ['start.js', 'filesystem.js', 'zip.js', 'wheels.js', 'runtime.js', 'run.js'].map(here);
+const scripts = ['start.js', 'filesystem.js', 'zip.js', 'wheels.js', 'stack.js', 'runtime.js', 'run.js'].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);
 const params = {

@@ -10,6 +10,7 @@ async function boot(randomByte) {
   Math.random = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
   // The next executor's Python is fast from the start if somebody holds what the browser has compiled here.
   const { instantiate } = WebAssembly;
+  let interpreter;
   WebAssembly.instantiate = async (source, imports) => {
     if (source.byteLength === undefined) return instantiate(source, imports);
     const module = await WebAssembly.compile(source);
@@ -18,7 +19,9 @@ async function boot(randomByte) {
     } catch {
       // This browser lets modules go nowhere, and would gain nothing.
     }
-    return { module, instance: await instantiate(module, imports) };
+    const instance = await instantiate(module, imports);
+    if (instance.exports.stack_resume) interpreter = instance.exports;
+    return { module, instance };
   };
   try {
     const parts = {};
@@ -33,7 +36,9 @@ async function boot(randomByte) {
       memory.set(parts.snapshot.subarray(read, read + to - from), from);
       read += to - from;
     }
-    return await startPython(parts, { _loadSnapshot: memory }, randomByte);
+    const python = await startPython(parts, { _loadSnapshot: memory }, randomByte);
+    guardStack(python, interpreter);
+    return python;
   } finally {
     Math.random = random;
     WebAssembly.instantiate = instantiate;
