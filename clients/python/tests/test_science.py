@@ -36,6 +36,17 @@ def test_the_32_bit_default_is_reported_once(state):
     assert [it.filename for it in caught if it.category is DeviceDiffers] == [__file__]
 
 
+def test_overflow_warns_at_the_line_of_the_call(science):
+    def total(samples):
+        return int(samples.sum())
+
+    with pytest.warns(RuntimeWarning, match="^overflow encountered in add") as caught:
+        assert science.submit(total, np.full(100_000, 30_000, np.int16)).result() == 3_000_000_000 - 2**32
+    places = [(it.filename, it.lineno) for it in caught if it.category is RuntimeWarning]
+    assert places == [(__file__, total.__code__.co_firstlineno + 1)]
+
+
+@pytest.mark.filterwarnings("ignore:overflow encountered")
 def test_a_comparison_shows_an_overflow(science):
     assert science.compare(lambda: {"sums": np.arange(100_000, dtype=np.int64).cumsum(), "small": np.arange(3)})
     has_32_bits = science.submit(lambda: np.arange(1).itemsize).result() == 4

@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 
 use crate::compress::brotli;
 use crate::digest::hex_sha256;
+use crate::numpy_loops;
 
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script that returns the WASI runtime, and therefore comes last.
@@ -60,8 +61,14 @@ fn has_node() -> bool {
 fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));
+    fs::create_dir_all(directory)?;
+    let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory)?;
     let mut hash = Sha256::new();
-    for path in files_in(&sources)?.iter().chain(&client_modules) {
+    for path in files_in(&sources)?
+        .iter()
+        .chain(&client_modules)
+        .chain(&libraries)
+    {
         hash.update(Sha256::digest(read(path)?));
     }
     let key = &hex_sha256(&hash.finalize())[..16];
@@ -70,7 +77,6 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
         return Ok(bundle);
     }
     println!("preparing Python");
-    fs::create_dir_all(directory)?;
     for name in ["package.json", "package-lock.json"] {
         fs::copy(sources.join(name), directory.join(name))?;
     }

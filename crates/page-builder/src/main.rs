@@ -18,6 +18,7 @@ mod digest;
 mod dist;
 mod gallery;
 mod licences;
+mod numpy_loops;
 mod sources;
 
 use std::path::Path;

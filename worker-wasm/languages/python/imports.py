@@ -14,7 +14,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from . import seeding
+from . import numpy_hooks, seeding
 
 DATA = '/data'
 SITE = site.getsitepackages()[0]
@@ -45,7 +45,9 @@ def _load(spec: ModuleSpec) -> ModuleType:
     finally:
         if collects:
             gc.enable()
-    if spec.name == seeding.NUMPY:
+    if spec.name == 'numpy':
+        numpy_hooks.install(module)
+    elif spec.name == seeding.NUMPY:
         seeding.seed_numpy()
     return module
 

@@ -1,7 +1,7 @@
 // This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
 //
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules`. Each MODULE is a file of the Python client that joins those of
+// holds `node_modules` and the compiled `numpy-loops`. Each MODULE is a file of the Python client that joins those of
 // this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
@@ -38,6 +38,7 @@ const files = {
   'pyodide.js': Buffer.from(`${read('pyodide.js')}\nreturn loadPyodide.loadPyodide;`),
   'pyodide.asm.js': Buffer.from(factory()),
   'pyodide.asm.wasm': withStackGuards(read('pyodide.asm.wasm')),
+  ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
   ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])),

@@ -36,6 +36,9 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   for (const name of Object.keys(files)) {
     if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }
+  // An engine without SIMD rejects the first. Both compute the same bits.
+  const loops = files[WebAssembly.validate(files['numpy-loops-simd.wasm']) ? 'numpy-loops-simd.wasm' : 'numpy-loops.wasm'];
+  pyodide.FS.writeFile(`${folder}/_cluster/numpy-loops.so`, loops);
   if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.jobs');
   return pyodide;
 }

@@ -40,11 +40,7 @@ _OF_REDUNDANCY = ("quorum", "checkRate")
 #: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
 _MIN_PARALLELISM = 4
 _SLOTS_SECONDS = 10.0
-_32_BITS = (
-    "numpy's default integer has 32 bits on devices, so np.arange(100_000).sum() overflows there without an error. "
-    "Arrays that you send keep their dtype; give new ones dtype=np.int64. "
-    "ClusterExecutor.compare(function, *arguments) runs a call here and there"
-)
+_32_BITS = "numpy's default integer has 32 bits on devices; an overflow gives a RuntimeWarning"
 
 
 class Session(Executor, ABC):

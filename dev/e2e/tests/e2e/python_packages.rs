@@ -50,6 +50,16 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
         ran.stderr
     );
 
+    // Browsers, unlike the oldest supported Node, can switch stacks.
+    fs::write(&main, include_str!("../../python/recursion.py"))?;
+    let ran = cluster(&net.server, &run).await?;
+    assert!(
+        ran.stdout.contains("no problems"),
+        "{}{}",
+        ran.stdout,
+        ran.stderr
+    );
+
     fs::write(&main, PROGRAM[0].1.replace(">=2", "<2"))?;
     let ran = cluster(&net.server, &run).await?;
     assert!(
@@ -81,8 +91,17 @@ async fn declared_package_missing_on_server_comes_from_pip() -> Result<()> {
 
 #[test]
 fn the_runtime_passes_its_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/runtime.test.mjs")
+}
+
+#[test]
+fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/numpy.test.mjs")
+}
+
+fn test_in_node(file: &str) -> Result<()> {
     let mut node = Command::new("node");
-    node.args(["--test", "dev/e2e/python/runtime.test.mjs"]);
+    node.args(["--test", file]);
     node.env("PYTHON_WHEELS", artifacts::python_wheels()?);
     let output = node.current_dir(artifacts::root()).output()?;
     ensure!(

@@ -1,0 +1,79 @@
+//! Compilation of the crate `numpy-loops` into shared libraries for Pyodide.
+//!
+//! rustc is called directly. The crate has no dependencies, and needs flags and optimisation that no cargo profile of
+//! the pages has.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use build_pages::WASM_TARGET;
+use sha2::{Digest, Sha256};
+
+/// The file name and the target feature of each library.
+const VARIANTS: [(&str, &str); 2] = [
+    ("numpy-loops.wasm", "-simd128"),
+    ("numpy-loops-simd.wasm", "+simd128"),
+];
+
+const FLAGS: [&str; 11] = [
+    "--edition=2024",
+    "--crate-name=numpy_loops",
+    "--crate-type=cdylib",
+    "-Copt-level=3",
+    "-Ccodegen-units=1",
+    "-Cpanic=abort",
+    "-Cstrip=symbols",
+    // This also recompiles `core`, which is not shipped as position-independent code.
+    "-Clto",
+    "-Crelocation-model=pic",
+    "-Clink-arg=--experimental-pic",
+    "-Clink-arg=-shared",
+];
+
+/// Compiles the crate at `root` into `directory`, unless that is up to date. Returns the libraries' paths.
+pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
+    let libraries = VARIANTS.map(|(name, _)| directory.join(name));
+    let stamp = directory.join("numpy-loops.stamp");
+    let inputs = inputs(&root.join("src"))?;
+    if fs::read(&stamp).is_ok_and(|it| it == inputs) && libraries.iter().all(|it| it.is_file()) {
+        return Ok(libraries);
+    }
+    // An interrupted build must not pass for the one before.
+    fs::write(&stamp, "")?;
+    for (library, (_, feature)) in libraries.iter().zip(VARIANTS) {
+        let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| OsString::from("rustc"));
+        let status = Command::new(rustc)
+            // The relative path keeps the build machine's directories out of the library.
+            .current_dir(root)
+            .args(["src/lib.rs", "--target", WASM_TARGET])
+            .args(FLAGS)
+            .arg(format!("-Ctarget-feature={feature}"))
+            .arg("-o")
+            .arg(std::path::absolute(library)?)
+            .status()
+            .context("cannot start rustc")?;
+        ensure!(
+            status.success(),
+            "numpy-loops cannot be compiled ({status})"
+        );
+    }
+    fs::write(stamp, inputs)?;
+    Ok(libraries)
+}
+
+/// A hash of the flags and of the files in `sources`.
+fn inputs(sources: &Path) -> Result<Vec<u8>> {
+    let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
+    let mut paths = entries
+        .map(|entry| Ok(entry?.path()))
+        .collect::<Result<Vec<_>>>()?;
+    paths.sort();
+    let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}"));
+    for path in paths {
+        hash.update(Sha256::digest(fs::read(path)?));
+    }
+    Ok(hash.finalize().to_vec())
+}

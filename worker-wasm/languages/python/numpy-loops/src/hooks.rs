@@ -1,0 +1,175 @@
+//! The exported functions, which put this crate's loops into NumPy's structures.
+//!
+//! Each `hook_` function returns whether the structure has the expected layout, and changes it only if `apply` is set.
+//! So the caller can verify all of them before it changes any.
+
+use core::ffi::{CStr, c_int};
+use core::slice;
+
+use crate::abi::number::{
+    CDOUBLE, CFLOAT, DOUBLE, FLOAT, INT, LONG, LONGLONG, UINT, ULONG, ULONGLONG,
+};
+use crate::abi::{self, ArrayMethod, BoundArrayMethod, Dtype, Function, Object, Ufunc};
+use crate::integers::{
+    self, Absolute, Add, Lcm, LeftShift, Multiply, Negative, Power, Square, Subtract, binary,
+    indexed, unary,
+};
+use crate::matrix::Complex;
+use crate::overflow::{self, Integer};
+use crate::{casts, product, scalars};
+
+/// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
+const MAY_RAISE: c_int = 1;
+/// The positions of `_PyDataType_GetArrFuncs` in NumPy's C API, and of `dotfunc` in what it returns.
+const GET_DTYPE_FUNCTIONS: usize = 365;
+const DOT_FUNCTION: usize = 27;
+
+/// Whether `object` has the type `name`, and its instances are as large as `T`.
+unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
+    let class = &*object.class;
+    CStr::from_ptr(class.name) == name && class.instance_size == size_of::<T>()
+}
+
+unsafe fn is_method(method: &ArrayMethod, inputs: c_int) -> bool {
+    is::<ArrayMethod>(&method.head, c"numpy._ArrayMethod")
+        && (method.inputs, method.outputs) == (inputs, 1)
+}
+
+/// The caller keeps `handler` alive.
+#[unsafe(no_mangle)]
+extern "C" fn set_overflow_handler(handler: *mut Object) {
+    overflow::HANDLER.0.set(handler);
+}
+
+/// The loop of a ufunc, and the one for `ufunc.at` if NumPy has such.
+fn integer_loops<T: Integer>(name: &[u8]) -> Option<(Function, Option<Function>)> {
+    Some(match name {
+        b"add" => (
+            binary::<T, Add> as Function,
+            Some(indexed::<T, Add> as Function),
+        ),
+        b"subtract" => (
+            binary::<T, Subtract> as _,
+            Some(indexed::<T, Subtract> as _),
+        ),
+        b"multiply" => (
+            binary::<T, Multiply> as _,
+            Some(indexed::<T, Multiply> as _),
+        ),
+        b"power" => (binary::<T, Power> as _, None),
+        b"left_shift" => (binary::<T, LeftShift> as _, None),
+        b"lcm" => (binary::<T, Lcm> as _, None),
+        b"square" => (unary::<T, Square> as _, None),
+        b"negative" => (unary::<T, Negative> as _, None),
+        b"absolute" => (unary::<T, Absolute> as _, None),
+        b"matmul" => (integers::matmul::<T> as _, None),
+        b"vecdot" => (integers::vecdot::<T> as _, None),
+        b"matvec" => (integers::matvec::<T> as _, None),
+        b"vecmat" => (integers::vecmat::<T> as _, None),
+        _ => return None,
+    })
+}
+
+/// Replaces the loop whose operands all have `dtype`.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bool {
+    if !is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
+        || ufunc.outputs != 1
+        || ufunc.operands != ufunc.inputs + 1
+    {
+        return false;
+    }
+    let replacement = match (CStr::from_ptr(ufunc.name).to_bytes(), dtype.number) {
+        (name, INT | LONG) => integer_loops::<i32>(name),
+        (name, UINT | ULONG) => integer_loops::<u32>(name),
+        (b"matmul", FLOAT) => Some((product::matmul::<f32> as Function, None)),
+        (b"matmul", DOUBLE) => Some((product::matmul::<f64> as _, None)),
+        (b"matmul", CFLOAT) => Some((product::matmul::<Complex<f32>> as _, None)),
+        (b"matmul", CDOUBLE) => Some((product::matmul::<Complex<f64>> as _, None)),
+        _ => None,
+    };
+    let operands = ufunc.operands as usize;
+    let position = (0..ufunc.loop_count as usize).find(|index| {
+        let types = slice::from_raw_parts(ufunc.types.add(index * operands), operands);
+        types.iter().all(|&it| c_int::from(it) == dtype.number)
+    });
+    let (Some((main, at)), Some(position), Some(method)) =
+        (replacement, position, method_of(ufunc, dtype))
+    else {
+        return false;
+    };
+    let method = &mut *method;
+    if !is_method(method, ufunc.inputs) || method.indexed_loop.is_null() != at.is_none() {
+        return false;
+    }
+    if apply {
+        *ufunc.loops.add(position) = main;
+        method.indexed_loop = at.unwrap_or(method.indexed_loop);
+        method.flags |= MAY_RAISE;
+    }
+    true
+}
+
+unsafe fn method_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<*mut ArrayMethod> {
+    let mut entries =
+        (0..abi::PyList_Size(ufunc.methods)).map(|index| abi::PyList_GetItem(ufunc.methods, index));
+    let entry = entries.find(|&entry| {
+        let classes = abi::PyTuple_GetItem(entry, 0);
+        let is_dtype = |index| abi::PyTuple_GetItem(classes, index) == dtype.head.class.cast();
+        !classes.is_null() && (0..ufunc.operands as isize).all(is_dtype)
+    })?;
+    Some(abi::PyTuple_GetItem(entry, 1).cast())
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_cast(
+    cast: &BoundArrayMethod,
+    from: &Dtype,
+    to: &Dtype,
+    apply: bool,
+) -> bool {
+    let wrap = match (from.number, to.number) {
+        (ULONG, LONG) => casts::wrap::<u32, i32>,
+        (LONGLONG, LONG) => casts::wrap::<i64, i32>,
+        (ULONGLONG, LONG) => casts::wrap::<u64, i32>,
+        (FLOAT, LONG) => casts::wrap::<f32, i32>,
+        (DOUBLE, LONG) => casts::wrap::<f64, i32>,
+        (LONGLONG, ULONG) => casts::wrap::<i64, u32>,
+        (ULONGLONG, ULONG) => casts::wrap::<u64, u32>,
+        (FLOAT, ULONG) => casts::wrap::<f32, u32>,
+        (DOUBLE, ULONG) => casts::wrap::<f64, u32>,
+        _ => return false,
+    };
+    let is_known = is::<BoundArrayMethod>(&cast.head, c"numpy._BoundArrayMethod")
+        && is_method(&*cast.method, 1)
+        && (*cast.method).loops.iter().all(|it| !it.is_null());
+    if is_known && apply {
+        wrap(&mut (*cast.method).loops);
+    }
+    is_known
+}
+
+/// Hooks the dot product and the scalars of an integer type. `api` is the table of NumPy 2's C API.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_integer_type(
+    api: *const unsafe extern "C" fn(&Dtype) -> *mut Function,
+    dtype: &Dtype,
+    apply: bool,
+) -> bool {
+    let (dot, wrap_scalar): (Function, unsafe fn(_)) = match dtype.number {
+        INT => (integers::dot::<i32> as _, scalars::wrap::<i32, INT>),
+        LONG => (integers::dot::<i32> as _, scalars::wrap::<i32, LONG>),
+        UINT => (integers::dot::<u32> as _, scalars::wrap::<u32, UINT>),
+        ULONG => (integers::dot::<u32> as _, scalars::wrap::<u32, ULONG>),
+        _ => return false,
+    };
+    let slot = (*api.add(GET_DTYPE_FUNCTIONS))(dtype).add(DOT_FUNCTION);
+    let operators = (*dtype.scalar_type).number_methods.as_ref();
+    let is_known = !(*slot).is_null()
+        && operators.is_some_and(|it| !it.power.is_null() && !it.left_shift.is_null());
+    if is_known && apply {
+        *slot = dot;
+        wrap_scalar(dtype.scalar_type);
+    }
+    is_known
+}

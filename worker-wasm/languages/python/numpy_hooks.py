@@ -1,0 +1,116 @@
+"""Installation of the loops of `numpy-loops/` in NumPy, when that has been imported."""
+
+import functools
+import warnings
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from . import overflow
+
+#: `start.js` writes the variant that this engine can run.
+_LIBRARY = Path(__file__).with_name('numpy-loops.so')
+_ABI_VERSION = 0x02000000
+_INTEGERS = 'iIlL'
+_INTEGER_UFUNCS = (
+    *('add', 'subtract', 'multiply', 'power', 'left_shift', 'lcm', 'square', 'negative', 'absolute'),
+    *('matmul', 'vecdot', 'matvec', 'vecmat'),
+)
+_CASTS = ('Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
+
+#: The name of a function of the library, and its arguments but the last.
+type Hook = tuple[str, *tuple[Any, ...]]
+
+#: The groups of hooks that are in place.
+applied: set[Callable[[Any], list[Hook]]] = set()
+
+
+@functools.cache
+def _library() -> Any:
+    import ctypes  # NumPy has imported it. Here it would enlarge the snapshot of every job.
+
+    library = ctypes.PyDLL(str(_LIBRARY))
+    library.set_overflow_handler.restype = None
+    library.set_overflow_handler(ctypes.py_object(overflow.report))
+    return library
+
+
+def install(numpy: Any) -> None:
+    """Hooks NumPy, unless its structures are not the expected ones."""
+    # A module that is imported again has the same compiled core.
+    if _overflow_hooks in applied:
+        return
+    if _apply(_overflow_hooks, numpy):
+        einsum = numpy._core.einsumfunc
+        einsum.c_einsum = _checked_einsum(numpy, einsum.c_einsum)
+        _apply(_product_hooks, numpy)
+    else:
+        version = getattr(numpy, '__version__', 'without a version')
+        warnings.warn(
+            f'overflow of 32-bit integers goes unreported, because numpy {version} is an unknown build. '
+            'Use dtype=np.int64 where values can exceed 2**31',
+            RuntimeWarning,
+            stacklevel=1,
+        )
+
+
+def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
+    """Applies all hooks of a group, or none."""
+    import ctypes
+
+    def call(hook: Hook, changes: bool) -> bool:
+        function = _library()[hook[0]]
+        function.restype = ctypes.c_bool
+        arguments = [it if isinstance(it, ctypes.c_void_p) else ctypes.py_object(it) for it in hook[1:]]
+        return bool(function(*arguments, changes))
+
+    try:
+        hooks = group(numpy)
+        if not all(call(hook, changes=False) for hook in hooks):
+            return False
+    except (AttributeError, LookupError, OSError, TypeError, ValueError):
+        return False
+    applied.add(group)
+    return all(call(hook, changes=True) for hook in hooks)
+
+
+def _overflow_hooks(numpy: Any) -> list[Hook]:
+    import ctypes
+
+    core, dtype = numpy._core._multiarray_umath, numpy.dtype
+    pointer_in = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_char_p)
+    api = ctypes.c_void_p(pointer_in(('PyCapsule_GetPointer', ctypes.pythonapi))(core._ARRAY_API, None))
+    abi_version = ctypes.PYFUNCTYPE(ctypes.c_uint)(ctypes.cast(api, ctypes.POINTER(ctypes.c_void_p))[0])
+    if abi_version() != _ABI_VERSION:
+        raise ValueError('another ABI')
+    hooks: list[Hook] = [('hook_integer_type', api, dtype(code)) for code in _INTEGERS]
+    hooks += [('hook_ufunc', getattr(core, name), dtype(code)) for name in _INTEGER_UFUNCS for code in _INTEGERS]
+    for source, target in (map(dtype, codes) for codes in _CASTS):
+        hooks.append(('hook_cast', core._get_castingimpl(type(source), type(target)), source, target))
+    return hooks
+
+
+def _product_hooks(numpy: Any) -> list[Hook]:
+    if numpy.__config__.CONFIG['Build Dependencies']['blas'].get('found'):
+        raise ValueError('a BLAS is fast already, and adds in another order')
+    core = numpy._core._multiarray_umath
+    hooks: list[Hook] = [('hook_ufunc', core.matmul, numpy.dtype(code)) for code in 'fdFD']
+    return [*hooks, ('hook_dot', core.dot, numpy.ndarray.dot, core.inner)]
+
+
+def _checked_einsum(numpy: Any, c_einsum: Callable[..., Any]) -> Callable[..., Any]:
+    """The loops of `einsum` cannot be replaced, so a result of 32-bit integers is computed again with 64."""
+
+    @functools.wraps(c_einsum)
+    def einsum(*operands: Any, **options: Any) -> Any:
+        result = c_einsum(*operands, **options)
+        if not isinstance(result, numpy.ndarray | numpy.integer) or result.dtype.char not in _INTEGERS:
+            return result
+        # A view, such as a diagonal, involves no arithmetic.
+        if any(isinstance(it, numpy.ndarray) and numpy.may_share_memory(it, result) for it in operands):
+            return result
+        if (c_einsum(*operands, dtype=numpy.int64, casting='unsafe') != numpy.asarray(result)).any():
+            overflow.report('einsum', result.dtype.kind == 'i')
+        return result
+
+    return einsum
