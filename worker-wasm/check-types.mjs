@@ -40,7 +40,7 @@ function errorsIn(files, lib, types) {
     .filter(({ code }) => code !== UNTYPED_VARIABLE_USE && !FUNCTION_BODY_ERRORS.includes(code));
 }
 
-const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli']);
+const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli', 'clients/python/src']);
 const errors = [...new Set(sources.map(dirname))].flatMap((directory) => {
   const own = sources.filter((file) => dirname(file) === directory);
   const inherited = sources.filter((file) => file.endsWith('.d.ts') && dirname(file) === dirname(directory));

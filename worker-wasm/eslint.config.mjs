@@ -47,7 +47,7 @@ export default defineConfig(
   { files: ['**/*.js'], languageOptions: { globals: { ...globals.browser, ...globals.worker } } },
   {
     // The scripts of each directory are concatenated into one scope, so `npm run types` finds undefined names.
-    files: ['worker-wasm/{sandbox,languages}/**/*.js'],
+    files: ['worker-wasm/{sandbox,languages}/**/*.js', 'clients/python/src/**/*.js'],
     languageOptions: { sourceType: 'script' },
     rules: {
       'no-undef': 'off',

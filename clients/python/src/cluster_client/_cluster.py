@@ -12,6 +12,7 @@ from ._dispatch._outcomes import json_outcomes
 from ._dispatch._packing import JsonPacker, Packer, Part, RecentFunction
 from ._dispatch._sending import Files, Sending, Task
 from ._errors import ClusterError
+from ._files._directories import expanded
 from ._job import Job
 from ._options import CallOptions, JobOptions
 from ._pickling._program import Packed, packed
@@ -131,7 +132,7 @@ class Cluster(Session):
             "units": units,
             "unitsPerShard": units_per_shard,
             "args": args,
-            "files": {it: add(content) for it, content in (files or {}).items()} or None,
+            "files": {it: add(content) for it, content in expanded(files or {}).items()} or None,
             "packages": [*found.names, *map(add, found.wheels)] or None,
             "reducer": _reducer(reducer) if isinstance(reducer, str) else reducer,
             **self._fields_with(options),

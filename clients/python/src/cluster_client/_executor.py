@@ -18,6 +18,8 @@ from ._dispatch._outcomes import Outcome, SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer, Part
 from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
+from ._files._paths import Paths
+from ._files._sharing import ItemFiles, Sharing, Submission
 from ._options import ExecutorOptions, MapOptions
 from ._packages._missing import import_kinds
 from ._pickling._program import Packed, packed_initializer
@@ -49,7 +51,8 @@ class ClusterExecutor(Session):
 
     `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each
     interpreter, before its first call. Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then what
-    `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. `files` appear
+    `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. Calls read the
+    files and directories in `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear
     below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
     fields of every submission, such as `redundancy="quorum"`.
     """
@@ -66,6 +69,8 @@ class ClusterExecutor(Session):
         url: str | None = None,
         key: str | None = None,
         packages: Sequence[str | Path] | None = None,
+        share: Paths | None = None,
+        outputs: Paths | None = None,
         files: Files | None = None,
         env: Env | None = None,
         progress: bool = True,
@@ -84,7 +89,8 @@ class ClusterExecutor(Session):
         if max_tasks_per_child is not None and max_tasks_per_child <= 0:
             raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
-        variables = variables_of(env)
+        variables, initargs = variables_of(env), tuple(initargs)
+        self._sharing = Sharing(share, outputs, initargs)
         prepared = None if initializer is None else packed_initializer(initializer, initargs)
         super().__init__(
             url, key, packages or (), files or {}, progress, submission_fields, max_workers, prepared, variables
@@ -147,6 +153,8 @@ class ClusterExecutor(Session):
         notices, logs, environment = self._notices, state.logs, state.environment
         kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
         kinds |= import_kinds(self._finder, sending.options.packages)
+        submission = Submission(self._sharing, self._uploads, notices, has_data=bool(sending.options.files))
+        sending.shared_bytes = submission.shared_bytes
 
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
             places, classes, imports = definitions.places, definitions.classes, definitions.needs.imports
@@ -167,9 +175,18 @@ class ClusterExecutor(Session):
                     notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
 
             readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, explained)}
+            files = ItemFiles(submission, origin, parts, places.values())
+            readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
-            task = Task(sending, name, definitions, parts, partial(read, shown=self._shown, readers=readers))
+            task = Task(
+                sending,
+                name,
+                definitions,
+                parts,
+                partial(read, shown=self._shown, readers=readers, checks=files.checks),
+            )
             task.state = state
+            files.attach(task)
             if self._max_tasks:  # Jobs of different sessions never share an interpreter.
                 task.session = f"{self._session_prefix}-{next(self._task_numbers) // self._max_tasks}"
             return task
@@ -178,6 +195,8 @@ class ClusterExecutor(Session):
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:
+    for name in fields.keys() & {"share", "outputs"}:
+        raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
     for name in fields.keys() & _OF_OTHER_POOLS.keys():
         raise TypeError(f"ClusterExecutor has no argument {name}: {_OF_OTHER_POOLS[name]}")
     if fields.get("tolerance"):

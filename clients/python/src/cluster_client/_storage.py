@@ -48,7 +48,14 @@ class Blob:
     """The content of a file on the server, with its hash."""
 
     hash: str
-    content: bytes | Path
+    #: A function is only called if the server says that it lacks the file. It may raise `ClusterError`.
+    content: bytes | Path | Callable[[], bytes]
+
+    def read(self) -> bytes:
+        """The content."""
+        if isinstance(self.content, bytes):
+            return self.content
+        return self.content.read_bytes() if isinstance(self.content, Path) else self.content()
 
     @property
     def size(self) -> int:
@@ -119,13 +126,8 @@ class Uploads:
                 except IndexError:
                     return
                 try:
-                    content = blob.content if isinstance(blob.content, bytes) else blob.content.read_bytes()
-                    self._sent.add(store(self._calls, content, blob.hash))
-                except Refused as error:
-                    errors.append(UploadFailed(blob, error))
+                    self._upload(blob)
                 except Exception as error:
-                    if isinstance(error, OSError) and not isinstance(error, ClusterError):
-                        error = UploadFailed(blob, ClusterError(f"Cannot read {error.filename}: {error.strerror}"))
                     errors.append(error)
 
         others = range(min(len(queue), _PARALLEL_UPLOADS) - 1)
@@ -137,6 +139,18 @@ class Uploads:
             thread.join()
         if errors:
             raise errors[0]
+
+    def _upload(self, blob: Blob) -> None:
+        try:
+            content = blob.read()
+        except ClusterError as error:
+            raise UploadFailed(blob, error) from None
+        except OSError as error:
+            raise UploadFailed(blob, ClusterError(f"Cannot read {error.filename}: {error.strerror}")) from None
+        try:
+            self._sent.add(store(self._calls, content, blob.hash))
+        except Refused as error:
+            raise UploadFailed(blob, error) from None
 
     def submitted(self, submit: Callable[[], _T], blobs: Iterable[Blob]) -> _T:
         """Calls `submit` until the server no longer misses any of `blobs`."""

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+if TYPE_CHECKING:
+    from ._remote import Scope
+
+#: The position of the initializer and the definitions, which precede the calls of an item.
+SETUP = -1
 _RUNTIME_PACKAGES = ("_pyodide", "pyodide")
 
 
@@ -22,6 +27,17 @@ class Item:
         self.is_checked: bool = not args["isCaptured"]
         #: Further parts of the result, by the names under which `exact_outcomes` has readers for them.
         self.sections: dict[str, Any] = {}
+        #: Sections that ask the caller to send the item again with more. If there are any, they are the whole result.
+        self.again: dict[str, Any] = {}
+        #: The object that follows the calls, with `share` or `outputs`.
+        self.attached: dict[str, Any] | None = None
+        #: Returns the pickles of the initializer, the definitions and the calls.
+        self.pickles: Callable[[], Sequence[bytes]] = tuple
+        #: The running call, and the definitions once they are loaded.
+        self.position = SETUP
+        self.scope: Scope | None = None
+        #: Whether the next item must not find the variables of this one.
+        self.drops_definitions = self.drops_initializer = False
 
 
 class Concern:

@@ -8,6 +8,7 @@ import warnings
 from typing import Any
 
 from ._concern import Concern, Item, is_importing, module_of, stack
+from ._files import files
 
 _MAX_OUTPUT_BYTES = 1 << 20
 _MAX_WARNINGS = 100
@@ -29,7 +30,8 @@ class _Tee(io.RawIOBase):
     def write(self, content: Any) -> int:
         content = bytes(content)
         self._output.record(self._number, content)
-        self.log.write(content.decode("utf-8", "replace"))
+        if not files.is_aborted():
+            self.log.write(content.decode("utf-8", "replace"))
         return len(content)
 
 

@@ -3,13 +3,15 @@
 An item is `[number, callable, call, ...]`. The number selects one of the job's `definitions`, each `[key, base64]`, or
 `[key, null]` if it is in the file `/data/cluster-client/KEY`. For `Cluster` the callable is null and each call is JSON.
 For `ClusterExecutor` both are `[pickle, buffer, ...]`, and the result is a message in the closed value format.
-The caller's `state` is one more entry like those. Modules that act around calls are subclasses of `Concern`.
+The caller's `state` is one more entry like those. Modules that act around calls are subclasses of `Concern`. With
+`share` or `outputs`, an object for `_files` follows the calls.
 """
 
 from __future__ import annotations
 
 import binascii
 import contextlib
+import functools
 import json
 import math
 import pickle
@@ -18,11 +20,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from .. import _current
-from .._codec._encoder import Encoder
+from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
 from . import _notices
 from ._concern import Concern, Item
 from ._environment import Environment
+from ._files import files
 from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
@@ -37,7 +40,16 @@ _MAX_SCOPES = 8
 _MAX_KEPT_BYTES = 16 << 20
 
 _output = Output()
-_CONCERNS: tuple[Concern, ...] = (_output, logs, Environment(), Sandbox(), MissingGlobals(), Settings(), Imports())
+_CONCERNS: tuple[Concern, ...] = (
+    _output,
+    logs,
+    Environment(),
+    Sandbox(),
+    MissingGlobals(),
+    Settings(),
+    Imports(),
+    files,
+)
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
@@ -46,20 +58,25 @@ _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
 def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
     """The result of an item. `job` is the runtime's object for progress and checkpoints."""
     number, callee, *calls = item
+    attached = calls.pop() if isinstance(calls[-1], dict) else None
     if len(calls) > 1:  # They would read each other's checkpoints.
         job = None
     if callee is None:
         scope = _scope(args["definitions"][number], None)
         with _running(job, scope.classes):
             return _run_json(scope.definitions[0], calls)
-    return _run_exact(Item(args, _payload(args["state"])), args["definitions"][number], callee, calls, job)
+    exact, entry = Item(args, _payload(args["state"])), args["definitions"][number]
+    entries = filter(None, (args.get("initializer"), entry))
+    exact.attached = attached
+    exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
+    return _run_exact(exact, entry, callee, calls, job)
 
 
 def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
     if job is None:
         return contextlib.nullcontext()
     job.classes += classes
-    return _current.running(job)
+    return _current.running(files.guarded(job))
 
 
 def _payload(entry: Sequence[Any]) -> bytes:
@@ -123,6 +140,12 @@ def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[An
             ends.callback(concern.end_item, item)
         encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
     notices[-1] += _notices.taken()
+    if item.drops_definitions:
+        _scopes.clear()
+    if item.drops_initializer:
+        _initialized.clear()
+    if item.again:
+        return dumps(([None] * len(calls), {}, [], [], item.again))
     if any(notices):
         item.sections["notices"] = [(position, *it) for position, own in enumerate(notices) for it in own]
     rest = encoder.members((failures, _output.pieces(), _output.warnings, item.sections))
@@ -140,7 +163,8 @@ def _run_calls(
             initialized = _initialize(initializer, notices[0])
         stage, of_initializer = "call", len(notices[0])
         with _Call(notices[0]):
-            classes = _scope(entry, initialized).classes + (initialized.classes if initialized else [])
+            item.scope = _scope(entry, initialized)
+            classes = item.scope.classes + (initialized.classes if initialized else [])
     except MemoryError:
         raise
     except BaseException as error:
@@ -151,7 +175,7 @@ def _run_calls(
     failures: dict[int, Any] = {}
     for position, call in enumerate(calls):
         try:
-            stage = "call"
+            stage, item.position = "call", position
             with _Call(notices[position]):
                 arguments, named = _unpickled(call)
                 with _running(job, classes):
@@ -167,7 +191,7 @@ def _run_calls(
                 failures[position] = ("call", error, _traceback(error))
     if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
-        _scopes.clear()
+        item.drops_definitions = True
     return encoder, values, failures
 
 

@@ -225,6 +225,8 @@ class Settings(Concern):
         for name, after in self._read().items():
             before = self._uninitialized.get(name, self._written.get(name, {}))
             changed = {key: it for key, it in after.items() if _is_changed(it, before.get(key, _REMOVED))}
+            # An initializer that runs again finds its own changes.
+            changed = self._pinned.get(name, {}) | changed
             self._pinned[name] = changed | dict.fromkeys(before.keys() - after.keys(), _REMOVED)
 
     def begin_call(self) -> None:

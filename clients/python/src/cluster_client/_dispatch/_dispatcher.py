@@ -9,7 +9,7 @@ import contextlib
 import logging
 import sys
 import threading
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any
@@ -22,7 +22,7 @@ from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
 from ._releases import CLEANUP_SECONDS, Releases
-from ._sending import Batch, Sending, Task
+from ._sending import Batch, RunAgain, Sending, Task
 from ._streams import Follower, Streams
 from ._waiting import wait_for
 from ._watcher import Watcher
@@ -65,6 +65,8 @@ class Dispatcher:
         _exit.check_running()
         with self._lock:
             for task in tasks:
+                if task.done():
+                    continue
                 # In this order, Ctrl-C between two lines leaves nothing that `abandon` cannot end.
                 task.add_done_callback(self._settled)
                 self._open[task] = None
@@ -124,12 +126,17 @@ class Dispatcher:
         with self._lock:
             job = self._open.pop(task, None)
             self._awaited.discard(task)
+            if task.may_run_again:
+                task.drop_input()
             if job:
-                job.open.discard(task)
-                if not job.open:
-                    self._retire(job)
+                self._leave(job, task)
             if not self._awaited or not task.is_accepted:
                 self._changed.notify_all()
+
+    def _leave(self, job: AcceptedJob, task: Task) -> None:
+        job.open.discard(task)
+        if not job.open:
+            self._retire(job)
 
     def _retire(self, job: AcceptedJob) -> None:
         del self._jobs[job.id]
@@ -243,7 +250,7 @@ class Dispatcher:
     def _submit(self, follower: Follower) -> None:
         assert follower.batch
         job, blobs = follower.batch.job()
-        self._uploads.send(follower.batch.item_blobs.values())
+        self._uploads.send(it for it in follower.batch.item_blobs.values() if not callable(it.content))
         self._uploads.submitted(lambda: self._streams.submit(follower, job, self._receive), blobs)
 
     # Receiving
@@ -270,7 +277,9 @@ class Dispatcher:
             job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
             self._jobs[job.id] = follower.jobs[job.id] = job
             for task in batch.tasks:
-                task.drop_input()
+                task.is_accepted = True
+                if not task.may_run_again:
+                    task.drop_input()
                 if task in self._open:
                     self._open[task] = job
                 else:
@@ -289,6 +298,8 @@ class Dispatcher:
             self._in_flight -= 1
             self._wake()
         line["shown"] = job.output.take(line["index"])
+        if task.replayed:
+            line["shown"] = task.replayed + (line["shown"] or Counter())
         restorer = Restorer(self._calls, line.get("buffers", ()))
         try:
             if task.start() and line["hasReferences"] and "value" in line:
@@ -309,11 +320,23 @@ class Dispatcher:
             if "unreadable" in line:
                 raise line["unreadable"]
             value = task.read(line)
+        except RunAgain as again:
+            self._run_again(task, again, line["shown"])
         except Exception as error:
             task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.
         else:
             with contextlib.suppress(InvalidStateError):  # It was abandoned meanwhile.
                 task.set_result(value)
+
+    def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
+        """The task stays running, and goes ahead of those that no device has had."""
+        with self._lock:
+            if job := self._open.get(task):
+                again.change(task)
+                task.replayed, self._open[task] = shown, None
+                self._queue.appendleft(task)
+                self._leave(job, task)
+                self._wake()
 
     def _ended(self, job: AcceptedJob, end: dict[str, Any]) -> None:
         with self._lock:

@@ -195,6 +195,7 @@ class Mapped:
                 continue
             # The files of a chunk are in a device's memory together.
             weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
+            weight += self._plan.sending.shared_bytes(call) // 128 if call.paths else 0
             if not group or len(group) > length or size + weight > LONGEST_ITEM:
                 group, size = [packer.callee], 0
                 groups.append(group)
@@ -237,7 +238,7 @@ class Mapped:
         is_of_argument = (
             task.failed_upload
             and again
-            and any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs)
+            and (task.may_run_again or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs))
         )
         if error is not None and again and (is_of_argument or not isinstance(error, _OF_JOBS)):
             # One call has made the whole item fail, and the others should not suffer for it.

@@ -60,7 +60,7 @@ class Notices:
                     count = counts[position, kind] = counts.get((position, kind), 0) + 1
                     # The first call also has the notices of the initializer and of the definitions.
                     if count <= 3 * MAX_NOTICES and (sentence := kinds[kind](printable(text[:MAX_CHARACTERS]))):
-                        outcomes[position] = self._with(outcomes[position], origin, kind, sentence)
+                        outcomes[position] = self.added(outcomes[position], origin, kind, sentence)
 
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
         """Warns, unless that was done before."""
@@ -73,7 +73,8 @@ class Notices:
             del given[sentence]  # Later calls must fail too.
             raise
 
-    def _with(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
+    def added(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
+        """The outcome of a call after one more notice."""
         error = outcome[1]
         if error is not None:
             notes = vars(error).setdefault("__notes__", [])

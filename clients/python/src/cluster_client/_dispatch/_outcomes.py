@@ -24,6 +24,8 @@ SectionReader = Callable[[object, list[Outcome]], None]
 _MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
 _DEVICE_ENOENT = 44
+#: The start of a note, which the report of files replaces if it knows more.
+MISSING_FILE = "Devices cannot read your files"
 
 
 def _malformed() -> ClusterError:
@@ -64,10 +66,12 @@ def exact_outcomes(
     classes: Sequence[type],
     shown: dict[Any, Any],
     readers: Mapping[str, SectionReader] | None = None,
+    checks: Mapping[str, Callable[[object], None]] | None = None,
 ) -> list[Outcome]:
     """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`.
 
-    `readers` get the sections that the modules on the device have added to the result, by name.
+    `readers` get the sections that the modules on the device have added to the result, by name. `checks` get
+    theirs before anything is shown, and may raise `RunAgain`.
     """
     message = _value_of(line)
     match _decoder.loads(message, classes) if isinstance(message, bytes) else None:
@@ -75,6 +79,10 @@ def exact_outcomes(
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
             raise _malformed()
+    sections = rest[0] if rest and isinstance(rest[0], dict) else {}
+    for section, check in (checks or {}).items():
+        if section in sections:
+            check(sections[section])
     for position, failure in failures.items():
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
@@ -82,11 +90,9 @@ def exact_outcomes(
     _output.show(filter(_is_piece, output), line.get("shown"))
     for warning in warned[:_MAX_WARNINGS]:
         _warn(warning, places, shown)
-    match rest:
-        case [dict(sections)]:
-            for section, read in (readers or {}).items():
-                if section in sections:
-                    read(sections[section], outcomes)
+    for section, read in (readers or {}).items():
+        if section in sections:
+            read(sections[section], outcomes)
     return outcomes
 
 
@@ -117,7 +123,9 @@ def _explain_missing_file(error: FileNotFoundError) -> None:
     """The device chose the path, so it is not looked up: on Windows, that can connect to another machine."""
     if vars(OSError)["errno"].__get__(error) == _DEVICE_ENOENT:
         vars(OSError)["errno"].__set__(error, errno.ENOENT)
-        note = "Devices cannot read your files. Pass the content, or use files={NAME: PATH} and open /data/NAME."
+        path = vars(OSError)["filename"].__get__(error)
+        example = f", such as {printable(path)[-300:]!r}," if isinstance(path, str) else ""
+        note = f"{MISSING_FILE}{example} unless you name them or their directory in share=."
         vars(error).setdefault("__notes__", []).append(note)
 
 

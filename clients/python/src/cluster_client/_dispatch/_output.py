@@ -54,7 +54,7 @@ class LiveOutput:
                 if (task := tasks.get(entry["shard"])) and level in _STREAMS and not is_cut:
                     piece = _STREAMS[level], f"{text}\n"
                     self._shown.setdefault(entry["shard"], Counter())[piece] += 1
-                    task.context.copy().run(show, [piece])
+                    task.context.copy().run(show, [piece], task.replayed)
 
     def take(self, index: int) -> Counter[Piece] | None:
         """The lines that were shown for a task, which must have left `tasks`."""

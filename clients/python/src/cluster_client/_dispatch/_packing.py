@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from typing import Any, NamedTuple, Protocol
 
 from .._errors import CannotTravel
+from .._files._paths import named_in
 from .._pickling._blame import blamed, can_travel
 from .._pickling._definitions import FAILURES, ArgumentPickler
 from .._pickling._modules import Needs
@@ -34,6 +35,8 @@ class Part(NamedTuple):
 
     text: str
     blobs: Sequence[Blob] = ()
+    #: The strings among its values, any of which may be a path.
+    paths: Sequence[str] = ()
 
 
 class Packer(Protocol):
@@ -118,15 +121,15 @@ class ExactPacker:
         #: The pickles since the last `definitions()`, which may name functions that the code looks up.
         self._unread: list[bytes | memoryview] = []
         try:
-            self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES)
+            self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES, [function])
         except FAILURES as error:
             raise CannotTravel(f"{self.name} cannot travel: {blamed(function, error)}") from None
 
     def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
         if not named and _ATOMS.issuperset(map(type, arguments)):
-            return self._part([pickle.dumps((arguments, {}), 5)], _INLINE_BYTES)
+            return self._part([pickle.dumps((arguments, {}), 5)], _INLINE_BYTES, arguments)
         try:
-            return self._part(self._pickler.pickled((arguments, named)), _INLINE_BYTES)
+            return self._part(self._pickler.pickled((arguments, named)), _INLINE_BYTES, (*arguments, *named.values()))
         except FAILURES as error:
             given: list[tuple[object, Any]] = [*enumerate(arguments, 1), *named.items()]
             which, value = next(((which, it) for which, it in given if not can_travel(it)), ("list", arguments))
@@ -150,7 +153,7 @@ class ExactPacker:
         needs.update(self._pickler.needs)
         return self._packed[1]._replace(needs=needs)
 
-    def _part(self, pieces: Sequence[bytes | memoryview], inline: int) -> Part:
+    def _part(self, pieces: Sequence[bytes | memoryview], inline: int, values: Sequence[Any]) -> Part:
         self._unread.append(pieces[0])
         texts, blobs = [], []
         for piece in pieces:
@@ -159,4 +162,4 @@ class ExactPacker:
             else:
                 blobs.append(self._uploads.of_bytes(piece))
                 texts.append(_file(blobs[-1]))
-        return Part(f"[{','.join(texts)}]", blobs)
+        return Part(f"[{','.join(texts)}]", blobs, named_in(values))

@@ -7,15 +7,18 @@ import contextlib
 import contextvars
 import hashlib
 import json
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
 from functools import lru_cache
+from importlib import resources
 from pathlib import Path
 from typing import Any
 
+from .._files._directories import expanded
 from .._packages._finder import Finder
-from .._pickling._modules import Needs
+from .._pickling._modules import PACKAGE, Needs
 from .._pickling._program import Packed, program
 from .._state._environment import Variables
 from .._state._snapshot import Snapshot
@@ -23,7 +26,7 @@ from .._storage import Blob, Uploads
 from ._packing import Part
 from ._waiting import wait_for
 
-#: Bytes, or paths of files, by the names below `/data` under which functions find them.
+#: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
 Files = Mapping[str, bytes | str | Path]
 
 #: Of a request, which may have 8 MiB.
@@ -64,11 +67,25 @@ class Sending:
         self.is_awaited = True
         #: Whether a progress bar shows why the tasks wait.
         self.has_bar = False
+        #: The size of the shared files that a call names.
+        self.shared_bytes: Callable[[Part], int] = lambda _: 0
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     def files(self) -> dict[str, Blob]:
         """The caller's files as they are now."""
-        return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in self.options.files.items()}
+        files = expanded(self.options.files)
+        return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
+
+
+class RunAgain(Exception):
+    """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
+
+    `change` first adds what the device has lacked to the task. The reader must see to it that this ends.
+    """
+
+    def __init__(self, change: Callable[[Task], None]) -> None:
+        super().__init__()
+        self.change = change
 
 
 class Task(Future[Any]):
@@ -89,6 +106,10 @@ class Task(Future[Any]):
         #: Notebooks show output under the cell that this context names.
         self.context = contextvars.copy_context()
         self.is_accepted = False
+        #: Whether it keeps its input until it is done, for `RunAgain`.
+        self.may_run_again = False
+        #: The lines that were shown during its earlier runs, and that this one has not printed yet.
+        self.replayed: Counter[tuple[int, str]] | None = None
         #: The file that could not be uploaded for it.
         self.failed_upload: str | None = None
         self._is_started = False
@@ -131,7 +152,7 @@ class Task(Future[Any]):
 
     def drop_input(self) -> None:
         """Frees the arguments once the server has them."""
-        self.definitions, self.state, self.parts, self.is_accepted = None, None, (), True
+        self.definitions, self.state, self.parts = None, None, ()
 
 
 class Batch:
@@ -220,7 +241,9 @@ class Batch:
         wheels = [sending.uploads.blob(path) for path in found.wheels]
         files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
         variables = self._variables if self._needs.modules else ()
-        code = _program_blob(frozenset(self._needs.imports), self._needs.uses_job, variables)
+        code = _program_blob(
+            frozenset(self._needs.imports), self._needs.uses_job, variables, watches_files=bool(self._state)
+        )
         names = list(dict.fromkeys(task.name for task in self.tasks))
         calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
         job = {
@@ -238,8 +261,13 @@ class Batch:
 
 
 @lru_cache(maxsize=32)
-def _program_blob(imports: frozenset[str], uses_job: bool, variables: tuple[tuple[str, str], ...]) -> Blob:
+def _program_blob(
+    imports: frozenset[str], uses_job: bool, variables: tuple[tuple[str, str], ...], *, watches_files: bool
+) -> Blob:
     text = program(frozenset() if variables else imports, uses_job=uses_job)
+    if watches_files:
+        overlay = resources.files(PACKAGE).joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
+        text += f"\n\nfrom cluster_client._device import _files\n\n_files.install({overlay!r})\n"
     if variables:
         text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
         text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from .._dispatch._dispatcher import Dispatcher
 from .._dispatch._sending import Files
 from .._executor import ClusterExecutor
+from .._files._paths import Paths
 from .._options import ExecutorOptions
 from .._state._environment import Env
 from .._transport._calls import Calls
@@ -55,6 +56,8 @@ class LocalCluster(ClusterExecutor):
         data_dir: str | Path | None = None,
         settings: Mapping[str, object] | None = None,
         packages: Sequence[str | Path] | None = None,
+        share: Paths | None = None,
+        outputs: Paths | None = None,
         files: Files | None = None,
         env: Env | None = None,
         progress: bool = True,
@@ -76,6 +79,8 @@ class LocalCluster(ClusterExecutor):
                 initializer=initializer,
                 initargs=initargs,
                 packages=packages,
+                share=share,
+                outputs=outputs,
                 files=files,
                 env=env,
                 progress=progress,

@@ -172,6 +172,8 @@ def _numpy(value: Any) -> Any:
     np = sys.modules["numpy"]
     if isinstance(value, np.dtype) and value.char in "gG":
         raise CannotTravel(f"the dtype {value} has another layout on devices: convert it with astype()")
+    if _shared.mapped_file(value):
+        raise TypeError("devices cannot write to a memmap of this machine")
     if type(value) is np.memmap or (type(value) is np.ndarray and not value.flags.forc):
         # Only the buffer of a contiguous array travels separately, and so only once.
         return np.array(value, order="C").__reduce_ex__(5)

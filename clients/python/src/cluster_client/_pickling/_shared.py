@@ -6,6 +6,7 @@ import contextlib
 import contextvars
 import functools
 import itertools
+import sys
 import weakref
 from collections.abc import Iterator
 from typing import Any
@@ -15,6 +16,7 @@ from .._device import _remote
 _MESSAGES = "Return the data as the call's result, and report progress with current_job().progress() or print()"
 _MEMORY = "Pass its content as an argument, and return the changes as the call's result"
 _SIGNALS = "Coordinate calls here instead, with their futures, add_done_callback() and max_workers="
+_MEMMAP = "Open it with mode='r', and return the changes as the call's result"
 _LOCK = "Pass it in initargs=, which gives each interpreter a lock of its own"
 #: A description and the alternative, by the module and the name of a base class.
 _REFUSED = {
@@ -83,10 +85,21 @@ def is_view(value: Any) -> bool:
     return type(value).__module__ == "mmap" or hasattr(value, "_wrapper")
 
 
+def mapped_file(value: Any) -> str | None:
+    """The file that assignments to an array change. A copy of a memmap has its class too, but no file."""
+    np = sys.modules.get("numpy")
+    while np and isinstance(value, np.ndarray) and value.flags.writeable:
+        if isinstance(value, np.memmap) and value.mode in ("r+", "w+"):
+            return str(value.filename or "a file")
+        value = value.base
+    return None
+
+
 def explanation(value: Any) -> str | None:
     """The description of a shared object, and its alternative."""
     found = ("a lock", _LOCK) if _is_reentrant(value) is not None else _kind(value)[1]
     found = ("an array in shared memory", _MEMORY) if is_view(value) else found
+    found = (f"a writable memmap of {file}", _MEMMAP) if (file := mapped_file(value)) else found
     return found and f"{found[0]}, which devices cannot share with this machine. {found[1]}"
 
 

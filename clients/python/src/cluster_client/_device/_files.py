@@ -1,0 +1,274 @@
+"""The device's half of `share` and `outputs`: runs each call under `_overlay.js`, and reports what it did with files.
+
+An item may end in an object with the `manifest`, the `settings`, and the `files` and `bundles` that are attached. If a
+call opens a shared file that is not attached, the item is undone, and asks to run again with the section `needed`.
+`_files/_report.py` reads that and the sections `seen` and `files`.
+"""
+
+from __future__ import annotations
+
+import errno
+import functools
+import gc
+import importlib
+import json
+import os
+import sys
+import weakref
+from collections.abc import Iterator
+from typing import Any
+
+from ._concern import SETUP, Concern, Item, is_library, module_of, stack
+from ._remote import Scope
+from ._variables import Variables
+
+#: The working directory and home of a device without `share` and `outputs`.
+DEVICE_HOME = "/home/pyodide"
+#: These two are also in `_overlay.js`.
+_MODULE_DIRECTORY, _TEMPORARY = "/home//pyodide", "/tmp/device"
+_SOURCE_ENDINGS = (".py", ".pyc", ".pyi", ".pyw", ".so", ">")
+_MAX_EVENTS = 1_000
+
+#: None anywhere but in Pyodide.
+_overlay: Any = None
+
+
+def install(source: str) -> None:
+    """Hooks the file system, once for each interpreter. `source` is the text of `_overlay.js`."""
+    global _overlay
+    if _overlay is not None or str(sys.platform) != "emscripten":
+        return
+    make = importlib.import_module("js").Function.new("python", f"'use strict';{source}\nreturn new Overlay(python);")
+    _overlay = make(importlib.import_module("pyodide_js"))
+    sys.path[:] = [it or _MODULE_DIRECTORY for it in sys.path]
+    # Not /tmp itself, where the caller's files may be.
+    os.environ["TMPDIR"] = _TEMPORARY
+    if "tempfile" in sys.modules:
+        vars(sys.modules["tempfile"])["tempdir"] = None
+    _count_imports()
+    _watch_getcwd()
+
+
+def _count_imports() -> None:
+    """Every import of a new module takes this lock. Unlike a wrapper, it adds no frame to tracebacks."""
+    lock = sys.modules["_frozen_importlib"]._ModuleLockManager
+    acquire, release = lock.__enter__, lock.__exit__
+
+    def enter(self: object) -> None:
+        acquire(self)
+        _overlay.imports += 1
+
+    def leave(self: object, *error: object) -> None:
+        _overlay.imports -= 1
+        release(self, *error)
+
+    lock.__enter__, lock.__exit__ = enter, leave
+
+
+def _watch_getcwd() -> None:
+    original = os.getcwd
+
+    @functools.wraps(original)
+    def getcwd() -> str:
+        callers = (it for it in stack() if module_of(it).partition(".")[0] not in ("posixpath", "pathlib"))
+        frame = next((it for it in callers if module_of(it) != __name__), None)
+        files.has_asked_for_cwd |= frame is None or not is_library(frame)
+        return original()
+
+    os.getcwd = vars(sys.modules["posix"])["getcwd"] = getcwd
+
+
+class _GuardedJob:
+    """Skips checkpoints once there are outputs: a call that resumed from one would lack the files written before it."""
+
+    def __init__(self, job: Any) -> None:
+        self._job = job
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._job, name)
+
+    def checkpoint(self, value: object) -> None:
+        if not _overlay.hasOutput():
+            self._job.checkpoint(value)
+
+
+class _Record:
+    """What the calls of one item have done with files."""
+
+    def __init__(self) -> None:
+        self.events: list[tuple[int, str, str]] = []
+        self.outputs: list[tuple[int, str, int, str]] = []
+        self.contents: list[bytes] = []
+        self.needed: list[str] = []
+        self.seen: set[str] = set()
+        self.used: set[str] = set()
+        self.has_listed = self.has_written = self.involves_setup = self.is_error_hidden = False
+        #: The variables before the first call of the definitions, and before that of this item.
+        self.first: Variables | None = None
+        self.before: Variables | None = None
+        #: The number of files that stayed on the device before the first call.
+        self.kept = 0
+
+
+class Files(Concern):
+    """Shows the caller's files during each call, and cleans up after it."""
+
+    _item: Item
+
+    def __init__(self) -> None:
+        self.has_asked_for_cwd = False
+        self._record = _Record()
+        self._attached: dict[str, Any] | None = None
+        self._manifest = ""
+        self._home = DEVICE_HOME
+        #: The working directory, if the initializer has changed it.
+        self._initial_cwd: str | None = None
+        self._first: weakref.WeakKeyDictionary[Scope, Variables] = weakref.WeakKeyDictionary()
+
+    def is_aborted(self) -> bool:
+        """Whether the item has to run again, so that the rest of this attempt must stay unseen."""
+        return bool(self._attached and (self._record.needed or _overlay.isAborted()))
+
+    def guarded(self, job: Any) -> Any:
+        """The runtime's `job`, as calls get it."""
+        return _GuardedJob(job) if job is not None and self._attached else job
+
+    def begin_item(self, item: Item) -> None:
+        self._item = item
+        self._attached = item.attached if _overlay is not None else None
+        if self._attached:
+            self._attach(self._attached)
+
+    def _attach(self, attached: dict[str, Any]) -> None:
+        manifest, settings = attached["manifest"], attached["settings"]
+        if manifest.name != self._manifest:
+            _overlay.setManifest(manifest.read_text("utf-8"))
+            self._manifest = manifest.name
+        sources = [(path, (str(file), 0)) for path, file in attached["files"].items()]
+        for bundle in attached["bundles"]:
+            with bundle.open("rb") as file:
+                index = file.readline()
+            sources += [(path, (str(bundle), len(index) + offset)) for path, offset in json.loads(index)]
+        if settings["home"] != self._home:
+            os.environ["HOME"] = self._home = settings["home"]
+        _overlay.setItem(json.dumps([{**settings, "cwd": self._initial_cwd or settings["cwd"]}, sources]))
+
+    def begin_call(self) -> None:
+        if _overlay is None:
+            return
+        record, scope = self._record, self._item.scope
+        if scope and record.first is None:
+            if self._attached or scope not in self._first:
+                record.before = Variables([*scope.modules.values()], scope.definitions)
+                self._first.setdefault(scope, record.before)
+            record.first, record.kept = self._first[scope], _overlay.keptCount()
+        self.has_asked_for_cwd = False
+        _overlay.begin()
+
+    def end_call(self, error: BaseException | None) -> None:
+        if _overlay is None:
+            return
+        position = self._item.position
+        if self.has_asked_for_cwd and not self._attached:
+            self._record.events.append((position, "cwd", DEVICE_HOME))
+        if self._attached and isinstance(error, FileNotFoundError):
+            self._record.events.append((position, "absent", ""))
+        if _overlay.endIfIdle():
+            return
+        keep, cwd = "nothing", self._initial_cwd
+        try:
+            if _overlay.hasOpenOutput():
+                gc.collect()
+            keep = self._add(json.loads(_overlay.report()), position, error)
+        finally:
+            _overlay.end(keep)
+        if self._attached and self._initial_cwd != cwd:
+            self._attach(self._attached)
+
+    def _add(self, report: dict[str, Any], position: int, error: BaseException | None) -> str:
+        """Records a call. Returns the files that stay on the device, as `Overlay.end` takes them."""
+        record, is_setup = self._record, position == SETUP
+        events = [(position, kind, path) for kind, path in self._relevant(report["events"])]
+        has_leftovers = any(kind == "left" for _, kind, _ in events)
+        if error is not None:
+            events += [(position, "discarded", path) for path, size, _ in report["outputs"] if size >= 0]
+        # Misses come first, and may be many.
+        record.events += events[-_MAX_EVENTS:]
+        record.has_written |= has_leftovers or bool(report["outputs"])
+        record.has_listed |= report["hasListed"]
+        record.seen.update(report["seen"])
+        record.used.update(report["used"])
+        record.involves_setup |= is_setup and bool(events or report["outputs"] or report["seen"])
+        if report["needed"]:
+            record.needed += report["needed"]
+            # Code that handles the error may remember that the file cannot be read.
+            record.is_error_hidden |= is_setup or not (isinstance(error, OSError) and error.errno == errno.EIO)
+            return "nothing"
+        for path, size, origin in report["outputs"] if error is None else ():
+            record.outputs.append((position, path, size, origin))
+            record.contents.append(_overlay.content(path).to_bytes() if size > 0 else b"")
+        if not is_setup:
+            # Code that remembers something may remember these files, such as those of an archive that it has unpacked.
+            return "leftovers" if has_leftovers and record.first and record.first.have_changed() else "nothing"
+        if error is not None:
+            return "nothing"
+        if self._attached and report["cwd"] != (self._initial_cwd or self._attached["settings"]["cwd"]):
+            self._initial_cwd, record.involves_setup = report["cwd"], True
+        return "all"
+
+    def _relevant(self, events: list[tuple[str, str, bool]]) -> Iterator[tuple[str, str]]:
+        """Leaves out what libraries do by themselves, and the parents that `Path.resolve` has examined."""
+        parents = {path[:end] for _, path, _ in events for end, it in enumerate(path) if it == "/"}
+        for kind, path, is_of_library in events:
+            if kind == "stat" and (path in parents or self._is_source(path)):
+                continue
+            if not (kind == "open" and path.endswith(">")) and (not is_of_library or self._is_mentioned(path)):
+                yield kind, path
+
+    def _is_source(self, path: str) -> bool:
+        """Whether tracebacks or `inspect` may have looked for it."""
+        name, scope = path.rpartition("/")[2], self._item.scope
+        if not name.endswith(_SOURCE_ENDINGS):
+            return False
+        is_sent = scope is None or any(it[0].rstrip("'").endswith(name) for it in scope.sources)
+        return is_sent or not self._is_mentioned(f"/{name}")
+
+    def _is_mentioned(self, path: str) -> bool:
+        """Whether the caller's code or arguments spell a path that could as well be a library's."""
+        names = [it.encode("utf-8", "replace") for it in path.removeprefix(self._home).split("/")[1:]]
+        return b".cache" not in names and all(any(name in it for it in self._item.pickles()) for name in names)
+
+    def end_item(self, item: Item) -> None:
+        record, attached = self._record, self._attached
+        self._record, self._attached = _Record(), None
+        del self._item
+        # Devices that check each other have run different items before, but must report the same.
+        is_reset = item.is_checked and bool(record.events or record.outputs or record.seen)
+        if record.needed or is_reset:
+            self._undo(item, record, is_reset=is_reset)
+        if record.needed:
+            shortage = [list(dict.fromkeys(record.needed)), sorted(record.used), record.has_listed, not record.first]
+            item.again["needed"] = json.dumps(shortage).encode()
+            return
+        if attached and attached["wantsSeen"] and record.seen:
+            item.sections["seen"] = json.dumps(sorted(record.seen)).encode()
+        if record.events or record.outputs:
+            item.sections["files"] = json.dumps([record.events, record.outputs]).encode(), b"".join(record.contents)
+
+    def _undo(self, item: Item, record: _Record, *, is_reset: bool) -> None:
+        """Restores the variables if that is possible. Otherwise the next item starts with the initializer."""
+        is_whole = False
+        if record.needed:
+            before = record.before
+            is_restored = before is not None and not record.is_error_hidden and before.restore()
+            is_whole = not is_restored or bool(record.has_written and before and before.have_changed())
+        if is_reset and not is_whole:
+            is_whole = record.involves_setup or record.first is None or record.first.have_changed()
+        if is_whole:
+            self._initial_cwd = None
+        _overlay.discardKept(0 if is_whole else record.kept)
+        item.drops_definitions |= is_whole or is_reset
+        item.drops_initializer |= is_whole
+
+
+files = Files()

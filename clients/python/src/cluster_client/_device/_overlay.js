@@ -1,0 +1,632 @@
+// @ts-check
+// Shows the caller's shared files in Emscripten's file system, and records what a call does with files. Compiled code
+// passes through the same hooks as Python. They cannot call Python, which releases the GIL around system calls.
+
+/** @typedef {any} FileSystemApi Emscripten's `FS`. */
+/** @typedef {any} FileNode */
+/** @typedef {[size: number, mtime: number] | string | null} Entry A file, the target of a link, or a directory. */
+/** @typedef {{ isComplete: boolean, entries: Map<string, Entry>, folded?: Map<string, string> }} Listing */
+/**
+ * @typedef {object} Settings The same for all calls of an item.
+ * @property {string} cwd
+ * @property {string} home
+ * @property {string[]} directories exist on the caller's machine, with unknown content
+ * @property {string[]} outputs
+ * @property {string[]} missingOutputs seem to exist like the others, but may still be made
+ * @property {[string, string][]} aliases other names of shared paths and outputs, longest first
+ * @property {boolean} isWindows
+ * @property {boolean} ignoresCase
+ */
+
+// Emscripten numbers errors as WASI does.
+const [EIO, ENOENT, ENOTEMPTY, EXDEV] = [29, 44, 55, 75];
+const [O_ACCMODE, O_CREAT, O_EXCL, O_TRUNC, O_DIRECTORY] = [3, 64, 128, 512, 65536];
+const [PROT_WRITE, MAP_PRIVATE] = [2, 2];
+const MODES = { file: 0o100644, directory: 0o40755, link: 0o120777, private: 0o40700 };
+const DEVICE_HOME = '/home/pyodide';
+/** The spelling of that directory in `sys.path`, by which searches for modules are recognised. */
+const MODULE_DIRECTORY = '/home//pyodide';
+const TEMPORARY = '/tmp/device';
+const OF_RUNTIME = /^\/(lib|dev|proc|items|\.parked|data\/cluster-client|tmp\/device)(\/|$)/;
+/** Where libraries look for fonts, time zones, certificates and the like. */
+const OF_SYSTEM = /^\/(etc|sys|s?bin|run|usr\/(local\/)?(share|lib|s?bin|etc|ssl|X11\w*))(\/|$)/;
+const MAX_MISSES = 1000;
+const MAX_RETAINED_DESCRIPTORS = 256;
+
+/** @type {(directory: string, name: string) => string} */
+const joined = (directory, name) => (directory === '/' ? `/${name}` : `${directory}/${name}`);
+/** @type {(path: string) => string} */
+const parentOf = (path) => path.slice(0, path.lastIndexOf('/')) || '/';
+/** @type {(path: string, root: string) => boolean} */
+const isWithin = (path, root) => path === root || path.startsWith(joined(root, ''));
+
+/** @param {string} path absolute */
+function normalized(path) {
+  /** @type {string[]} */
+  const names = [];
+  for (const name of path.split('/')) {
+    if (name === '..') names.pop();
+    else if (name !== '' && name !== '.') names.push(name);
+  }
+  return `/${names.join('/')}`;
+}
+
+/** What one call has done so far. */
+class Trace {
+  /** @type {FileNode[]} Made by the call, or for it from the manifest; parents first. */
+  nodes = [];
+  /** @type {Set<FileNode>} Created or changed. */
+  written = new Set();
+  /** @type {Set<string>} */
+  created = new Set();
+  /** @type {Set<string>} Shared paths. */
+  removed = new Set();
+  /** @type {Map<string, string>} The kind of access, by path. */
+  missed = new Map();
+  /** @type {Set<string>} Files that an earlier call has left. */
+  stale = new Set();
+  /** @type {Set<string>} The shared files and listings that the result may depend on. */
+  seen = new Set();
+  /** @type {Set<string>} */
+  used = new Set();
+  /** @type {Set<string>} Shared files whose content is not attached. */
+  needed = new Set();
+  /** @type {Map<any, { ptr: number, length: number, position: number, isSynced?: boolean, isClosed?: boolean }>} */
+  mappings = new Map();
+  hasListed = false;
+  hasOutput = false;
+}
+
+class Overlay {
+  /** @type {Map<string, Listing>} */
+  listings = new Map();
+  /** @type {Settings | undefined} Absent without `share` and `outputs`. */
+  settings;
+  /** @type {Map<string, Set<string>>} The names that `settings` imply in each directory. */
+  implied = new Map();
+  /** @type {Map<string, [path: string, offset: number]>} Where the content of shared files is. */
+  attached = new Map();
+  /** @type {Map<string, Uint8Array>} */
+  bundles = new Map();
+  /** @type {Trace | undefined} */
+  trace;
+  /** @type {FileNode[]} Nodes that have outlived their call. */
+  kept = [];
+  /** @type {{ node: FileNode }[]} Descriptors of maps that may still exist, which would write to their next user. */
+  retained = [];
+  /** @type {[directory: string, name: string] | undefined} The latest lookup that failed. */
+  absent;
+  /** Imports in progress. What they look for depends on earlier calls, and is not reported. */
+  imports = 0;
+  isInHook = false;
+  deviceCwd = DEVICE_HOME;
+
+  /** @param {{ FS: FileSystemApi, _module: { HEAPU8: Uint8Array } }} python */
+  constructor(python) {
+    const { FS } = python;
+    this.FS = FS;
+    this.module = python._module;
+    FS.mkdirTree(TEMPORARY);
+    this.hook('open', this.open);
+    this.hook('stat', this.stat);
+    this.hook('mknod', this.mknod);
+    this.hook('symlink', this.symlink, 1);
+    this.hook('rename', this.rename);
+    this.hook('unlink', this.remove);
+    this.hook('rmdir', this.remove);
+    this.hook('lookupPath', this.lookupPath);
+    this.hook('readdir', this.readdir);
+    const { lookup, doSetAttr, write } = FS;
+    FS.lookup = (/** @type {FileNode} */ parent, /** @type {string} */ name) =>
+      (this.trace && this.materialized(parent, name)) ?? lookup(parent, name);
+    FS.doSetAttr = (/** @type {unknown} */ stream, /** @type {FileNode} */ node, /** @type {any} */ attributes) => {
+      if (this.trace && attributes.size !== undefined) {
+        if (attributes.size > 0) this.load(node);
+        this.write(node);
+        node.isUnloaded = false;
+      }
+      doSetAttr(stream, node, attributes);
+    };
+    FS.write = (/** @type {{ node: FileNode }} */ stream, /** @type {unknown[]} */ ...rest) => {
+      if (this.trace && FS.isFile(stream.node.mode)) this.write(stream.node);
+      return write(stream, ...rest);
+    };
+    this.hookMappings();
+  }
+
+  // For Python
+
+  /** @param {string} manifest JSON: `[path, isComplete, [name, entry][]][]` */
+  setManifest(manifest) {
+    this.listings.clear();
+    for (const [path, isComplete, entries] of JSON.parse(manifest)) {
+      this.listings.set(path, { isComplete, entries: new Map(entries) });
+    }
+  }
+
+  /** @param {string} json the `Settings`, and the entries of `attached` */
+  setItem(json) {
+    const [settings, attached] = JSON.parse(json);
+    this.settings = settings;
+    this.attached = new Map(attached);
+    this.bundles.clear();
+    this.implied.clear();
+    for (let path of [settings.cwd, settings.home, ...settings.directories]) {
+      for (; path !== '/'; path = parentOf(path)) {
+        const names = this.implied.get(parentOf(path)) ?? new Set();
+        this.implied.set(parentOf(path), names.add(path.slice(path.lastIndexOf('/') + 1)));
+      }
+    }
+  }
+
+  begin() {
+    this.trace = new Trace();
+    this.deviceCwd = this.FS.currentPath;
+    if (this.settings) this.FS.currentPath = this.settings.cwd;
+  }
+
+  isAborted() {
+    return Boolean(this.trace?.needed.size);
+  }
+
+  hasOutput() {
+    return Boolean(this.trace?.hasOutput);
+  }
+
+  /** Whether an output may still be open, so that a buffer holds more of it. */
+  hasOpenOutput() {
+    const { hasOutput, written } = this.current();
+    return hasOutput && this.FS.streams.some((/** @type {any} */ stream) => stream && written.has(stream.node));
+  }
+
+  /**
+   * Ends a call that has done nothing with files, as most do.
+   * @returns {boolean} false if `report` and `end` have to follow
+   */
+  endIfIdle() {
+    const { nodes, written, missed, stale, seen } = this.current();
+    if (this.settings || nodes.length + written.size + missed.size + stale.size + seen.size > 0) return false;
+    this.trace = undefined;
+    return true;
+  }
+
+  /** JSON. An event is `[kind, path, isOfLibrary]`, and an output `[path, size, origin]`, with -1 for a directory. */
+  report() {
+    const { FS } = this;
+    const trace = this.current();
+    this.releaseMappings();
+    /** @type {[string, string][]} */
+    const events = [...trace.missed].map(([path, kind]) => [kind, path]);
+    const outputs = [];
+    for (const node of trace.written) {
+      const path = FS.getPath(node);
+      if (!this.isLinked(node)) {
+        // A handler or connection of an earlier call has written to a file that is gone.
+        if (node.isDiscarded) events.push(['left', path]);
+      } else if (this.isOutput(path)) {
+        if (FS.isLink(node.mode)) events.push(['link', path]);
+        else outputs.push([path, FS.isDir(node.mode) ? -1 : node.usedBytes, node.origin ?? 'new']);
+      } else if (!FS.isDir(node.mode) && !OF_RUNTIME.test(path) && !node.isOfImport) {
+        events.push(['left', path]);
+      }
+    }
+    for (const path of trace.removed) if (!this.existing(path)) events.push(['removed', path]);
+    for (const path of trace.stale) events.push(['stale', path]);
+    return JSON.stringify({
+      events: events.map(([kind, path]) => [kind, path, this.isOfLibrary(path)]),
+      outputs,
+      seen: [...trace.seen],
+      used: [...trace.used],
+      needed: [...trace.needed],
+      hasListed: trace.hasListed,
+      cwd: FS.currentPath,
+    });
+  }
+
+  /** @param {string} path of an output in the report */
+  content(path) {
+    const node = this.existing(path);
+    return node.contents.subarray(0, node.usedBytes);
+  }
+
+  /**
+   * Removes the traces of the call, except for the caches of libraries and temporary files.
+   * @param {'nothing' | 'leftovers' | 'all'} keep `leftovers` are the files outside shared directories and outputs
+   */
+  end(keep) {
+    const { nodes, written } = this.current();
+    this.trace = undefined;
+    if (this.settings) this.FS.currentPath = this.deviceCwd;
+    const kept = [];
+    for (const node of new Set([...nodes.reverse(), ...written])) {
+      const path = this.FS.getPath(node);
+      const isOwn = written.has(node) && !node.isShared;
+      const isLeftover = isOwn && !this.isOutput(path) && !this.isComplete(parentOf(path));
+      if (!node.isTransient || (isOwn && (OF_RUNTIME.test(path) || this.isOfLibrary(path)))) continue;
+      if (isLeftover && node.isOfImport) continue;
+      const isWanted = keep === 'all' ? written.has(node) : keep === 'leftovers' && isLeftover;
+      if (node.isPinned || (!isWanted && this.discard(node))) continue;
+      node.isPinned = isWanted && keep === 'all';
+      node.isStale = isWanted && keep === 'leftovers' && !this.FS.isDir(node.mode);
+      if (!node.isKept) kept.push(node);
+      node.isKept = true;
+    }
+    for (const node of kept.reverse()) this.kept.push(node);
+  }
+
+  keptCount() {
+    return this.kept.length;
+  }
+
+  /** @param {number} count an earlier `keptCount` */
+  discardKept(count) {
+    for (const node of this.kept.splice(count).reverse()) this.discard(node);
+  }
+
+  // Hooks
+
+  /**
+   * Routes a function of `FS` through `method` during calls, unless `FS` itself calls it.
+   * @param {string} name
+   * @param {(original: any, ...rest: any[]) => unknown} method
+   * @param {number} position of the path among the arguments
+   */
+  hook(name, method, position = 0) {
+    const original = this.FS[name];
+    this.FS[name] = (/** @type {any[]} */ ...given) => {
+      const path = given[position];
+      const isOfCall = this.trace && !this.isInHook && typeof path === 'string' && path !== '';
+      if (!isOfCall || path.startsWith(MODULE_DIRECTORY)) return original(...given);
+      this.isInHook = true;
+      this.absent = undefined;
+      try {
+        given[position] = this.translated(path);
+        return method.call(this, original, ...given);
+      } finally {
+        this.isInHook = false;
+      }
+    };
+  }
+
+  /** Emscripten writes a memory map back through its first descriptor, which numpy closes at once. So that stays open. */
+  hookMappings() {
+    const { FS } = this;
+    const { mmap, msync, close } = FS;
+    /** @type {(stream: any, length: number, position: number, protection: number, flags: number) => unknown} */
+    FS.mmap = (stream, length, position, protection, flags) => {
+      const mapped = mmap(stream, length, position, protection, flags);
+      if (this.trace && protection & PROT_WRITE && !(flags & MAP_PRIVATE)) {
+        this.trace.mappings.set(stream, { ptr: mapped.ptr, length, position });
+        this.write(stream.node);
+      }
+      return mapped;
+    };
+    FS.msync = (/** @type {{ node: FileNode }} */ stream, /** @type {unknown[]} */ ...rest) => {
+      if (stream.node.isDiscarded) return 0;
+      if (this.trace) this.write(stream.node);
+      const mapping = this.trace?.mappings.get(stream);
+      if (mapping) mapping.isSynced = true;
+      return msync(stream, ...rest);
+    };
+    FS.close = (/** @type {unknown} */ stream) => {
+      const mapping = this.trace?.mappings.get(stream);
+      if (mapping) mapping.isClosed = true;
+      else close(stream);
+    };
+  }
+
+  /** Unmapping writes a map back, so one that was never written back still exists, as when a call returns it. */
+  releaseMappings() {
+    const { mappings } = this.current();
+    for (const [stream, { ptr, length, position, isSynced, isClosed }] of mappings) {
+      mappings.delete(stream);
+      if (!isSynced) this.FS.msync(stream, this.module.HEAPU8.slice(ptr, ptr + length), position, length, 0);
+      if (isClosed) this.retained.push(stream);
+    }
+    for (const stream of this.retained.splice(0, this.retained.length - MAX_RETAINED_DESCRIPTORS)) this.FS.close(stream);
+  }
+
+  /** @type {(original: any, path: string, flags: number, mode: number) => unknown} */
+  open(original, path, flags, mode) {
+    const { FS } = this;
+    const isCreating = Boolean(flags & O_CREAT);
+    if (isCreating) this.makeOutputParents(path);
+    const isNew = isCreating && !this.existing(path);
+    const isReading = (flags & O_ACCMODE) !== 1 && !(flags & (O_TRUNC | O_EXCL));
+    // SQLite, for one, takes a database that it does not find for an empty one.
+    if (isNew && isReading && !this.isOutput(path)) this.miss('open', path);
+    const kind = isCreating ? 'write' : flags & O_DIRECTORY ? 'list' : 'open';
+    const stream = this.attempt(kind, path, () => original(path, flags, mode));
+    const { node } = stream;
+    if (isNew) {
+      this.create(node);
+      if (!(flags & O_TRUNC)) node.origin = 'appended';
+    } else if (flags & O_DIRECTORY) {
+      this.list(node);
+    } else if (flags & O_TRUNC) {
+      if (node.origin === 'appended') node.origin = undefined;
+    } else {
+      this.see(node);
+      try {
+        this.load(node);
+      } catch (error) {
+        FS.close(stream);
+        throw error;
+      }
+    }
+    return stream;
+  }
+
+  /** @type {(original: any, path: string, dontFollow: boolean) => unknown} */
+  stat(original, path, dontFollow) {
+    this.lookupPath(this.FS.lookupPath, path, { follow: !dontFollow });
+    return original(path, dontFollow);
+  }
+
+  /** @type {(original: any, path: string, options: unknown) => unknown} `access` and `chdir` call it directly. */
+  lookupPath(original, path, options) {
+    const found = this.attempt('stat', path, () => original(path, options));
+    if (found.node) this.see(found.node);
+    return found;
+  }
+
+  /** @type {(original: any, path: string) => string[]} */
+  readdir(original, path) {
+    const own = original(path);
+    if (!this.settings) return own;
+    const directory = this.FS.getPath(this.existing(path));
+    const names = [...(this.listings.get(directory)?.entries.keys() ?? []), ...(this.implied.get(directory) ?? [])];
+    const { removed } = this.current();
+    return [...new Set(['.', '..', ...names.filter((name) => !removed.has(joined(directory, name))), ...own])];
+  }
+
+  /** @type {(original: any, path: string, mode: number, device: number) => FileNode} */
+  mknod(original, path, mode, device) {
+    const isMissing = this.FS.isDir(mode) && this.settings?.missingOutputs.includes(normalized(path));
+    const standIn = isMissing && this.existing(path);
+    if (standIn) return this.create(standIn);
+    this.makeOutputParents(path);
+    return this.create(this.attempt('write', path, () => original(path, mode, device)));
+  }
+
+  /** @type {(original: any, target: string, path: string) => FileNode} */
+  symlink(original, target, path) {
+    return this.create(this.attempt('write', path, () => original(target, path)));
+  }
+
+  /** @type {(original: any, path: string) => void} */
+  remove(original, path) {
+    const { FS } = this;
+    const node = this.existing(path, false);
+    const isSharedDirectory = node?.isShared && FS.isDir(node.mode);
+    if (isSharedDirectory && this.readdir(FS.readdir, path).length > 2) throw new FS.ErrnoError(ENOTEMPTY);
+    this.attempt('remove', path, () => original(path));
+    if (node.isShared) this.current().removed.add(FS.getPath(node));
+  }
+
+  /** @type {(original: any, path: string, target: string) => void} */
+  rename(original, path, target) {
+    const { FS } = this;
+    const { node } = this.attempt('open', path, () => FS.lookupPath(path));
+    // The manifest is by path. After this error, `shutil.move` copies.
+    if (node.isShared && FS.isDir(node.mode)) throw new FS.ErrnoError(EXDEV);
+    this.see(node);
+    this.load(node);
+    const before = FS.getPath(node);
+    target = this.translated(target);
+    this.makeOutputParents(target);
+    const replaced = this.existing(target, false);
+    this.attempt('write', target, () => original(path, target));
+    if (replaced === node) return;
+    const trace = this.current();
+    if (node.isShared) trace.removed.add(before);
+    if (replaced?.isShared) trace.removed.add(FS.getPath(node));
+    Object.assign(node, { isShared: false, origin: replaced?.origin === 'shared' ? 'shared' : undefined });
+    const moved = [node];
+    for (const it of moved) {
+      this.create(it);
+      if (FS.isDir(it.mode)) for (const child of Object.values(it.contents)) moved.push(child);
+    }
+  }
+
+  // Recording
+
+  current() {
+    if (!this.trace) throw new Error('no call is running');
+    return this.trace;
+  }
+
+  /** @type {(kind: string, path: string, operation: () => any) => any} */
+  attempt(kind, path, operation) {
+    try {
+      return operation();
+    } catch (error) {
+      if (/** @type {{ errno?: number }} */ (error).errno === ENOENT) this.miss(kind, path);
+      throw error;
+    }
+  }
+
+  /** @type {(kind: string, path: string) => void} Records a path that is absent here, unless the caller lacks it too. */
+  miss(kind, path) {
+    const { missed, created, removed, seen } = this.current();
+    path = normalized(path);
+    if (this.imports > 0 || OF_RUNTIME.test(path) || created.has(path) || removed.has(path)) return;
+    const [directory, name] = this.absent ?? [];
+    if (directory !== undefined && this.isComplete(directory) && !name?.startsWith('.')) {
+      if (this.listings.has(directory)) seen.add(directory);
+    } else if (missed.size < MAX_MISSES && (missed.get(path) ?? 'stat') === 'stat') {
+      missed.set(path, kind);
+    }
+  }
+
+  /** @param {FileNode} node */
+  see(node) {
+    if (this.imports > 0) return;
+    if (node.isStale) this.current().stale.add(this.FS.getPath(node));
+    if (node.isShared && this.FS.isFile(node.mode)) this.current().seen.add(this.FS.getPath(node));
+  }
+
+  /** @param {FileNode} node a directory */
+  list(node) {
+    const trace = this.current();
+    const path = this.FS.getPath(node);
+    if (this.imports > 0 || OF_RUNTIME.test(path)) return;
+    for (const child of Object.values(node.contents)) if (child.isStale) this.see(child);
+    if (!this.isComplete(path)) {
+      if (trace.missed.size < MAX_MISSES) trace.missed.set(path, 'list');
+    } else if (this.listings.has(path)) {
+      trace.seen.add(path);
+      trace.hasListed = true;
+    }
+  }
+
+  /** @param {FileNode} node */
+  create(node) {
+    const { nodes, created, missed } = this.current();
+    const path = this.FS.getPath(node);
+    Object.assign(node, { isTransient: true, isOfImport: this.imports > 0 });
+    nodes.push(node);
+    created.add(path);
+    // `makedirs` finds out by trial which parents it has to make.
+    const kind = missed.get(path);
+    if (kind === 'write' || kind === 'remove' || (kind === 'stat' && this.FS.isDir(node.mode))) missed.delete(path);
+    this.write(node);
+    return node;
+  }
+
+  /** @param {FileNode} node */
+  write(node) {
+    const trace = this.current();
+    if (trace.written.has(node)) return;
+    trace.written.add(node);
+    trace.hasOutput ||= this.isOutput(this.FS.getPath(node));
+    node.isStale = false;
+  }
+
+  // The caller's files
+
+  /** @type {(parent: FileNode, name: string) => FileNode | undefined} Makes the node for an entry of the manifest. */
+  materialized(parent, name) {
+    const { FS } = this;
+    const directory = FS.getPath(parent);
+    this.absent = [directory, name];
+    if (!this.settings) return undefined;
+    const listing = this.listings.get(directory);
+    const implied = this.implied.get(directory);
+    if (this.settings.ignoresCase && !listing?.entries.has(name) && !implied?.has(name)) {
+      const folded = name.toLowerCase();
+      if (listing) listing.folded ??= new Map([...listing.entries.keys()].map((it) => [it.toLowerCase(), it]));
+      const others = [...(implied ?? []), ...Object.keys(parent.contents)];
+      const spelling = listing?.folded?.get(folded) ?? others.find((it) => it.toLowerCase() === folded);
+      return spelling === undefined ? undefined : FS.lookupNode(parent, spelling);
+    }
+    const entry = listing?.entries.has(name) ? listing.entries.get(name) : implied?.has(name) ? null : undefined;
+    if (entry === undefined || this.current().removed.has(joined(directory, name))) return undefined;
+    const mode = entry === null ? MODES.directory : typeof entry === 'string' ? MODES.link : MODES.file;
+    const node = FS.filesystems.MEMFS.createNode(parent, name, mode, 0);
+    Object.assign(node, { isShared: true, isTransient: true });
+    if (typeof entry === 'string') node.link = entry;
+    else if (entry) Object.assign(node, { usedBytes: entry[0], mtime: entry[1], ctime: entry[1], isUnloaded: true });
+    this.current().nodes.push(node);
+    return node;
+  }
+
+  /** @param {FileNode} node gets the content of its shared file. Without that, the call has to run again. */
+  load(node) {
+    if (!node.isUnloaded) return;
+    const { used, needed } = this.current();
+    const path = this.FS.getPath(node);
+    if (node.usedBytes > 0) {
+      const [source, offset] = this.attached.get(path) ?? [];
+      if (source === undefined || offset === undefined) {
+        needed.add(path);
+        throw new this.FS.ErrnoError(EIO);
+      }
+      const content = this.bundles.get(source) ?? this.FS.readFile(source);
+      const isBundle = content.length !== node.usedBytes;
+      if (isBundle) this.bundles.set(source, content);
+      node.contents = isBundle ? content.slice(offset, offset + node.usedBytes) : content;
+      used.add(path);
+    }
+    Object.assign(node, { isUnloaded: false, origin: 'shared' });
+  }
+
+  /** @param {string} path Subdirectories of outputs may exist on the caller's machine. */
+  makeOutputParents(path) {
+    const directory = parentOf(normalized(path));
+    if (!this.isOutput(directory) || this.existing(directory)) return;
+    this.makeOutputParents(directory);
+    this.create(this.FS.mknod(directory, MODES.directory, 0));
+  }
+
+  /** @param {string} path as job code spells it, perhaps appended to the working directory */
+  translated(path) {
+    if (!path.startsWith('/')) path = joined(this.FS.currentPath, path);
+    if (!this.settings) return path;
+    if (this.settings.isWindows) {
+      path = path.replace(/^.*?\/\\\\/, '/').replaceAll('\\', '/');
+      path = path.replace(/^.*\/([a-z]):(?=\/|$)/i, (_, drive) => `/${drive.toUpperCase()}:`);
+    }
+    const plain = this.settings.aliases.length > 0 ? normalized(path) : path;
+    const alias = this.settings.aliases.find(([name]) => isWithin(plain, name));
+    return alias ? alias[1] + plain.slice(alias[0].length) : path;
+  }
+
+  /** @type {(path: string, follow?: boolean) => FileNode | undefined} */
+  existing(path, follow = true) {
+    const { isInHook } = this;
+    this.isInHook = true;
+    try {
+      return this.FS.lookupPath(path, { follow }).node;
+    } catch {
+      return undefined;
+    } finally {
+      this.isInHook = isInHook;
+    }
+  }
+
+  /** @param {string} directory Whether it has the same visible names as on the caller's machine. */
+  isComplete(directory) {
+    for (let path = directory; path !== '/'; path = parentOf(path)) {
+      const listing = this.listings.get(path);
+      if (listing) return listing.isComplete;
+      // `mkdtemp` makes directories with this mode, and with a new name.
+      if (this.trace?.created.has(path) && this.existing(path)?.mode === MODES.private) return true;
+      if (path[path.lastIndexOf('/') + 1] === '.') return false;
+    }
+    return false;
+  }
+
+  /** @param {string} path */
+  isOutput(path) {
+    const fold = (/** @type {string} */ it) => (this.settings?.ignoresCase ? it.toLowerCase() : it);
+    return Boolean(this.settings?.outputs.some((root) => isWithin(fold(normalized(path)), fold(root))));
+  }
+
+  /** @param {string} path Whether libraries keep or seek files there, and the caller does not work there. */
+  isOfLibrary(path) {
+    const { cwd = '/', home = DEVICE_HOME, directories = [], outputs = [] } = this.settings ?? {};
+    const matches = (/** @type {string} */ it) =>
+      OF_SYSTEM.test(it) || it.startsWith(joined(home, '.')) || it.startsWith(`${DEVICE_HOME}/.`);
+    return matches(path) && ![cwd, ...directories, ...outputs].some((root) => matches(root) && isWithin(path, root));
+  }
+
+  /** @param {FileNode} node Whether a path leads to it. */
+  isLinked(node) {
+    for (; node !== node.parent; node = node.parent) if (node.parent.contents?.[node.name] !== node) return false;
+    return true;
+  }
+
+  /** @param {FileNode} node Returns false for a directory that is still in use. */
+  discard(node) {
+    const { FS } = this;
+    if (!this.isLinked(node)) return true;
+    const isDirectory = FS.isDir(node.mode);
+    if (isDirectory && (Object.keys(node.contents).length > 0 || FS.getPath(node) === FS.currentPath)) return false;
+    FS.destroyNode(node);
+    delete node.parent.contents[node.name];
+    node.isDiscarded = true;
+    if (this.retained.some((it) => it.node === node)) Object.assign(node, { contents: new Uint8Array(), usedBytes: 0 });
+    return true;
+  }
+}

@@ -1,0 +1,109 @@
+"""The shared files that travel with one item: those that its arguments name, and those that it turns out to need."""
+
+from __future__ import annotations
+
+import bisect
+import json
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, islice
+from typing import Any
+
+from .._errors import ClusterError
+from .._storage import Blob, Uploads
+from ._report import Shortage, malformed
+from ._snapshot import Snapshot
+
+#: They are in a device's memory together.
+_MAX_BYTES = 1 << 30
+_MAX_ATTEMPTS = 1_000
+#: A call that has read this many files is taken to be in a loop.
+_LOOP_FILES = 3
+_MIN_GUESSED_BYTES = 1 << 20
+#: An item has room for a few thousand hashes. Beyond this many, small files are joined into bundles.
+_MAX_SEPARATE, _SMALL_BYTES, _BUNDLE_BYTES = 256, 512 << 10, 8 << 20
+
+
+class Attachments:
+    """Paths are spelt as on devices."""
+
+    def __init__(self, paths: Iterable[str], named: Sequence[str], name: str) -> None:
+        """`named` are all shared files in the arguments, which may be too many to attach them unasked."""
+        self._paths = dict.fromkeys(paths)
+        self._named, self._name = named, name
+        self._attempts = 1
+
+    def extend(self, shortage: Shortage, snapshot: Snapshot) -> None:
+        """Adds the files that a device asks for. These can only be shared ones, and each only once."""
+        if not shortage.needed or any(it in self._paths or it not in snapshot.files for it in shortage.needed):
+            raise malformed()
+        self._attempts += 1
+        if self._attempts > _MAX_ATTEMPTS:
+            raise ClusterError(
+                f"{self._name} still needs further shared files after {_MAX_ATTEMPTS:,} attempts. "
+                "Divide the work among more calls, and pass the paths as arguments"
+            )
+        used = self._paths.keys() & snapshot.files.keys() & set(shortage.used)
+        unused = len(self._paths) - len(used)
+        self._paths |= dict.fromkeys(shortage.needed)
+        if len(used) < _LOOP_FILES:
+            return
+        # Doubling keeps the number of attempts logarithmic. Without a listing, wrong guesses end the guessing.
+        room = max(sum(snapshot.files[it].size for it in used), _MIN_GUESSED_BYTES)
+        following = (it for it in self._following(shortage, snapshot) if it in snapshot.files and it not in self._paths)
+        for path in islice(following, len(used) if shortage.has_listed else max(len(used) - unused, 0)):
+            room -= snapshot.files[path].size
+            if room < 0:
+                break
+            self._paths[path] = None
+
+    def _following(self, shortage: Shortage, snapshot: Snapshot) -> Iterator[str]:
+        """The files that a loop would probably read next."""
+        last = shortage.needed[-1]
+        if last in self._named:
+            return iter(self._named[self._named.index(last) :])
+        directory = last.rpartition("/")[0]
+        by_text, by_number = snapshot.in_order
+        if not shortage.has_listed:
+            return islice(by_number, bisect.bisect(by_number, (len(last), last), key=lambda it: (len(it), it)), None)
+        after = islice(by_text, bisect.bisect(by_text, last), None)
+        listed = snapshot.directories.get(directory or "/")
+        if listed is None or all(it < last for it in shortage.used):
+            return after
+        return chain((f"{directory}/{it}" for it in listed.names), after)
+
+    def packed(self, snapshot: Snapshot, uploads: Uploads) -> tuple[dict[str, Any], list[Blob]]:
+        """The item's `files` and `bundles`, and the blobs that these name."""
+        files = {it: snapshot.files[it] for it in self._paths if it in snapshot.files and snapshot.files[it].size}
+        if (size := sum(it.size for it in files.values())) > _MAX_BYTES:
+            largest = max(files.values(), key=lambda it: it.size)
+            raise ClusterError(
+                f"{self._name} needs {size:,} bytes of shared files, such as {largest.path}, and the limit is "
+                f"{_MAX_BYTES:,}. Split large files, and divide the work among more calls"
+            )
+        separate: dict[str, Blob] = {}
+        groups: list[dict[str, bytes]] = []
+        room = 0
+        for path, file in files.items():
+            if len(separate) < _MAX_SEPARATE or file.size > _SMALL_BYTES:
+                separate[path] = file.blob()
+                continue
+            if file.size > room:
+                groups.append({})
+                room = _BUNDLE_BYTES
+            groups[-1][path] = file.blob().read()
+            room -= file.size
+        bundles = [uploads.of_bytes(_bundle(it)) for it in groups]
+        fields = {
+            "files": {path: {"$file": it.hash} for path, it in separate.items()},
+            "bundles": [{"$file": it.hash} for it in bundles],
+        }
+        return fields, [*separate.values(), *bundles]
+
+
+def _bundle(contents: dict[str, bytes]) -> bytes:
+    """A line with `[path, offset]` of each file, followed by their contents."""
+    index, offset = [], 0
+    for path, content in contents.items():
+        index.append((path, offset))
+        offset += len(content)
+    return b"".join((json.dumps(index).encode(), b"\n", *contents.values()))

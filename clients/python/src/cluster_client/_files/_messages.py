@@ -1,0 +1,101 @@
+"""Explains the accesses of calls that went differently than they would have on the caller's machine.
+
+A device chooses the paths in its report, so they are not looked up here: that could mount a drive or connect to another
+machine. They are compared with the listings of directories that the caller has named.
+"""
+
+from __future__ import annotations
+
+import stat
+from collections import ChainMap
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+from .._device._files import DEVICE_HOME
+from ._outputs import Outputs
+from ._paths import home, names_below, on_device, shown
+from ._snapshot import Directory
+
+_SHARE = "To let devices read it, name it or its directory in share="
+_OUTPUTS = "To get it, name its directory in outputs="
+#: Sentences without their subject, the function.
+_TEXTS = {
+    "open": "tried to open {}, which devices do not have. " + _SHARE,
+    "stat": "looked for {}, which devices do not have. " + _SHARE,
+    "list": "listed {}, whose files devices do not have. To let devices read them, name it in share=",
+    "write": "tried to create {} in a directory that devices do not have. " + _OUTPUTS,
+    "remove": "tried to remove {}, which devices do not have. Remove it on this machine: share= only sends copies",
+    "removed": "removed or renamed {} on a device, which leaves your file as it is. Do that on this machine",
+    "left": "wrote {} on a device, where it is lost. " + _OUTPUTS + ", or use tempfile if it is only for this call",
+    "link": "made the link {}, which outputs= does not take. Write a copy instead",
+    "discarded": "wrote {}, which is discarded: outputs= only gets the files of calls that succeed",
+    "stale": "found {}, which an earlier call has left on the same device, and which other devices lack. "
+    "Make it in initializer=, or pass it on with outputs= and share=",
+    "cwd": "asked for the working directory, which is {} on devices. With share= or outputs= it is the same as here",
+}
+_HIDDEN = ". Hidden files have to be named themselves"
+#: The kinds that are no difference if this machine lacks the path too.
+_MISSES = ("open", "stat", "list", "remove")
+_MAX_LISTINGS = 64
+
+
+class Explainer:
+    """The messages of one executor. Threads may share it."""
+
+    def __init__(self, outputs: Outputs, roots: Sequence[Path]) -> None:
+        """`roots` are those of `share` and `outputs`. Without any, devices have a working directory of their own."""
+        self._outputs, self._is_shared = outputs, bool(roots)
+        self._anchors = {on_device(it): it for root in (home(), *roots) for it in (root, root.parent)}
+        self._listings: dict[Path, tuple[Directory, set[str]]] = {}
+
+    def sentences(
+        self, events: Iterable[tuple[str, str]], cwd: Path, anchors: Sequence[Path]
+    ) -> Iterator[tuple[str, str]]:
+        """One sentence for each kind of event, with its first paths. `anchors` are paths that the caller chose."""
+        by_device = ChainMap({on_device(it): it for it in anchors}, self._anchors)
+        found: dict[str, list[str]] = {}
+        for kind, path in events:
+            if kind not in _TEXTS or len(found.get(kind, ())) > 3:
+                continue
+            candidates = [path]
+            if not self._is_shared and kind != "cwd" and (names := names_below(path, DEVICE_HOME)) is not None:
+                # The device's home stands for both the working directory and the caller's home.
+                path = "/".join(names) or "."
+                candidates = [on_device(it / path) for it in ([cwd, home()] if names else [cwd])]
+            if kind not in _MISSES or not all(self._is_absent(kind, it, by_device) for it in candidates):
+                found.setdefault(kind, []).append(path)
+        for kind, paths in found.items():
+            listed = ", ".join(map(shown, paths[:3])) + (" and more" if len(paths) > 3 else "")
+            is_hidden = self._is_shared and kind in _MISSES and "/." in paths[0]
+            yield kind, _TEXTS[kind].format(listed) + (_HIDDEN if is_hidden else "")
+
+    def _is_absent(self, kind: str, path: str, anchors: Mapping[str, Path]) -> bool:
+        """Whether this machine certainly lacks the path. For a listing, an empty directory counts as well."""
+        if located := self._outputs.locate(path):
+            local, status = located
+            return status is None or (kind == "list" and stat.S_ISDIR(status.st_mode) and not self._names(local))
+        parent, below = path, ""
+        while parent not in anchors:
+            if parent == "/" or "/" not in parent:
+                return False
+            parent, _, below = parent.rpartition("/")
+            parent = parent or "/"
+        try:
+            anchors[parent].lstat()
+            if not below:
+                return kind == "list" and not self._names(anchors[parent])
+            # Other spellings may lead to the same file.
+            return below.isascii() and "~" not in below and below.lower() not in self._names(anchors[parent])
+        except (FileNotFoundError, NotADirectoryError):
+            return True
+        except (OSError, ValueError):
+            return False
+
+    def _names(self, path: Path) -> set[str]:
+        status, known = path.stat(), self._listings.get(path)
+        if known is None or not known[0].is_current(status):
+            if len(self._listings) >= _MAX_LISTINGS:
+                self._listings.clear()
+            directory = Directory(path, status)
+            known = self._listings[path] = directory, {it.lower() for it in directory.names}
+        return known[1]

@@ -1,0 +1,238 @@
+"""Writes the files of calls to the caller's disk. Their names and contents come from untrusted devices."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import site
+import stat
+import sys
+import threading
+import uuid
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from .._errors import ClusterError
+from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
+from ._snapshot import Snapshot
+
+#: Of one item.
+MAX_BYTES, MAX_FILES = 256 << 20, 10_000
+#: No call fills the disk beyond this.
+_RESERVED_BYTES = 256 << 20
+_MAX_DEPTH, _MAX_NAME_BYTES = 32, 255
+
+# fmt: off
+#: Python imports these, or systems run them, whatever their mode says.
+_CODE = frozenset(
+    (
+        "py", "pyc", "pyo", "pyw", "pyd", "pyz", "pyzw", "pth", "so", "dylib", "dll", "egg", "egg-link", "egg-info",
+        "dist-info", "exe", "com", "scr", "pif", "cpl", "msi", "msc", "bat", "cmd", "ps1", "psm1", "vbs", "vbe", "jse",
+        "wsf", "wsh", "hta", "reg", "lnk", "url", "scf", "library-ms", "jar", "sh", "bash", "zsh", "command", "app",
+        "desktop",
+    )
+)
+# fmt: on
+_CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u200b-\u200f\u202a-\u202e\u2066-\u206f\ufeff\ud800-\udfff\\]")
+#: Streams, drives, devices, short names, and endings that Windows drops.
+_OF_WINDOWS = re.compile(
+    r'[<>:"|?*]|[. ]$|~\d|^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)|\.js$', re.I
+)
+
+
+class Output(NamedTuple):
+    """A file or directory that a call has written."""
+
+    path: str
+    #: None for a directory.
+    content: memoryview | None
+    #: What the call started from: `new`, a `shared` file, or an empty file for one that it `appended` to.
+    origin: str
+
+
+def check_directory(root: Root) -> None:
+    """Raises `ValueError` if files in this directory could become code that runs here."""
+    if reason := next(_risks(root), None):
+        raise ValueError(
+            f"outputs={str(root.given)!r} is refused, because it {reason}. "
+            "Devices write there: name a directory of its own, such as outputs='results'"
+        )
+
+
+def _risks(root: Root) -> Iterator[str]:
+    real, cwd = root.real, Path.cwd().resolve()
+    if real.exists() and not real.is_dir():
+        yield "is not a directory"
+    for path in root:
+        # A project may lie below a hidden directory.
+        for it in (path, *(it for it in path.parents if not cwd.is_relative_to(it))):
+            if it.name.startswith("."):
+                yield "is hidden" if it is path else f"is inside the hidden directory {it}"
+    if real.name and real.exists() and is_hidden(real.name, real.lstat()):
+        yield "is hidden"
+    if real.name == "__pycache__" or next(real.glob("__init__.*"), None):
+        yield "is a Python package"
+    packages = [Path(it).resolve() for it in (*site.getsitepackages(), site.getusersitepackages())]
+    if {"site-packages", "dist-packages"} & {it.lower() for it in real.parts} or any(
+        map(real.is_relative_to, packages)
+    ):
+        yield "is inside site-packages"
+    script = getattr(sys.modules.get("__main__"), "__file__", None)
+    protected = [
+        *([("the script", script)] if script else []),
+        ("your home directory", str(home())),
+        *(("an entry of sys.path", it) for it in sys.path),
+        *(("an entry of PATH", it) for it in os.get_exec_path() if Path(it).is_absolute()),
+        ("Python itself", str(Path(sys.executable).parent)),
+    ]
+    for name, text in protected:
+        if isinstance(text, str) and names_below(on_device(Path(text).resolve()), on_device(real)) is not None:
+            yield f"contains {name} ({Path(text).absolute()})"
+
+
+def name_problem(name: str, *, is_windows: bool = sys.platform == "win32") -> str | None:
+    """Why a device may not give this name to a file or directory."""
+    if not name or _CONTROLS.search(name) or len(name.encode()) > _MAX_NAME_BYTES:
+        return "is not a valid name"
+    if name.startswith("."):
+        return "is hidden"
+    stem, _, ending = name.casefold().rstrip(". ").rpartition(".")
+    if (stem and ending in _CODE) or ending == "__pycache__":
+        return "could be imported or run"
+    return "is not a valid name on Windows" if is_windows and _OF_WINDOWS.search(name) else None
+
+
+class _Refusal(Exception):
+    """The reason why an output is not written."""
+
+
+class Outputs:
+    """The directories that calls may write to. Threads may share it."""
+
+    def __init__(self, roots: Sequence[Root]) -> None:
+        for root in roots:
+            check_directory(root)
+        self.roots = roots
+        self._lock = threading.Lock()
+        #: The files that calls have written. Unlike a path, this identifies a file however it is spelt.
+        self._written: set[tuple[int, int, int]] = set()
+
+    def subdirectories(self, limit: int) -> tuple[list[Path], int]:
+        """The first directories that calls may write to, and the number of entries that were examined."""
+        found, count = [it.real for it in self.roots], 0
+        for directory in found:
+            with contextlib.suppress(OSError), os.scandir(directory) as entries:
+                for entry in entries:
+                    count += 1
+                    if len(found) < limit and entry.is_dir(follow_symlinks=False) and not name_problem(entry.name):
+                        found.append(Path(entry.path))
+        return found[len(self.roots) :], count
+
+    def locate(self, path: str) -> tuple[Path, os.stat_result | None] | None:
+        """The local path and its `lstat`, or None for one that no call could write."""
+        with contextlib.suppress(_Refusal, OSError):
+            return self._locate(path)
+        return None
+
+    def _locate(self, path: str) -> tuple[Path, os.stat_result | None]:
+        found = ((it.real, names_below(path, on_device(it.real))) for it in self.roots)
+        local, names = next(((root, names) for root, names in found if names is not None), (None, None))
+        if local is None or names is None:
+            raise _Refusal("it is outside of outputs=")
+        if len(names) > _MAX_DEPTH:
+            raise _Refusal(f"it is more than {_MAX_DEPTH} directories deep. Use fewer")
+        for name in names:
+            if problem := name_problem(name):
+                raise _Refusal(f"{shown(name)} {problem}, which devices may not create. Choose another name")
+        status = _status(local)
+        for name in names:
+            if status and not stat.S_ISDIR(status.st_mode):
+                raise _Refusal(f"{local} is not a directory")
+            local /= name
+            status = _status(local)
+        return local, status
+
+    def write(self, outputs: Sequence[Output], snapshot: Snapshot | None, name: str) -> None:
+        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is refused."""
+        path = ""
+        try:
+            with self._lock:
+                accepted = []
+                for output in outputs:
+                    path = output.path
+                    local, status = self._locate(path)
+                    if self._is_new(output, local, status, snapshot):
+                        accepted.append((output, local, status))
+                self._check_space(accepted)
+                for output, local, status in accepted:
+                    path = output.path
+                    self._store(output, local, status)
+        except (_Refusal, OSError) as error:
+            reason = error.strerror if isinstance(error, OSError) and error.strerror else error
+            raise ClusterError(f"Cannot write {shown(path)}, an output of {name}: {reason}") from None
+
+    def _is_new(self, output: Output, local: Path, status: os.stat_result | None, snapshot: Snapshot | None) -> bool:
+        if any(it.real == local for it in self.roots) and output.content is not None:
+            raise _Refusal("outputs= names directories, not files. Name the directory around it")
+        if status is None:
+            return True
+        if output.content is None and stat.S_ISDIR(status.st_mode):
+            return False
+        if output.content is None or not stat.S_ISREG(status.st_mode):
+            raise _Refusal(f"{'a file' if output.content is None else 'a directory or special file'} has that name")
+        is_of_call = _identity(status) in self._written
+        if output.origin == "shared":
+            if snapshot and output.path in snapshot.files and snapshot.change_of(output.path) is None:
+                return True
+            who = "another call" if is_of_call else "something else"
+            raise _Refusal(
+                f"the call has changed it, but so has {who} since the submission. Use one file for each call"
+            )
+        if output.origin == "appended" and (status.st_size or is_of_call):
+            remedy = "Use one file for each call" if is_of_call else "Add it to share=, or remove it"
+            raise _Refusal(f"the call appends to it or updates it, but did not have the existing file. {remedy}")
+        if is_of_call and (status.st_size != len(output.content) or local.read_bytes() != output.content):
+            raise _Refusal("two calls have written different content to this path. Use one file for each call")
+        return not is_of_call
+
+    def _check_space(self, accepted: Sequence[tuple[Output, Path, object]]) -> None:
+        for root in self.roots:
+            # Each file takes at least a block.
+            size = sum(len(it.content or b"") + 4096 for it, local, _ in accepted if local.is_relative_to(root.real))
+            existing = next(it for it in (root.real, *root.real.parents) if it.exists())
+            if size and size > (free := shutil.disk_usage(existing).free) - _RESERVED_BYTES:
+                raise _Refusal(
+                    f"{size:,} bytes are needed and {free:,} are free, of which {_RESERVED_BYTES:,} must stay"
+                )
+
+    def _store(self, output: Output, local: Path, replaced: os.stat_result | None) -> None:
+        (local if output.content is None else local.parent).mkdir(parents=True, exist_ok=True)
+        if output.content is None:
+            return
+        partial = local.with_name(f".cluster-{uuid.uuid4().hex}")
+        try:
+            with partial.open("xb") as file:
+                if replaced:
+                    partial.chmod(replaced.st_mode & 0o666)
+                file.write(output.content)
+            partial.replace(local)
+        finally:
+            partial.unlink(missing_ok=True)
+        self._written.add(_identity(local.lstat()))
+
+
+def _status(path: Path) -> os.stat_result | None:
+    try:
+        status = path.lstat()
+    except FileNotFoundError:
+        return None
+    if is_link(status):
+        raise _Refusal(f"{path} is a link, which outputs do not follow. Add its target to outputs=")
+    return status
+
+
+def _identity(status: os.stat_result) -> tuple[int, int, int]:
+    return status.st_ino, status.st_size, status.st_mtime_ns

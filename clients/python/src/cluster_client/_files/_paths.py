@@ -1,0 +1,114 @@
+"""Paths as the caller gives them, and as devices spell them."""
+
+from __future__ import annotations
+
+import functools
+import os
+import re
+import stat
+import sys
+from collections.abc import Iterable
+from pathlib import Path, PurePath, PureWindowsPath
+from typing import Any, NamedTuple
+
+from .._codec._exceptions import printable
+
+#: A path, or several.
+Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
+
+#: The default of these systems' file systems.
+IGNORES_CASE = sys.platform in ("win32", "darwin")
+#: The search for paths in the arguments of a call ends after this many values.
+_MAX_VALUES = 2_000
+_MAX_PATH = 1_024
+_NUMBERS = frozenset((int, float, bool, complex, bytes))
+_FILE_ATTRIBUTE_HIDDEN, _JUNCTION = 0x2, 0xA0000003
+
+
+class Root(NamedTuple):
+    """A value of `share` or `outputs`."""
+
+    #: Absolute, as the caller spells it.
+    given: Path
+    #: Without links.
+    real: Path
+
+
+def roots_of(paths: Paths | None, option: str) -> list[Root]:
+    """Relative paths refer to the current working directory, even if that changes later."""
+    given: Any = () if paths is None else [paths] if isinstance(paths, str | bytes | os.PathLike) else paths
+    roots = []
+    for path in given if isinstance(given, Iterable) else [given]:
+        if not isinstance(path, str | os.PathLike) or not os.fspath(path):
+            raise TypeError(f"{option} must be a path or a list of paths, not {path!r}")
+        expanded = Path(path).expanduser()
+        roots.append(Root(Path(os.path.abspath(expanded)), expanded.resolve()))  # noqa: PTH100
+    return list(dict.fromkeys(roots))
+
+
+def link_of(root: Root) -> Root:
+    """The link on the way to a root, with its target. Many roots may share one, such as `/tmp` on macOS."""
+    while root.given.name and root.given.name == root.real.name and root.given.parent.resolve() == root.real.parent:
+        root = Root(root.given.parent, root.real.parent)
+    return root
+
+
+def home() -> Path:
+    """Unlike `Path.home`, this does not fail for a user without one."""
+    return Path(os.path.expanduser("~")).absolute()  # noqa: PTH111
+
+
+def on_device(path: PurePath) -> str:
+    """An absolute path in a POSIX file system: `C:\\a` is `/C:/a`, and `\\\\host\\share` is `/host/share`."""
+    text = "/" + path.as_posix().strip("/")
+    return text[:2].upper() + text[2:] if isinstance(path, PureWindowsPath) and text[2:3] == ":" else text
+
+
+def shown(path: str) -> str:
+    """A path that a device has chosen, for a message."""
+    if sys.platform == "win32":
+        path = re.sub(r"^/(?=[A-Z]:)", "", path).replace("/", "\\")
+    path = printable(path).replace("\n", " ").encode("utf-8", "replace").decode()
+    return f"'{path}'" if len(path) <= 300 else f"'…{path[-300:]}'"
+
+
+def names_below(path: str, root: str) -> list[str] | None:
+    """The names that lead from `root` to `path`, both as devices spell them. None if it lies elsewhere."""
+    start, names = root.rstrip("/").split("/"), path.rstrip("/").split("/")
+    head = names[: len(start)]
+    is_within = head == start or (IGNORES_CASE and [*map(str.lower, head)] == [*map(str.lower, start)])
+    return names[len(start) :] if is_within else None
+
+
+def is_link(status: os.stat_result) -> bool:
+    """Whether the result of `lstat` is that of a symbolic link or a junction."""
+    return stat.S_ISLNK(status.st_mode) or getattr(status, "st_reparse_tag", 0) == _JUNCTION
+
+
+def is_hidden(name: str, status: os.stat_result) -> bool:
+    """Whether file managers leave it out."""
+    return name.startswith(".") or bool(getattr(status, "st_file_attributes", 0) & _FILE_ATTRIBUTE_HIDDEN)
+
+
+def named_in(values: Iterable[Any]) -> tuple[str, ...]:
+    """The strings and paths among some arguments, also within containers and attributes."""
+    found: dict[str, None] = {}
+    pending = list(values)
+    for value in pending:
+        if type(value) in _NUMBERS or value is None:
+            continue
+        room = max(_MAX_VALUES - len(pending), 0)
+        if isinstance(value, str | PurePath):
+            text = str.__str__(value) if isinstance(value, str) else str(value)
+            if 0 < len(text) <= _MAX_PATH and "\0" not in text and "\n" not in text:
+                found[text] = None
+        elif isinstance(value, functools.partial):
+            pending += [value.args, value.keywords][:room]
+        elif isinstance(value, list | tuple | set | frozenset | dict):
+            members = value.values() if isinstance(value, dict) else value
+            if len(members) < 16 or type(next(iter(members))) not in _NUMBERS:
+                pending += (it for _, it in zip(range(room), members))
+        elif room and not callable(value) and type(value).__module__ != "builtins":
+            attributes = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
+            pending += [attributes] if type(attributes) is dict else []
+    return tuple(found)

@@ -1,0 +1,298 @@
+"""`share` and `outputs` of one executor: what is attached to its items, and what follows from their results."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cached_property, partial
+from itertools import islice
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from .._device._concern import SETUP
+from .._device._files import DEVICE_HOME
+from .._dispatch._notices import Notices, Origin
+from .._dispatch._outcomes import MISSING_FILE, Outcome
+from .._dispatch._packing import Part
+from .._dispatch._sending import RunAgain, Task
+from .._errors import ClusterError, DeviceDiffers
+from .._storage import Uploads
+from .._values import warn
+from . import _report
+from ._attachments import Attachments
+from ._contents import Copies
+from ._messages import Explainer
+from ._outputs import Outputs
+from ._paths import IGNORES_CASE, Paths, home, link_of, named_in, names_below, on_device, roots_of, shown
+from ._snapshot import Snapshot
+
+#: A call that names more shared files than this probably picks some of them.
+_MAX_NAMED = 16
+#: Up to this many shared files and directories are examined at each submission. For more, that may take a twentieth
+#: of the time, and in between only those that a call names or turns out to use are examined.
+_FEW_ENTRIES, _SCAN_PAUSE = 100, 20
+#: Of each kind, for one `map`; and of paths that are skipped, for one scan.
+_MAX_WARNINGS = 3
+_MAX_ITEM_BYTES = 400 << 10
+
+
+class Sharing:
+    """Threads may share it."""
+
+    def __init__(self, share: Paths | None, outputs: Paths | None, initargs: Iterable[object]) -> None:
+        """Raises for paths that cannot be used."""
+        self.roots = roots_of(share, "share")
+        self.outputs = Outputs(roots_of(outputs, "outputs"))
+        for root in self.roots:
+            if not root.real.exists() and not any(root.real.is_relative_to(it.real) for it in self.outputs.roots):
+                raise FileNotFoundError(errno.ENOENT, "share= names a path that does not exist", str(root.given))
+        self.is_used = bool(self.roots or self.outputs.roots)
+        self.explainer = Explainer(self.outputs, [it.real for it in (*self.roots, *self.outputs.roots)])
+        self.initial_names = named_in(initargs)
+        #: The files that the initializer has turned out to need. Any item may be the first of an interpreter.
+        self.of_setup: dict[str, None] = {}
+        roots = [*self.roots, *self.outputs.roots]
+        links = {link_of(it) for it in roots if it.given != it.real}
+        self.aliases = sorted(((on_device(it.given), on_device(it.real)) for it in links), reverse=True)
+        #: Devices learn that these exist, and that they are not those of libraries.
+        self.directories = [it.given.parent for it in sorted(links)]
+        self.directories += islice((it.real for it in self.roots if it.real.is_dir()), _FEW_ENTRIES)
+        self.home = home().resolve()
+        self.reveals_home = any(it.real.is_relative_to(self.home) for it in roots)
+        self._lock = threading.Lock()
+        self._copies = Copies()
+        self._snapshot: Snapshot | None = None
+        self._next_scan = 0.0
+        self._skipped: set[Path] = set()
+        self._subdirectories: tuple[float, list[Path]] = 0.0, []
+
+    def snapshot(self, *, is_forced: bool = False) -> tuple[Snapshot, bool]:
+        """The shared files, and whether all of them were examined just now."""
+        with self._lock:
+            begin, previous = time.monotonic(), self._snapshot
+            if previous and not is_forced and previous.count > _FEW_ENTRIES and begin < self._next_scan:
+                return previous, False
+            snapshot = self._snapshot = Snapshot(self.roots, self._copies, previous)
+            self._next_scan = begin + (time.monotonic() - begin) * _SCAN_PAUSE
+            skipped = [it for it in snapshot.skipped.items() if it[0] not in self._skipped]
+            self._skipped = set(snapshot.skipped)
+        for number, (path, reason) in enumerate(skipped[:_MAX_WARNINGS], 1):
+            more = len(skipped) - number if number == _MAX_WARNINGS else 0
+            warn(DeviceDiffers(f"share= skips {path}: {reason}" + (f". It skips {more:,} more paths" if more else "")))
+        return snapshot, True
+
+    def subdirectories(self) -> list[Path]:
+        """Some of the directories within the outputs, because pandas, for one, looks before it writes."""
+        begin, (next_scan, found) = time.monotonic(), self._subdirectories
+        if begin >= next_scan:
+            found, count = self.outputs.subdirectories(_FEW_ENTRIES)
+            pause = (time.monotonic() - begin) * _SCAN_PAUSE if count > _FEW_ENTRIES else 0
+            self._subdirectories = begin + pause, found
+        return found
+
+    def key_of(self, name: str, cwd: Path) -> str:
+        """The path on devices that a string in the arguments would stand for."""
+        key = on_device(Path(os.path.normpath(cwd / name)))
+        for alias, real in self.aliases:
+            if (names := names_below(key, alias)) is not None:
+                return "/".join((real, *names))
+        return key
+
+
+class Submission:
+    """The files of one `submit` or `map`."""
+
+    def __init__(self, sharing: Sharing, uploads: Uploads, notices: Notices, *, has_data: bool) -> None:
+        """`has_data` says whether `files=` fills the directory `/data`."""
+        self.sharing, self.uploads, self.notices, self.has_data = sharing, uploads, notices, has_data
+        self.warned: Counter[str] = Counter()
+        self._state: _State | None = None
+        try:
+            self.cwd = Path.cwd()
+        except OSError:  # It was deleted.
+            self.cwd = Path(os.sep)
+
+    @cached_property
+    def settings(self) -> dict[str, Any]:
+        """The `Settings` of `_overlay.js`."""
+        sharing, outputs = self.sharing, [it.real for it in self.sharing.outputs.roots]
+        has_home = sharing.reveals_home or self.cwd.is_relative_to(sharing.home)
+        return {
+            "cwd": on_device(self.cwd),
+            "home": on_device(sharing.home) if has_home and sharing.home.name else DEVICE_HOME,
+            "directories": [*map(on_device, (*sharing.directories, *outputs, *sharing.subdirectories()))],
+            "outputs": [*map(on_device, outputs)],
+            "missingOutputs": [on_device(it) for it in outputs if not it.exists()],
+            "aliases": sharing.aliases,
+            "isWindows": os.name == "nt",
+            "ignoresCase": IGNORES_CASE,
+        }
+
+    def state(self, names: Sequence[str]) -> _State:
+        """The shared files as they were at submission. The input of a `map` may go on to change those that it names."""
+        sharing = self.sharing
+        if self._state is None:
+            now = time.time_ns()
+            self._state = _State(*sharing.snapshot(), now)
+            if self._state.is_exact:
+                return self._state
+        snapshot = self._state.snapshot
+        keys = (key for it in names for key in (sharing.key_of(it, self.cwd), snapshot.by_name.get(it)) if key)
+        if sharing.roots and any(map(snapshot.is_outdated_at, keys)):
+            self._state = _State(*sharing.snapshot(is_forced=True), 0)
+        return self._state
+
+    def files_among(self, names: Iterable[str], snapshot: Snapshot) -> list[str]:
+        """The shared files that some strings name by their path, or by a last name that only one has."""
+        keys = ((self.sharing.key_of(it, self.cwd), it) for it in names) if snapshot.files else ()
+        found = (key if key in snapshot.files else snapshot.by_name.get(name) for key, name in keys)
+        return list(dict.fromkeys(filter(None, found)))
+
+    def shared_bytes(self, call: Part) -> int:
+        """The size of the files that will be attached for a call."""
+        if not self.sharing.roots:
+            return 0
+        snapshot = (self._state or self.state(call.paths)).snapshot
+        named = self.files_among(call.paths, snapshot)
+        return sum(snapshot.files[it].size for it in named) if len(named) <= _MAX_NAMED else 0
+
+
+class _State(NamedTuple):
+    snapshot: Snapshot
+    #: Whether all files were examined for this submission. If not, it happened at this time, in nanoseconds.
+    is_exact: bool
+    submitted: int
+
+
+class ItemFiles:
+    """The files of one item, with the readers of its result's sections."""
+
+    def __init__(self, submission: Submission, origin: Origin, parts: Sequence[Part], sources: Iterable[str]) -> None:
+        """`sources` are the files of the caller's code."""
+        self._submission, self._sharing, self._origin = submission, submission.sharing, origin
+        self._groups = [self._sharing.initial_names, *(it.paths for it in parts)]
+        self._sources = sources
+        self._state: _State | None = None
+        self._attachments: Attachments | None = None
+        self._verified: set[str] = set()
+        self._changed: list[str] = []
+
+    @property
+    def checks(self) -> Mapping[str, Callable[[object], None]]:
+        """The readers that may raise `RunAgain`."""
+        return {"needed": self._read_shortage, "seen": self._read_seen} if self._sharing.roots else {}
+
+    def attach(self, task: Task) -> None:
+        """Adds the manifest and the files that the arguments name to a task, or fails it."""
+        if not self._sharing.is_used:
+            return
+        try:
+            self._state = self._submission.state([name for names in self._groups for name in names])
+            groups = [self._submission.files_among(it, self._state.snapshot) for it in self._groups]
+            named = [path for it in groups for path in it]
+            certain = [path for it in groups if len(it) <= _MAX_NAMED for path in it]
+            self._attachments = Attachments([*self._sharing.of_setup.copy(), *certain], named, self._origin.name)
+            self._verified = set(named)
+            task.parts, task.may_run_again = (*task.parts, self._part()), bool(self._sharing.roots)
+        except ClusterError as error:
+            task.fail(error)
+        task.add_done_callback(self._release)
+
+    def _release(self, _: object) -> None:
+        """A future that is kept should not keep the copies of old files."""
+        self._state = self._attachments = None
+        del self._submission
+
+    def _part(self) -> Part:
+        assert self._state and self._attachments
+        snapshot, settings = self._state.snapshot, self._submission.settings
+        sources = (on_device(Path(it).parent) for it in self._sources if Path(it).is_absolute())
+        settings = settings | {"directories": list(dict.fromkeys((*settings["directories"], *sources)))}
+        fields, blobs = self._attachments.packed(snapshot, self._submission.uploads)
+        fields |= {"manifest": {"$file": snapshot.manifest.hash}, "wantsSeen": not self._state.is_exact}
+        text = json.dumps({**fields, "settings": settings}, separators=(",", ":"))
+        if len(text) > _MAX_ITEM_BYTES:
+            raise ClusterError(
+                f"The paths that {self._origin.name} needs take {len(text):,} bytes, and the limit is "
+                f"{_MAX_ITEM_BYTES:,}. Share their directory instead, and divide the work among more calls"
+            )
+        return Part(text, [snapshot.manifest, *blobs])
+
+    def _again(self) -> RunAgain:
+        return RunAgain(partial(_replace_attachment, self._part()))
+
+    def _read_shortage(self, section: object) -> None:
+        assert self._state and self._attachments
+        shortage = _report.read_shortage(section)
+        if not self._state.is_exact and self._renew(shortage.needed):
+            shortage = shortage._replace(needed=[it for it in shortage.needed if it in self._state.snapshot.files])
+            if not shortage.needed:
+                raise self._again()
+        self._attachments.extend(shortage, self._state.snapshot)
+        if shortage.is_of_setup:
+            self._sharing.of_setup.update(dict.fromkeys(shortage.needed))
+        raise self._again()
+
+    def _read_seen(self, section: object) -> None:
+        assert self._state
+        if not self._state.is_exact and self._renew(_report.read_seen(section)):
+            raise self._again()
+        if self._changed:
+            sentence = f"read {shown(self._changed[0])}, which you changed after submitting it, and perhaps also before"
+            advice = "With many shared files, pass the paths of those that change as arguments"
+            self._submission.notices.warn(self._origin, "changed file", f"{sentence}. {advice}")
+
+    def _renew(self, paths: Iterable[str]) -> bool:
+        """Takes a new snapshot if one of these shared paths had changed before the submission."""
+        assert self._state
+        snapshot, _, submitted = self._state
+        changes = {it: at for it in set(paths) - self._verified if (at := snapshot.change_of(it)) is not None}
+        if all(it > submitted for it in changes.values()):
+            self._changed = [it for it in changes if it in snapshot.files]
+            return False
+        self._state, self._changed = _State(*self._sharing.snapshot(is_forced=True), 0), []
+        return True
+
+    def read(self, section: object, outcomes: list[Outcome]) -> None:
+        """The reader of the section `files`: explains what went differently, and writes the outputs."""
+        report = _report.read_report(section, len(outcomes))
+        anchors = self._anchors() if report.events else []
+        for position, events in report.events.items():
+            # The calls of an item whose initializer has failed share one error.
+            self._explain(events, anchors, outcomes, max(position, 0))
+        for position, outputs in report.outputs.items():
+            if position != SETUP and outcomes[position][1] is not None:
+                continue
+            try:
+                self._sharing.outputs.write(outputs, self._state and self._state.snapshot, self._origin.name)
+            except ClusterError as error:
+                for failed in range(len(outcomes)) if position == SETUP else [position]:
+                    outcomes[failed] = None, error
+
+    def _anchors(self) -> list[Path]:
+        cwd = self._submission.cwd
+        paths = [Path(os.path.normpath(cwd / name)) for names in (*self._groups, self._sources) for name in names]
+        return [cwd, *cwd.parents, *paths, *(it.parent for it in paths)]
+
+    def _explain(
+        self, events: list[tuple[str, str]], anchors: Sequence[Path], outcomes: list[Outcome], position: int
+    ) -> None:
+        submission, error = self._submission, outcomes[position][1]
+        if submission.has_data:
+            events = [it for it in events if it[0] not in ("list", "stat") or names_below(it[1], "/data") is None]
+        sentences = list(self._sharing.explainer.sentences(events, submission.cwd, anchors))
+        if error is not None and (sentences or self._sharing.is_used) and (notes := vars(error).get("__notes__")):
+            notes[:] = [it for it in notes if not it.startswith(MISSING_FILE)]
+        for kind, sentence in sentences:
+            if error is not None or submission.warned[kind] < _MAX_WARNINGS:
+                outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
+                submission.warned[kind] += outcomes[position][1] is None
+
+
+def _replace_attachment(part: Part, task: Task) -> None:
+    task.parts = (*task.parts[:-1], part)

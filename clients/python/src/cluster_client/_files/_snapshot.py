@@ -1,0 +1,152 @@
+"""The list of the shared files at one moment, and the manifest that shows it to devices."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import os
+import posixpath
+import stat
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from pathlib import Path
+
+from .._errors import ClusterError
+from .._storage import Blob
+from ._contents import Copies, SharedFile, Version, changed_at
+from ._paths import Root, is_hidden, is_link, on_device
+
+#: Each interpreter holds the manifest, at about 200 bytes an entry.
+_MAX_ENTRIES = 500_000
+
+
+class Directory:
+    """The names in a directory at one moment, in the system's order. Hidden ones are included."""
+
+    def __init__(self, path: Path, status: os.stat_result) -> None:
+        self.path, self._version = path, Version(status)
+        self.names = os.listdir(path)  # noqa: PTH208
+
+    def is_current(self, status: os.stat_result) -> bool:
+        """Whether the directory, whose `stat` this is, still has these names."""
+        if not self._version.proves_unchanged(status):
+            version = Version(status)
+            if set(os.listdir(self.path)) != set(self.names):  # noqa: PTH208
+                return False
+            self._version = version
+        return True
+
+
+class Snapshot:
+    """All paths are spelt as on devices."""
+
+    def __init__(self, roots: Sequence[Root], copies: Copies, previous: Snapshot | None) -> None:
+        """Reads the files that have changed since `previous`."""
+        self.files: dict[str, SharedFile] = {}
+        self.directories: dict[str, Directory] = {}
+        #: Why each of some paths is left out.
+        self.skipped: dict[Path, str] = {}
+        self._links: dict[str, str] = {}
+        self._copies, self._known = copies, previous.files if previous else {}
+        links = [link for root in roots for link in self._scan(root.real)]
+        for link in links:
+            target = on_device(Path(os.path.realpath(link)))
+            if target in self.files or target in self.directories:
+                self._links[on_device(link)] = target
+            else:
+                self.skipped[link] = "it is a link to a path that is not shared"
+        self._known = {}
+
+    @property
+    def count(self) -> int:
+        """The number of files and directories."""
+        return len(self.files) + len(self.directories)
+
+    def _scan(self, root: Path) -> Iterator[Path]:
+        """Adds files and directories, and yields links."""
+        pending = [(root, on_device(root))]
+        while pending:
+            path, key = pending.pop()
+            if key in self.files or key in self.directories:
+                continue
+            if self.count >= _MAX_ENTRIES:
+                raise ClusterError(f"share= has more than {_MAX_ENTRIES:,} files: share only those that calls read")
+            try:
+                status = path.lstat()
+                key.encode()
+                if path is not root and is_hidden(path.name, status):
+                    continue
+                if is_link(status):
+                    yield path
+                elif stat.S_ISDIR(status.st_mode):
+                    directory = self.directories[key] = Directory(path, status)
+                    pending += [(path / it, posixpath.join(key, it)) for it in directory.names if it[0] != "."]
+                elif not stat.S_ISREG(status.st_mode):
+                    self.skipped[path] = "it is not a regular file"
+                elif (known := self._known.get(key)) and known.is_current(status):
+                    self.files[key] = known
+                else:
+                    self.files[key] = SharedFile(path, status, self._copies)
+            except FileNotFoundError:
+                continue
+            except OSError as error:
+                self.skipped[path] = f"it cannot be read ({error.strerror or error})"
+            except UnicodeError:
+                self.skipped[path] = "its name is not valid Unicode"
+
+    @cached_property
+    def manifest(self) -> Blob:
+        """The argument of `Overlay.setManifest`. It has no hashes, so a device can only fetch what items name."""
+        entries: dict[str, object] = {
+            **dict.fromkeys(self.directories),
+            **{key: (it.size, it.mtime_ms) for key, it in self.files.items()},
+            **self._links,
+        }
+        listings: dict[str, dict[str, object]] = {}
+        for key, directory in self.directories.items():
+            paths = ((name, posixpath.join(key, name)) for name in directory.names)
+            listings[key] = {name: entries[path] for name, path in paths if path in entries}
+        for key, entry in entries.items():
+            parent, name = posixpath.split(key)
+            while name and name not in listings.setdefault(parent, {}):
+                listings[parent][name] = entry
+                (parent, name), entry = posixpath.split(parent), None
+        table = [(key, key in self.directories, list(names.items())) for key, names in listings.items()]
+        content = json.dumps(table, ensure_ascii=False, separators=(",", ":")).encode()
+        return Blob(hashlib.sha256(content).hexdigest(), lambda: content)
+
+    @cached_property
+    def by_name(self) -> dict[str, str | None]:
+        """The file with each last name, or None if there are several."""
+        found: dict[str, str | None] = {}
+        for key in self.files:
+            name = posixpath.basename(key)
+            found[name] = None if name in found else key
+        return found
+
+    @cached_property
+    def in_order(self) -> tuple[list[str], list[str]]:
+        """The files as `sorted` orders them, and with `9.csv` before `10.csv`."""
+        return sorted(self.files), sorted(self.files, key=lambda it: (len(it), it))
+
+    def change_of(self, key: str) -> int | None:
+        """When a shared file or directory has changed since this snapshot; 0 if that is unknown. Else None."""
+        entry = self.files.get(key) or self.directories.get(key)
+        if entry is None:
+            return None
+        with contextlib.suppress(OSError):
+            status = entry.path.lstat()
+            return None if not is_link(status) and entry.is_current(status) else changed_at(status)
+        parent = posixpath.dirname(key)
+        return (self.change_of(parent) if parent != key else None) or 0
+
+    def is_outdated_at(self, key: str) -> bool:
+        """Whether a path that the caller has named was changed, or created in a shared directory, since then."""
+        known = key
+        while known not in self.files and known not in self.directories and known != "/":
+            known = posixpath.dirname(known)
+        if known != key and (directory := self.directories.get(known)):
+            first = key[len(known) :].lstrip("/").partition("/")[0]
+            return os.path.lexists(directory.path / first) and self.change_of(known) is not None
+        return self.change_of(known) is not None

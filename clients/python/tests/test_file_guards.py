@@ -1,0 +1,220 @@
+"""The client's side of `share` and `outputs`, with a server whose device returns what the test has forged."""
+
+import json
+import os
+import sys
+from base64 import b64encode
+from pathlib import Path, PureWindowsPath
+
+import hostile
+import pytest
+
+from cluster_client import CannotTravel, ClusterError, ClusterExecutor
+from cluster_client._codec._encoder import dumps
+from cluster_client._files import _contents, _report, _sharing
+from cluster_client._files._outputs import name_problem
+from cluster_client._files._paths import on_device
+
+
+def forged(**sections):
+    return {"value": {"$bytes": b64encode(dumps(([None], {}, [], [], sections))).decode()}}
+
+
+def writing(*paths, content=b"x", origin="new", events=()):
+    outputs = [(0, it, len(content), origin) for it in paths]
+    return forged(files=(json.dumps([events, outputs]).encode(), content * len(paths)))
+
+
+def needing(*paths):
+    return forged(needed=json.dumps([paths, [], False, False]).encode())
+
+
+def tree(root):
+    return {it: it.read_bytes() if it.is_file() else None for it in root.rglob("*")}
+
+
+@pytest.fixture
+def root(tmp_path_factory, monkeypatch):
+    root = tmp_path_factory.mktemp("caller").resolve()
+    for name in "data/a", "data/.env", "secret/key", "out/old":
+        (root / name).parent.mkdir(exist_ok=True)
+        (root / name).write_text(f"content of {name}")
+    monkeypatch.chdir(root)
+    return root
+
+
+def test_device_writes_only_plain_files_inside_outputs(state, root):
+    names = [
+        "../secret/key",
+        "a/../../b",
+        "../out2/a",
+        "",
+        "a//b",
+        ".hidden",
+        ".git/config",
+        "a\\..\\..\\b",
+        "a\0",
+        "a\n",
+    ]
+    names += ["m.py", "M.PY", "m.py.", "p/__init__.pyc", "m.abi3.so", "a.pth", "__pycache__/a", "run.sh", "a.exe"]
+    names += ["x.dist-info/RECORD", "a/" * 40 + "b", "n" * 300, "old/below", "\ud800"]
+    if os.name != "nt":
+        (root / "out/directory").symlink_to(root / "secret")
+        (root / "out/file").symlink_to(root / "secret/key")
+        (root / "out/dangling").symlink_to(root / "secret/new")
+        names += ["directory/key", "directory/new/a", "file", "dangling"]
+    out, before = on_device(root / "out"), tree(root)
+    with ClusterExecutor(share="data", outputs="out") as pool:
+        for path in [*(f"{out}/{it}" for it in names), f"{out}2/a", on_device(root / "data/a"), "out/a", "/"]:
+            state.forged = writing(f"{out}/harmless", path)
+            with pytest.raises(ClusterError, match="Cannot write"):
+                pool.submit(abs, 1).result()
+        assert tree(root) == before
+        (root / "out/old").chmod(0o700)
+        os.link(root / "secret/key", root / "out/hard")
+        state.forged = writing(f"{out}/old", f"{out}/hard", f"{out}/new")
+        pool.submit(abs, 1).result()
+    assert (root / "secret/key").read_text() == "content of secret/key"
+    assert [(root / "out" / it).stat().st_mode & 0o111 for it in ("old", "new")] == [0, 0]
+    with ClusterExecutor() as pool, pytest.raises(ClusterError, match="outside of outputs="):
+        pool.submit(abs, 1).result()
+
+
+def test_outputs_are_bounded_and_well_formed(state, root, monkeypatch):
+    path, before = on_device(root / "out/a"), tree(root)
+    monkeypatch.setattr(_report, "MAX_BYTES", 100)
+    rows = [[0, path, 2, "new"], [1, path, 1, "new"], [0, path, -2, "new"], [0, path, 1, "other"], [0, 1, 1, "new"]]
+    results = [forged(files=(json.dumps([[], [it]]).encode(), b"x")) for it in rows]
+    results += [forged(files=7), forged(files=(b"[" * 10**5, b"")), writing(path, content=b"x" * 101)]
+    with ClusterExecutor(outputs="out") as pool:
+        for state.forged in *results, writing(*[path] * 10_001, content=b""):
+            with pytest.raises(ClusterError, match=r"malformed|limits"):
+                pool.submit(abs, 1).result()
+        monkeypatch.setattr("cluster_client._files._outputs._RESERVED_BYTES", 1 << 62)
+        state.forged = writing(path)
+        with pytest.raises(ClusterError, match="are free"):
+            pool.submit(abs, 1).result()
+    assert tree(root) == before
+
+
+def test_device_gets_only_shared_files(state, root):
+    if os.name != "nt":
+        (root / "data/link").symlink_to(root / "secret/key")
+    with ClusterExecutor(share="data") as pool:
+        for name in "secret/key", "data/../secret/key", "data/.env", "data/link", "data", "data/a":
+            state.forged = needing(f"{on_device(root)}/{name}")  # The last is granted, and then asked for again.
+            with pytest.raises(ClusterError, match="malformed"):
+                pool.submit(abs, 1).result()
+    sent = b"".join(state.files.values()) + json.dumps([it.fields for it in state.jobs]).encode()
+    assert b"content of data/a" in sent
+    assert [it for it in (b"content of secret", b"content of data/.env", b'".env"', b"secret/key") if it in sent] == []
+
+
+def test_nothing_about_files_is_sent_without_the_options(state, root):
+    with ClusterExecutor() as pool:
+        state.forged = needing(on_device(root / "data/a"))
+        pool.submit(abs, 1).result()
+    assert len(state.jobs) == 1 and root.name not in json.dumps(state.jobs[0].fields) and len(state.files) == 1
+
+
+def test_reported_paths_are_not_looked_up(state, root, monkeypatch):
+    looked_up = []
+
+    def spy(original):
+        return lambda path=".", **named: (looked_up.append(str(path)), original(path, **named))[1]
+
+    paths = [on_device(root / "secret/key"), f"{on_device(root)}/out/../secret/key", "/home/pyodide/secret/\x1b[2Jkey"]
+    events = [(0, kind, it) for kind in ("open", "stat", "list", "left", "unknown") for it in paths]
+    state.forged = writing(events=events)
+    for name in "stat", "lstat", "listdir", "scandir":
+        monkeypatch.setattr(os, name, spy(getattr(os, name)))
+    for options in {}, {"share": "data", "outputs": "out"}:
+        with ClusterExecutor(**options) as pool, pytest.warns(UserWarning, match="secret") as caught:
+            pool.submit(abs, 1).result()
+        assert len(caught) == 4 and "\x1b" not in "".join(str(it.message) for it in caught)
+    assert [it for it in looked_up if "secret" in it] == []
+
+
+def test_dangerous_outputs_are_refused(state, root, monkeypatch):
+    for name in "package/__init__.py", "scripts/main.py":
+        (root / name).parent.mkdir()
+        (root / name).touch()
+    monkeypatch.setattr(sys.modules["__main__"], "__file__", str(root / "scripts/main.py"), raising=False)
+    monkeypatch.syspath_prepend(root / "source/lib")
+    for variable in "HOME", "USERPROFILE":
+        monkeypatch.setenv(variable, str(root / "users/me"))
+    for path, reason in [
+        (".out", "is hidden"),
+        (".git/hooks", "hidden directory"),
+        ("package", "package"),
+        (Path(pytest.__file__).parent.parent / "results", "site-packages|hidden"),
+        ("scripts", "the script"),
+        ("source", "sys.path"),
+        ("users", "home directory"),
+        ("data/a", "not a directory"),
+    ]:
+        with pytest.raises(ValueError, match=reason):
+            ClusterExecutor(outputs=["out", path])
+    with pytest.raises(FileNotFoundError, match="share="):
+        ClusterExecutor(share="typo")
+    with pytest.raises(TypeError, match="share must be a path"):
+        ClusterExecutor(share=True)
+
+
+def test_names_on_windows():
+    refused = ["a:stream", "NUL", "com1.txt", "a.", "a ", "PROGRA~1", "a.js", "a?"]
+    assert [it for it in [*refused, "null.txt", "a b.json"] if name_problem(it, is_windows=True)] == refused
+    assert name_problem("12:30.txt", is_windows=False) is None
+    paths = ["c:\\Users\\a", "D:\\", "\\\\host\\share\\a"]
+    assert [on_device(PureWindowsPath(it)) for it in paths] == ["/C:/Users/a", "/D:", "/host/share/a"]
+
+
+def test_unchanged_files_are_uploaded_once_and_only_if_needed(state, root):
+    (root / "data/unused").write_text("unused")
+    state.forged = forged()
+    for _ in range(2):
+        with ClusterExecutor(share="data") as pool:
+            list(pool.map(len, ["data/a"] * 3))
+    assert sum(it.startswith("PUT") for it in state.asked) == 3  # The program, the manifest and the file.
+
+
+def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, monkeypatch):
+    monkeypatch.setattr(_sharing, "_SCAN_PAUSE", 10**6)
+    state.forged, work = forged(), []
+    for count in 200, 2_000:
+        for number in range(count):
+            (root / f"data/{number}").write_text("x")
+        for options in {"share": "data"}, {"share": list(root.glob("data/*"))}:
+            with ClusterExecutor(**options) as pool:
+                list(pool.map(len, ["data/1", "1"]))
+                with hostile.measured(10**6) as measured:
+                    future = pool.submit(len, "data/2")
+                future.result()
+                work.append((measured.calls, len(json.dumps(state.jobs[-1].items))))
+    assert all(large < 1.5 * small for few, many in zip(work[:2], work[2:]) for small, large in zip(few, many)), work
+
+
+def test_file_without_a_copy_must_not_change(state, root, monkeypatch):
+    monkeypatch.setattr(_contents, "_MAX_COPIED_BYTES", 0)
+    state.permits, state.forged = 0, needing(on_device(root / "data/a"))
+    with ClusterExecutor(share="data") as pool:
+        future = pool.submit(abs, 1)
+        (root / "data/a").write_text("changed")
+        state.set(permits=None)
+        with pytest.raises(ClusterError, match="has changed since"):
+            future.result()
+
+
+@pytest.mark.scientific
+def test_writable_memmap_is_refused(state, root):
+    import numpy as np
+
+    writable = np.memmap(root / "array", np.int8, "w+", shape=4)
+    state.forged = forged()
+    with ClusterExecutor() as pool:
+        state.packages = [{"name": "numpy", "version": np.__version__, "imports": ["numpy"]}]
+        for value in writable, writable[::2], {"view": np.asarray(writable)}:
+            with pytest.raises(CannotTravel, match="writable memmap"):
+                pool.submit(len, value).result()
+        for value in np.memmap(root / "array", np.int8, "r"), np.memmap(root / "array", np.int8, "c"), writable + 1:
+            pool.submit(len, value).result()
