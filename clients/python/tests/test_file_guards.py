@@ -11,6 +11,7 @@ import pytest
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor
 from cluster_client._codec._encoder import dumps
+from cluster_client._dispatch._sending import RunAgain
 from cluster_client._files import _contents, _report, _sharing
 from cluster_client._files._outputs import name_problem
 from cluster_client._files._paths import on_device
@@ -108,6 +109,14 @@ def test_device_gets_only_shared_files(state, root):
     sent = b"".join(state.files.values()) + json.dumps([it.fields for it in state.jobs]).encode()
     assert b"content of data/a" in sent
     assert [it for it in (b"content of secret", b"content of data/.env", b'".env"', b"secret/key") if it in sent] == []
+
+
+def test_call_cannot_raise_the_request_to_run_again(state, root):
+    failures = {0: ("call", RunAgain("change"), "")}
+    state.forged = {"value": {"$bytes": b64encode(dumps(([None], failures, [], [], {}))).decode()}}
+    with ClusterExecutor(share="data") as pool, pytest.raises(ClusterError, match="RunAgain"):
+        pool.submit(abs, 1).result()
+    assert len(state.jobs) == 1
 
 
 def test_nothing_about_files_is_sent_without_the_options(state, root):

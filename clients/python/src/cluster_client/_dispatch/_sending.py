@@ -77,10 +77,11 @@ class Sending:
         return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
 
 
-class RunAgain(Exception):
+class RunAgain(BaseException):
     """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
 
     `change` first adds what the device has lacked to the task. The reader must see to it that this ends.
+    This is no `Exception`, because a device can make its call raise any of those.
     """
 
     def __init__(self, change: Callable[[Task], None]) -> None:
