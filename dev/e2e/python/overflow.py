@@ -1,6 +1,8 @@
 """A job that returns the cases in which NumPy's overflow is reported wrongly."""
 
 import pickle
+import site
+import types
 import warnings
 
 import numpy as np
@@ -64,6 +66,8 @@ np.array([2**40]).astype(np.uint)
 np.asarray(np.arange(9.0)[::2] * 1e9, dtype=int)
 big[:] = np.full(9, 1e10)
 small = np.ones(9, np.int32); small * big * 4
+library.multiply(big, big)
+library.convert(np.array([1e10]), int)
 [n * n for n in [big]]
 with np.errstate(all='ignore'): big * big
 """
@@ -92,10 +96,24 @@ big.sum(dtype=np.int32)
 np.array([2**40]).astype(np.int32)
 np.array([2**40]).astype(np.uint32)
 h = np.zeros(9, np.int32); h[:] = np.full(9, 2**40); h += np.full(9, 2**40)
+library.convert(np.array([1e10]), big.dtype)
 np.random.default_rng(2**40).integers(0, 2**62, 9); np.random.SeedSequence(5).spawn(2)[1].generate_state(9)
 np.random.RandomState(2**32 - 1).randint(-2**31, 2**31 - 1, 9); np.random.Philox(3).jumped()
 np.isin(big, [-2**31, 2**31 - 1]); np.unique(big); np.histogram(big); np.median(big)
 """
+# An installed package that converts as pandas does.
+LIBRARY = """
+def multiply(a, b):
+    return a * b
+
+def convert(values, dtype):
+    with warnings.catch_warnings():
+        warnings.filterwarnings('ignore', category=RuntimeWarning)
+        return values.astype(dtype)
+"""
+library = types.ModuleType('library')
+library.warnings = warnings
+exec(compile(LIBRARY, f'{site.getsitepackages()[0]}/library.py', 'exec'), vars(library))
 
 
 def received(dtype):
@@ -103,7 +121,7 @@ def received(dtype):
 
 
 def function(case):
-    names = {'np': np, 'received': received, '__name__': '__main__'}
+    names = {'np': np, 'library': library, 'received': received, '__name__': '__main__'}
     exec(compile(f'def case(big, square):\n  {case}', 'user.py', 'exec'), names)
     return lambda: names['case'](np.full(9, 2**30), np.full((3, 3), 2**30))
 

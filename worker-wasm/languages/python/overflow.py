@@ -129,6 +129,24 @@ def _package(frame: FrameType) -> str | None:
     return name if is_standard or path.startswith(_SITE) else None
 
 
+def _hides_warnings(frame: FrameType) -> bool:
+    """Whether a library has just put a filter in front of the user's, as pandas does around `astype`."""
+    is_library = _package(frame) is not None and 'catch_warnings' in frame.f_code.co_names
+    return is_library and any(action == 'ignore' for action, *_ in warnings.filters[:1])
+
+
+def _warn(operation: str, is_signed: bool, frame: FrameType) -> None:
+    warnings.warn_explicit(
+        f"overflow encountered in {operation}: numpy's default integer has 32 bits on devices, so the result is wrong. "
+        f'Use dtype=np.{"int64" if is_signed else "uint64"}',
+        RuntimeWarning,
+        frame.f_code.co_filename,
+        frame.f_lineno or 0,
+        str(frame.f_globals.get('__name__')),
+        frame.f_globals.setdefault('__warningregistry__', {}),
+    )
+
+
 def report(operation: str, is_signed: bool) -> bool:
     """Warns of an overflow below the calling frame. Returns whether its instruction can never cause a warning."""
     frame = innermost = sys._getframe(1)
@@ -149,14 +167,10 @@ def report(operation: str, is_signed: bool) -> bool:
         differs = any(_names(it.expression, _DEFAULT_TYPES) for it in sites)
     else:
         differs = Width.DEFAULT in widths or ((is_signed or is_sum) and Width.EXPLICIT not in widths)
-    if differs:
-        warnings.warn_explicit(
-            f"overflow encountered in {operation}: numpy's default integer has 32 bits on devices, so the result is "
-            f'wrong. Use dtype=np.{"int64" if is_signed else "uint64"}',
-            RuntimeWarning,
-            user.f_code.co_filename,
-            user.f_lineno or 0,
-            str(user.f_globals.get('__name__')),
-            user.f_globals.setdefault('__warningregistry__', {}),
-        )
+    if differs and _hides_warnings(frame):
+        with warnings.catch_warnings():
+            del vars(warnings)['filters'][0]
+            _warn(operation, is_signed, user)
+    elif differs:
+        _warn(operation, is_signed, user)
     return not differs and not is_signed and user is innermost
