@@ -322,6 +322,7 @@ impl Pool {
                 }
             }
             Report::Memory(megabytes) => executor.set_measured_memory(megabytes),
+            Report::Spent => executor.mark_spent(),
             Report::Cache(_)
             | Report::Progress { .. }
             | Report::Output { .. }
@@ -329,6 +330,7 @@ impl Pool {
             | Report::Gpu { .. } => {}
             Report::Outcomes(outcomes) => {
                 let (job, was_busy) = (executor.job(), executor.is_busy());
+                let is_spent = executor.is_spent();
                 let reported = executor.take_outcomes(now, outcomes);
                 if let Some((job, per_shard_us)) = reported.shard_time {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
@@ -345,11 +347,23 @@ impl Pool {
                 }
                 if !reported.is_valid {
                     self.died(now, id, "it answered what it was not asked");
+                } else if is_spent {
+                    self.retire(now, id);
                 } else if was_busy {
                     self.note_if_idle(now, id);
                 }
             }
         }
+    }
+
+    /// Replaces an executor that has stopped by itself. Its remaining shards have not started, so none is blamed.
+    fn retire(&mut self, now: Millis, id: ExecutorId) {
+        let Some(executor) = self.remove(id) else {
+            return;
+        };
+        self.duty_cycle.earn(now, executor.busy_since());
+        self.settle(executor, None);
+        self.keep_spare(now);
     }
 
     /// Handles an executor that was busy, and may no longer be.

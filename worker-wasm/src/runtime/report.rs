@@ -25,6 +25,9 @@ pub(crate) enum Report {
     Pong { wakeups: u64 },
     /// The language runtime's heap has grown to this size, in MB.
     Memory(u32),
+    /// The executor runs nothing after the outcomes that follow, because a trap or an error in a worker has left its
+    /// program in an unknown state.
+    Spent,
     /// The buffer before this message is to be cached for the job's file of this name.
     Cache(String),
     /// The progress of a running row, up to `FULL_PROGRESS`.
@@ -92,6 +95,7 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
             });
         }
         Some(("live", fields)) => return parse_live(fields).ok_or(Malformed),
+        None if text == "spent" => return Ok(Report::Spent),
         Some(_) | None => {}
     }
     let report = match text.strip_prefix(READY) {

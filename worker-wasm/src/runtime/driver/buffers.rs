@@ -25,6 +25,7 @@ impl Runtime {
             Report::Ready(_)
             | Report::Pong { .. }
             | Report::Memory(_)
+            | Report::Spent
             | Report::Progress { .. }
             | Report::Output { .. }
             | Report::Checkpoint { .. }

@@ -111,6 +111,8 @@ pub(super) struct Executor {
     measured_mb: Option<u32>,
     /// A shard has failed here, perhaps because of what an earlier one left behind.
     has_failed: bool,
+    /// The executor has announced that its next outcomes are its last.
+    is_spent: bool,
     revoked_at: Option<Millis>,
     idle_watch: IdleWatch,
 }
@@ -158,6 +160,7 @@ impl Executor {
             jobs: 0,
             measured_mb: None,
             has_failed: false,
+            is_spent: false,
             revoked_at: None,
             idle_watch: IdleWatch::new(now),
         }
@@ -256,6 +259,14 @@ impl Executor {
 
     pub(super) const fn set_measured_memory(&mut self, megabytes: u32) {
         self.measured_mb = Some(megabytes);
+    }
+
+    pub(super) const fn mark_spent(&mut self) {
+        self.is_spent = true;
+    }
+
+    pub(super) const fn is_spent(&self) -> bool {
+        self.is_spent
     }
 
     /// Whether the executor should be replaced: it has served for long, or outgrown both its estimate and the pool's

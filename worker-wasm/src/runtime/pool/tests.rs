@@ -821,3 +821,22 @@ fn idle_pool_has_no_deadline() {
     let tab = Tab::new(2);
     assert_eq!(tab.pool.next_deadline(), None);
 }
+
+#[test]
+fn spent_executor_is_replaced_and_its_other_shards_go_back_unblamed() {
+    let mut tab = Tab::new(1);
+    for round in 0..=MAX_UNBLAMED {
+        tab.give(ONE, 3, 0);
+        let post = tab.posts.len() - 1;
+        let (id, rows) = tab.posts[post].clone();
+        assert!(!tab.killed.contains(&id));
+        let spent = crate::runtime::report::parse("spent", 0).unwrap();
+        tab.pool.reported(Millis(tab.now), id, spent);
+        tab.report_rows(post, &rows[..1]);
+        assert_eq!(tab.killed.last(), Some(&id));
+        let first = 3 * round;
+        assert_eq!(tab.finished.last(), Some(&(first, ResultStatus::Returned)));
+        assert!(tab.interrupted.ends_with(&[first + 1, first + 2]));
+    }
+    assert_eq!((tab.refused.len(), tab.rebuilds), (0, 0));
+}
