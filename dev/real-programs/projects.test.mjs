@@ -105,6 +105,126 @@ test('fetch, import() and Worker reach the files of the job', async () => {
   assert.deepEqual(await run('web.js', '--file', 'data'), expected);
 });
 
+test('XMLHttpRequest and fetch read ranges of a file', async () => {
+  write('digits.txt', '0123456789');
+  write('ranges.js', `
+    const seen = [];
+    for (const [method, range] of [['GET', '3-5'], ['GET', '-2'], ['GET', '8-99'], ['HEAD', '0-'], ['GET', '10-'], ['GET', '5-3'], ['POST', '0-']]) {
+      const response = await fetch('digits.txt', { method, headers: { range: 'bytes=' + range } });
+      const request = new XMLHttpRequest();
+      request.open(method, 'digits.txt', false);
+      request.setRequestHeader('Range', 'bytes=' + range);
+      request.send();
+      seen.push([...new Set([
+        [response.status, response.headers.get('content-range'), await response.text()].join(),
+        [request.status, request.getResponseHeader('Content-Range'), request.responseText].join(),
+      ])].join(' but '));
+    }
+    const request = Object.assign(new XMLHttpRequest(), { responseType: 'arraybuffer' });
+    const states = [];
+    request.onreadystatechange = () => states.push(request.readyState);
+    request.open('GET', 'digits.txt');
+    request.send();
+    await new Promise((resolve) => request.addEventListener('load', resolve));
+    return [...seen, states.join(), request.response.byteLength];`);
+  assert.deepEqual(await run('ranges.js', '--file', 'digits.txt'), [
+    '206,bytes 3-5/10,345', '206,bytes 8-9/10,89', '206,bytes 8-9/10,89', '206,bytes 0-9/10,', '416,bytes */10,', '200,,0123456789',
+    '405,,', '1,2,3,4', 10,
+  ]);
+});
+
+test('workers have their own globals, scripts and modules', async () => {
+  write('w/classic.js', `var total = 1, onmessage; implicit = (self.implicit ?? 0) + 1;
+    importScripts('strict.js', 'shares.js');
+    add(10);
+    let undeclared; try { nowhere } catch (error) { undeclared = error.name }
+    onmessage = ({ ports }) => ports[0].postMessage([total, self.total, LIMIT, 'LIMIT' in self, new Shape().sides, isStrict(), implicit,
+      typeof mine, undeclared, Escaped, self.name, location.search]);`);
+  write('w/strict.js', "'use strict'; const LIMIT = 5; class Shape { sides = 3 } function isStrict() { return (function () { return !this })() }");
+  write('w/shares.js', 'var total; if (total) { var step = 100 } function add(n) { total += n + self.step } (function () { this.Escaped = 7 })();');
+  write('w/module.js', `import { order, early } from './a.js'; import * as all from './all.js';
+    const { data } = await new Promise((resolve) => { onmessage = resolve });
+    let refused; try { importScripts('strict.js') } catch (error) { refused = error.name }
+    const inner = new Worker('inner.js');
+    inner.onmessage = (event) => postMessage([data, order, early, Object.keys(all), all.order, refused, event.data]);`);
+  write('w/a.js', "import { early } from './b.js'; export { early }; export const order = ['a']; export function hoisted() { return 'hoisted' }");
+  write('w/b.js', "import { hoisted } from './a.js'; export const early = hoisted();");
+  write('w/all.js', "export * from './a.js'; export const order = 'own';");
+  write('w/inner.js', "import('./b.js').then(({ early }) => postMessage(location.pathname + ' ' + early), (error) => postMessage(error.name));");
+  write('workers.js', `globalThis.mine = 1;
+    const classic = (name) => new Promise((resolve) => {
+      const { port1, port2 } = new MessageChannel();
+      port1.onmessage = ({ data }) => resolve(data);
+      new Worker('w/classic.js?q', { name }).postMessage(null, [port2]);
+    });
+    const module = new Worker('w/module.js', { type: 'module' });
+    module.postMessage('first');
+    return [await new Promise((resolve) => { module.onmessage = ({ data }) => resolve(data) }), await classic('x'), await classic('y'), typeof total];`);
+  const classic = (name) => [111, 111, 5, false, 3, true, 1, 'undefined', 'ReferenceError', 7, name, '?q'];
+  const module = ['first', ['a'], 'hoisted', ['early', 'hoisted', 'order'], 'own', 'TypeError', '/w/inner.js hoisted'];
+  assert.deepEqual(await run('workers.js', '--file', 'w'), [module, classic('x'), classic('y'), 'undefined']);
+});
+
+test('an error in a worker fails the shard unless it is handled', async () => {
+  write('e/throws.js', '\nonmessage = () => { throw new RangeError("boom") };');
+  write('e/timer.js', 'setTimeout(() => { throw "late" });');
+  write('e/async.js', 'onmessage = async () => { await 0; throw "lost" };');
+  write('e/nested.js', 'new Worker("timer.js");');
+  write('e/syntax.js', 'let let = 1');
+  write('errors.js', `const worker = new Worker('e/' + args.name + '.js');
+    worker.postMessage(0);
+    if (args.then === 'return') return 1;
+    return new Promise((resolve) => { worker.onerror = { resolve: (event) => resolve(event.lineno), log: () => {} }[args.then] });`);
+  write('top.js', "new Worker('absent.js'); await new Promise(() => {}); export default () => 1;");
+  const options = (name, then) => ['errors.js', '--file', 'e', '--args-json', JSON.stringify({ name, then })];
+  const fails = async (pattern, ...args) => assert.match(await failureOf('run', ...args), pattern);
+  await Promise.all([
+    fails(/e\/throws\.js failed: RangeError: boom.* waited without making progress/, ...options('throws', 'log')),
+    fails(/The worker e\/throws\.js failed: RangeError: boom \(e\/throws\.js:2:\d+\)/, ...options('throws')),
+    fails(/e\/async\.js has an unhandled rejection: lost/, ...options('async')),
+    fails(/e\/timer\.js failed: late/, ...options('nested')),
+    fails(/e\/syntax\.js cannot start: SyntaxError/, ...options('syntax')),
+    fails(/e\/absent\.js cannot start/, ...options('absent', 'return')),
+    fails(/absent\.js cannot start/, 'top.js'),
+    run(...options('throws', 'resolve')).then((line) => assert.equal(line, 2)),
+  ]);
+});
+
+test('a missing file is reported although the shard succeeds, and a BigInt shows its cast', async () => {
+  write('optional.js', `await fetch('maps/a.bin'); await fetch('maps/a.bin?again');
+    try { importScripts('plugin.js') } catch {}
+    for (let i = 0; i < 200; i += 1) console.log(i);
+    return 1;`);
+  const { stdout, stderr } = await cluster('run', 'optional.js');
+  assert.equal(stdout, '1\n');
+  assert.deepEqual(stderr.match(/\[warn\] Missing file: .*/g), ['[warn] Missing file: maps/a.bin', '[warn] Missing file: plugin.js']);
+  assert.match(stderr, /Note: The job lacks maps\/a\.bin and 1 more/);
+  assert.match(await failureOf('run', write('big.js', 'return { n: 2n ** 64n }')), /result\.n is of type bigint.*String\(value\)/);
+});
+
+test('after a trap or an out-of-memory error, later items get a fresh executor', async () => {
+  // A module whose function `f` is `unreachable`.
+  write('t/trap.js', `const bytes = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 4, 1, 96, 0, 0, 3, 2, 1, 0, 7, 5, 1, 1, 102, 0, 0, 10, 5, 1, 3, 0, 0, 11);
+    const { f } = new WebAssembly.Instance(new WebAssembly.Module(bytes)).exports;
+    onmessage = () => { try { f() } catch { postMessage(0) } };`);
+  write('traps.js', `const worker = new Worker('t/trap.js');
+    let isBroken = false;
+    export default async (item) => {
+      if (isBroken) return 'broken';
+      isBroken = item % 10 === 5;
+      if (item == 5) await new Promise((resolve) => { worker.onmessage = resolve; worker.postMessage(0) });
+      if (item == 15) try { new WebAssembly.Memory({ initial: 1, maximum: 1 }).grow(1) } catch {}
+      if (item == 25) throw 'RuntimeError: memory access out of bounds';
+      if (item == 35) new ArrayBuffer(2 ** 50);
+      return 'fine';
+    };`);
+  write('numbers.txt', Array.from({ length: 60 }, (_, i) => (i < 40 ? i : 0)).join('\n'));
+  const said = await failureOf('map', 'traps.js', '--input', 'numbers.txt', '--file', 't', '--output', 'traps.ndjson');
+  assert.match(said, /item 5: The program caught a WebAssembly failure: RuntimeError/);
+  const others = rowsOf(harness.read('traps.ndjson')).filter(({ value }) => value !== 'fine');
+  assert.deepEqual(others.map(({ index, value }) => [index, value]), [[25, undefined], [35, undefined]]);
+});
+
 test('each job of a session gets its own files', async () => {
   write('shared.js', "globalThis.jobs = (globalThis.jobs ?? 0) + 1; return [jobs, (await fetch('a.txt')).status];");
   const seen = [];

@@ -27,7 +27,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 29] = [
+const TRAMPOLINE: [&str; 39] = [
     "primordials",
     "text",
     "values",
@@ -38,9 +38,19 @@ const TRAMPOLINE: [&str; 29] = [
     "gpu",
     "guards",
     "module-syntax",
+    "source-positions",
+    "job-files",
+    "scripts",
     "modules",
+    "events",
+    "fetch",
+    "xhr",
+    "connections",
     "workers",
+    "worker-errors",
+    "traps",
     "web",
+    "recovery",
     "compile",
     "languages",
     "shard",

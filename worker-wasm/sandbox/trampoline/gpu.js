@@ -169,7 +169,7 @@ function guardGpu() {
   for (const [owner, names] of Object.entries(wakers)) {
     for (const name of names) {
       guardGpuMember(prototypeOf(owner), name, (native, receiver, list) => {
-        if (!isRunning) idleWakeups += 1;
+        countWakeup();
         return apply(native, receiver, list);
       });
     }

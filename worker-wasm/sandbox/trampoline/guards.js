@@ -206,7 +206,10 @@ async function straysTold() {
 // message to the frame.
 function muteStrayErrors() {
   addListener(G, 'error', (event) => {
+    // The error of a worker, on its way through the program's listeners.
+    if (!event.isTrusted) return;
     preventDefault(event);
+    if (onFault === null && claimForWorker(event, false)) return;
     if (onFault === null) return writeLine('error', [errorMessage(event)], 0);
     faultLine = errorLine(event) - LINES_BEFORE;
     faultColumn = errorColumn(event);
@@ -219,7 +222,7 @@ function muteStrayErrors() {
       stopPropagation(event);
       return onFence();
     }
-    writeLine('error', ['Uncaught (in promise)', reason], 0);
+    if (!claimForWorker(event, true)) writeLine('error', ['Uncaught (in promise)', reason], 0);
   });
 }
 

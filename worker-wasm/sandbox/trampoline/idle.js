@@ -26,8 +26,19 @@ const WAKERS = {
 /** Growth of a runtime's memory that is worth a message, in bytes. */
 const MEMORY_STEP_BYTES = 16e6;
 
+/** A longer timer is taken for a timeout that is not meant to expire, in milliseconds. */
+const MAX_AWAITED_TIMER_MS = 60000;
+
 let idleWakeups = 0;
+// For the detection of stalled shards in `recovery.js`.
+let wakeups = 0;
+let lastTimerDue = 0;
 let reportedMemory = 0;
+
+function countWakeup() {
+  wakeups += 1;
+  if (!isRunning) idleWakeups += 1;
+}
 
 /** Must run before any job code, and while the classes of `WAKERS` are still globals. */
 function countWakeups() {
@@ -35,7 +46,9 @@ function countWakeups() {
   /** @type {ProxyHandler<Function>} */
   const counting = Object.create(null);
   counting.apply = (native, receiver, list) => {
-    if (!isRunning) idleWakeups += 1;
+    countWakeup();
+    const delay = list.length > 1 ? list[1] : undefined;
+    if (typeof delay === 'number' && delay > STALL_TICK_MS && delay <= MAX_AWAITED_TIMER_MS && now() + delay > lastTimerDue) lastTimerDue = now() + delay;
     return apply(native, receiver, list);
   };
   for (const [path, names] of Object.entries(WAKERS)) {

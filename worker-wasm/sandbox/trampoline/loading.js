@@ -87,12 +87,14 @@ async function loadProgram() {
   if (!isModule || indexOf(job.code, '__BRAIN__') >= 0) return;
   seedForLoading();
   try {
-    main = await awaitable(body());
+    main = (await supervised(awaitable(body()))).value;
   } catch {
     // The first shard runs it again, and reports the error.
     linesWritten = 0;
     return;
   }
+  // A fresh executor would meet the same trap, as in a test for a feature.
+  trapMessage = null;
   const hasDrawn = rng[1] !== 1 || rng[2] !== 2 || rng[3] !== 3;
   loadedModules[nextModule] = { code: job.code, fileList: job.fileList, main, seed: hasDrawn ? job.seed : null };
   nextModule = (nextModule + 1) % MAX_MODULES;

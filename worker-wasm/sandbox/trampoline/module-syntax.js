@@ -1,9 +1,6 @@
 // @ts-check
 // A source transform from ES modules to function bodies, because the frame's policy blocks the engine's own loader.
 // Every line and column stays where it was.
-//
-// This file and `modules.js`, `web.js` and `workers.js` run with the privileges of job code, which may have replaced any
-// built-in that they use. They must never hold the port or a removed global, except through `decodeImage`.
 
 /** @typedef {{ text: string, at: number }} Token */
 
@@ -13,12 +10,12 @@ const REGEXP_REST = /(?:[^\\/[\n]|\\.|\[(?:[^\\\]\n]|\\.)*\])+\//y;
 const TEMPLATE_REST = /[^\\\x60$]*(?:(?:\\[^]|\$(?!\{))[^\\\x60$]*)*(\x60|\$\{|\\?$)/y;
 // A slash after one of these tokens starts a regular expression, and otherwise divides.
 const BEFORE_REGEXP = /^(?:|[-+*/%&|^!~<>=?:;,([{}]|\.\.\.|await|case|delete|do|else|in|instanceof|of|return|throw|typeof|void|yield)$/;
-const BEFORE_CONDITION = /^(?:for|if|while|with)$/;
+const BEFORE_CONDITION = /^(?:catch|for|if|switch|while|with)$/;
 const IDENTIFIER = /^[a-zA-Z_$\u0080-\uffff]/;
 
 /**
  * The tokens outside all braces, brackets and parentheses (these included), and the offsets of `import` in `import(...)`
- * and `import.meta`.
+ * and `import.meta`. For scripts, also the words outside all function bodies, and those that are assigned to anywhere.
  * @param {string} code
  */
 function scanSource(code) {
@@ -26,12 +23,18 @@ function scanSource(code) {
   const top = [];
   /** @type {Set<number>} */
   const imports = new Set();
+  /** @type {Set<string>} */
+  const outer = new Set();
+  /** @type {Set<string>} */
+  const assigned = new Set();
   // For each open bracket: the token before it, the bracket, and the offset of that token.
   /** @type {[string, string, number][]} */
   const brackets = [];
   let previous = '';
   let previousAt = 0;
   let closedCall = -1;
+  // The number of brackets around the outermost open function body.
+  let functionDepth = Infinity;
   for (let end = 0; end < code.length;) {
     TOKEN.lastIndex = end;
     let text = match(TOKEN, code)?.[1] ?? '';
@@ -44,6 +47,9 @@ function scanSource(code) {
     const closed = text === ')' || text === ']' || text === '}' ? brackets.pop() : undefined;
     if (previous === '.' && IDENTIFIER.test(text)) text = '.' + text;
     if (brackets.length === 0) top.push({ text, at });
+    if (brackets.length <= functionDepth) functionDepth = text === '{' && (previous === ')' || previous === '>') ? brackets.length : Infinity;
+    if (functionDepth === Infinity) outer.add(text);
+    if (text === '=' ? code[end] !== '=' && code[end] !== '>' : brackets.at(-1)?.[0] === 'for' && (text === 'in' || text === 'of')) assigned.add(previous);
     if (text === '\x60' || closed?.[1] === '${') {
       TEMPLATE_REST.lastIndex = end;
       const isOpen = TEMPLATE_REST.exec(code)?.[1] === '${';
@@ -62,7 +68,7 @@ function scanSource(code) {
     previous = text;
     previousAt = at;
   }
-  return { top, imports };
+  return { top, imports, outer, assigned };
 }
 
 /** @typedef {[from: number, to: number, text: string]} Edit */

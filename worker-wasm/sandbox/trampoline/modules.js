@@ -1,117 +1,53 @@
 // @ts-check
-// `import()` and `import.meta` over the job's files, and stack traces that name the original sources of a bundle.
+// ES modules over the job's files. As in the engine, a whole graph is loaded and linked before any of it runs.
 
 /**
- * The origin of each part of a bundle, which `cluster` writes beside it as `NAME.positions`. A position is a line and
- * a column of the bundle, an index into `sources`, and for the user's own files a line and a column there; all from 0.
- * @typedef {{ sources: string[], positions: number[][] }} Origins
+ * @typedef {object} ModuleRecord
+ * @property {string} url
+ * @property {any} namespace
+ * @property {object} imported Getters of the names that the module imports.
+ * @property {Map<string, () => unknown>} locals Getters of the module's own exports.
+ * @property {(ModuleRequest & { url: string })[]} requests
+ * @property {ModuleRecord[]} prerequisites The modules that run first: its imports, but for those that close a cycle.
+ * @property {() => Promise<unknown>} run
+ * @property {Promise<unknown>} [ready]
  */
 
 /**
- * The modules that a program or one of its workers has loaded, and the names that it sees in place of the globals.
- * @typedef {{ modules: Map<string, { namespace: object, ready: Promise<void> }>, scope?: object }} Realm
- */
-
-const globalEval = eval;
-const SCRIPT_PREFIX = 'job-file-';
-/** The scripts that have run here, by the number after `SCRIPT_PREFIX`. @type {{ url: string, origins?: Origins }[]} */
-const loadedScripts = [];
-
-/**
- * Evaluates `head`, a line break and `code` in the global scope, so that `sourceStack` can name the file.
- * @type {(url: string, head: string, code: string, origins?: Origins) => any}
- */
-function evaluateFile(url, head, code, origins) {
-  let index = loadedScripts.findIndex((script) => script.url === url);
-  if (index < 0) index = loadedScripts.length;
-  loadedScripts[index] = { url, origins };
-  try {
-    return globalEval(head + '\n' + code.replace(/^#!/, '//') + '\n//# sourceURL=' + SCRIPT_PREFIX + index);
-  } catch (error) {
-    throw new NativeSyntaxError(/** @type {Error} */ (error).message + ' in ' + shortAddress(url));
-  }
-}
-
-/** @type {(origins: Origins, line: number, column: number) => number[] | undefined} */
-const positionAt = ({ positions }, line, column) =>
-  positions.findLast((position) => position[0] < line || (position[0] === line && position[1] <= column));
-
-/**
- * A stack with the file, line and column of each frame's source.
- * @param {string} stack
- */
-function sourceStack(stack) {
-  if (indexOf(stack, SCRIPT_PREFIX) < 0) return stack;
-  let isBundled = false;
-  /** @type {(frame: string, index: string, line: string, column: string) => string} */
-  const original = (frame, index, line, column) => {
-    const { url, origins } = loadedScripts[+index];
-    const position = origins && positionAt(origins, +line - 2, +column - 1);
-    if (!origins || !position) return shortAddress(url) + ':' + (+line - 1) + ':' + column;
-    isBundled = true;
-    const [, , source, sourceLine, sourceColumn] = position;
-    return origins.sources[source] + (sourceLine === undefined ? '' : ':' + (sourceLine + 1) + ':' + (sourceColumn + 1));
-  };
-  const lines = stack.split('\n');
-  const mapped = lines.map((line) => line.replace(/job-file-(\d+):(\d+):(\d+)/g, original));
-  // The program of a bundle is only a line that imports it.
-  return textOf(mapped.filter((_, i) => !isBundled || !lines[i].includes(JOB_FILE + ':')).join('\n'));
-}
-
-/**
- * The position of an error that the user's own imported code has thrown, in parentheses. An error's `line` and
- * `column` fields cannot name a file.
- * @param {{ stack?: unknown }} thrown
- */
-function sourceOfError(thrown) {
-  if (loadedScripts.length === 0) return '';
-  const { stack } = thrown;
-  if (typeof stack !== 'string' || indexOf(stack, SCRIPT_PREFIX) < 0) return '';
-  const frames = (stack.match(/job-file-\d+:\d+:\d+/g) ?? []).map(sourceStack);
-  const own = frames.find((frame) => /:\d+$/.test(frame) && !/node_modules|^\.cluster|^\w+:\D/.test(frame));
-  return own === undefined ? '' : ' (' + own + ')';
-}
-
-/**
- * The function that stands for `import` in the module at `base`.
+ * The function that stands for `import` in the file at `url`.
  * @param {Realm} realm
- * @param {string} base
+ * @param {string} url
  */
-function importerOf(realm, base) {
+function importerOf(realm, url) {
   const resolve = (/** @type {unknown} */ specifier) => {
     const isBare = !/^(?:\.{0,2}\/|\w+:)/.test(textOf(specifier));
-    return new URL(textOf(specifier), isBare ? JOB_URL + 'node_modules/' : base).href;
+    return new URL(textOf(specifier), isBare ? JOB_URL + 'node_modules/' : baseOf(url)).href;
   };
-  const importer = async (/** @type {unknown} */ specifier) => loadModule(realm, resolve(specifier), []);
-  importer.meta = { url: base, resolve };
+  const importer = async (/** @type {unknown} */ specifier) => {
+    const record = linkModule(realm, resolve(specifier));
+    // The importing code runs on first.
+    await undefined;
+    await evaluateModule(record);
+    return record.namespace;
+  };
+  importer.meta = { url, resolve };
   return importer;
 }
 
-/**
- * Resolves with the module's namespace once it has run, or at once if it is among its own `importers`.
- * @type {(realm: Realm, url: string, importers: string[]) => Promise<object>}
- */
-async function loadModule(realm, url, importers) {
-  let loaded = realm.modules.get(url);
-  if (loaded === undefined) {
-    const source = requireFile(url).text();
-    const namespace = Object.create(null);
-    const ready = NativePromise.resolve().then(() => runModule(realm, url, source, namespace, [...importers, url]));
-    loaded = { namespace, ready };
-    realm.modules.set(url, loaded);
+/** Compiles a module, and runs it up to its first statement, so that its functions exist. @type {(realm: Realm, url: string, resource: Resource) => ModuleRecord} */
+function instantiateModule(realm, url, { content, type }) {
+  const source = textIn(content, 0);
+  const namespace = Object.create(null, { [Symbol.toStringTag]: { value: 'Module' } });
+  /** @type {ModuleRecord} */
+  const record = { url, namespace, imported: Object.create(null), locals: new Map(), requests: [], prerequisites: [], run: async () => {} };
+  if (type.startsWith('application/json')) {
+    const value = parse(source);
+    record.locals.set('default', () => value);
+    return record;
   }
-  if (!importers.includes(url)) await loaded.ready;
-  return loaded.namespace;
-}
-
-/** @type {(realm: Realm, url: string, source: string, namespace: any, importers: string[]) => Promise<void>} */
-async function runModule(realm, url, source, namespace, importers) {
-  if (/\.json$/.test(url)) {
-    namespace.default = parse(source);
-    return;
-  }
+  const positions = url.startsWith(JOB_URL + '.cluster/') ? findFile(url + '.positions') : undefined;
   /** @type {Origins | undefined} */
-  const origins = url.startsWith(JOB_URL + '.cluster/') ? findFile(url + '.positions')?.json() : undefined;
+  const origins = positions && parse(textIn(positions.content, 0));
   const own = importerOf(realm, url);
   // Each source of a bundle keeps its own address.
   const importerByName = new Map([[IMPORTER, own]]);
@@ -123,30 +59,86 @@ async function runModule(realm, url, source, namespace, importers) {
     if (!importerByName.has(name)) importerByName.set(name, importerOf(realm, addressOf(origins.sources[position[2]])));
     return name;
   });
+  record.requests = requests.map((request) => ({ ...request, url: own.meta.resolve(request.specifier) }));
+  for (const { names, isExport } of requests) if (!isExport) for (const [, alias] of names) define(record.imported, alias, undefined, true);
 
-  /** @type {(owner: object, name: string, get: () => unknown) => boolean} */
-  const bind = (owner, name, get) => defineProperty(owner, name, { get, enumerable: true });
-  const imported = Object.create(null);
-  /** @type {(getters: (() => unknown)[]) => Promise<void>} */
-  const link = async (getters) => {
-    exported.forEach(([, name], i) => bind(namespace, name, getters[i]));
-    for (const { specifier, names, isExport } of requests) {
-      const otherUrl = own.meta.resolve(specifier);
-      const other = /** @type {any} */ (await loadModule(realm, otherUrl, importers));
-      for (const [name, alias] of names) {
-        if (alias === '*') {
-          for (const key of keys(other)) if (key !== 'default') bind(namespace, key, () => other[key]);
-        } else if (name !== '*' && !(name in other) && !importers.includes(otherUrl)) {
-          throw new NativeSyntaxError(shortAddress(otherUrl) + ' has no export named ' + name);
-        } else {
-          bind(isExport ? namespace : imported, alias, name === '*' ? () => other : () => other[name]);
-        }
-      }
+  // `with` keeps imported names live. It slows down the use of globals, so it is there only if needed.
+  const head = 'async function($link,' + [...importerByName.keys()] + '){"use strict";let $default;await $link(['
+    + exported.map(([variable]) => '()=>' + variable) + ']);';
+  const compiled = compileFile(realm, { url, origins }, requests.length > 0 ? record.imported : null, head, body);
+  const finished = compiled((/** @type {(() => unknown)[]} */ getters) => new NativePromise((resume) => {
+    exported.forEach(([, name], i) => record.locals.set(name, getters[i]));
+    record.run = () => {
+      resume(undefined);
+      return finished;
+    };
+  }), ...importerByName.values());
+  return record;
+}
+
+/**
+ * The getters of all that a module exports. Its own names win over those of `export *`.
+ * @type {(record: ModuleRecord, recordAt: (url: string) => ModuleRecord, visited?: Set<ModuleRecord>) => Map<string, () => unknown>}
+ */
+function exportsOf(record, recordAt, visited = new Set()) {
+  const getters = new Map(record.locals);
+  visited.add(record);
+  const reexports = record.requests.filter(({ isExport }) => isExport).flatMap(({ url, names }) => names.map((pair) => ({ other: recordAt(url), pair })));
+  for (const { other, pair: [name, alias] } of reexports) {
+    if (alias !== '*') getters.set(alias, name === '*' ? () => other.namespace : () => other.namespace[name]);
+  }
+  for (const { other, pair: [, alias] } of reexports) {
+    if (alias !== '*' || visited.has(other)) continue;
+    for (const [name, get] of exportsOf(other, recordAt, visited)) if (name !== 'default' && !getters.has(name)) getters.set(name, get);
+  }
+  return getters;
+}
+
+/** Loads a module and all that it imports. If any of them fails, the realm keeps none. @type {(realm: Realm, url: string, resource?: Resource) => ModuleRecord} */
+function linkModule(realm, url, resource) {
+  /** @type {Map<string, ModuleRecord>} */
+  const added = new Map();
+  const recordAt = (/** @type {string} */ address) => /** @type {ModuleRecord} */ (realm.modules.get(address) ?? added.get(address));
+  // All missing files are collected, so that one discovery run finds them.
+  /** @type {Set<string>} */
+  const missing = new Set();
+  /** @type {(address: string, importers: string[], given?: Resource) => void} */
+  const visit = (address, importers, given) => {
+    if (recordAt(address)) return;
+    const found = given ?? findFile(address);
+    if (found === undefined) return void missing.add(shortAddress(address));
+    const record = instantiateModule(realm, address, found);
+    added.set(address, record);
+    const path = [...importers, address];
+    for (const request of record.requests) {
+      visit(request.url, path);
+      if (!path.includes(request.url)) record.prerequisites.push(recordAt(request.url));
     }
   };
-  // `with` keeps imported names live. It slows down the use of globals, so it is there only if needed.
-  const head = '(function($scope,$imported){' + (realm.scope ? 'with($scope)' : '') + (requests.length > 0 ? 'with($imported)' : '')
-    + 'return async function($link,' + [...importerByName.keys()] + '){"use strict";let $default;await $link(['
-    + exported.map(([variable]) => '()=>' + variable) + ']);';
-  await evaluateFile(url, head, body + '\n}})', origins)(realm.scope, imported)(link, ...importerByName.values());
+  visit(url, [], resource);
+  if (missing.size > 0) throw new NativeTypeError('Cannot load ' + [...missing].join(', '));
+
+  /** @type {(owner: object, name: string, get: (() => unknown) | undefined) => boolean} */
+  const bind = (owner, name, get) => defineProperty(owner, name, { get, enumerable: true });
+  for (const record of added.values()) {
+    const getters = exportsOf(record, recordAt);
+    for (const name of [...getters.keys()].sort()) bind(record.namespace, name, getters.get(name));
+  }
+  for (const record of added.values()) {
+    for (const request of record.requests) {
+      const other = recordAt(request.url).namespace;
+      for (const [name, alias] of request.names) {
+        if (name !== '*' && !(name in other)) throw new NativeSyntaxError(shortAddress(request.url) + ' has no export named ' + name);
+        if (!request.isExport) bind(record.imported, alias, name === '*' ? () => other : () => other[name]);
+      }
+    }
+  }
+  for (const [address, record] of added) realm.modules.set(address, record);
+  return recordAt(url);
 }
+
+/** @type {(record: ModuleRecord) => Promise<unknown>} */
+const evaluateModule = (record) => (record.ready ??= (async () => {
+  for (const prerequisite of record.prerequisites) await evaluateModule(prerequisite);
+  return record.run();
+})());

@@ -33,8 +33,8 @@ async function load(message, hasItems) {
     defineGlobal('index', 0);
     defineGlobal('files', files);
     defineGlobal('job', withRestored({ progress: reportProgress, checkpoint: checkpointValue }));
-    installWeb(files);
     if (job.needsGpu === true) installGpu();
+    installWeb(job.files);
   }
   // For the shell, which is not here.
   if (indexOf(job.code, '#!') === 0) job.code = '//' + sliceText(job.code, 2);

@@ -110,6 +110,7 @@ let lastChanged = '';
 let loss = '';
 
 const NO_AWAIT = '; an await is missing';
+const BIGINT_CAST = '; return String(value), which is exact, or Number(value), which is exact up to 2^53';
 
 // What has no form at all.
 function lose(name, type) {
@@ -118,6 +119,7 @@ function lose(name, type) {
   if (depth > 0) place += '.' + name;
   loss = place + ' is of type ' + type + ', which cannot be sent';
   if (type === 'Promise') loss += NO_AWAIT;
+  if (job.isProgram && (type === 'bigint' || type === 'BigInt')) loss += BIGINT_CAST;
   if (job.isProgram || type === 'bigint') throw new NativeTypeError(loss);
 }
 

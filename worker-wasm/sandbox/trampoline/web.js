@@ -1,122 +1,42 @@
 // @ts-check
-// The web as a program sees it: `fetch`, `location`, `Worker` and `import()` over the job's own files, and image decoding.
-// None of the browser's network functions is kept for this; every other address is a 404.
+// The globals of a Web Worker as programs get them, over the job's own files. None of the browser's network functions is
+// kept for this; every other address is a 404.
+//
+// The files from `module-syntax.js` to this one (in the order of `crates/page-builder/src/sources.rs`) run with the
+// privileges of job code, which may have replaced any built-in that they use. They must never hold the port or a removed
+// global, except `DATA_CLASSES`, the classes of events and requests, and the function behind `decodeImage`.
 
-/** @typedef {{ text(): string, json(): any, bytes(): Uint8Array<ArrayBuffer> }} JobFile */
-
-// A job file is at this address plus its name. The top-level domain is reserved, and never resolves.
-const JOB_URL = 'https://job.invalid/';
-// Maps other addresses, and names that a job file cannot have, to the names of job files.
-const ADDRESSES_FILE = '.cluster/addresses.json';
-const MEDIA_TYPES = /** @type {Record<string, string>} */ ({
-  csv: 'text/csv', gif: 'image/gif', html: 'text/html', jpeg: 'image/jpeg', jpg: 'image/jpeg', js: 'text/javascript',
-  json: 'application/json', mjs: 'text/javascript', png: 'image/png', svg: 'image/svg+xml', txt: 'text/plain',
-  wasm: 'application/wasm', webp: 'image/webp',
-});
-const MAX_REQUESTS_LISTED = 1000;
-const MAX_MISSING_NAMED = 3;
-
-// Classes that only hold data. `harden` removes them, so that scripts do not have them.
-const DATA_CLASSES = { Headers, Response, File, FileReader, WorkerGlobalScope };
-const { Request: NativeRequest, Response: NativeResponse } = G;
+// Classes that only hold data, or cannot be constructed. `harden` removes them, so that scripts do not have them.
+/** @type {Record<string, any>} */
+const DATA_CLASSES = Object.create(null);
+for (const name of ('Headers Response FormData File FileList FileReader FileReaderSync WorkerGlobalScope DedicatedWorkerGlobalScope '
+  + 'ErrorEvent ProgressEvent PromiseRejectionEvent CloseEvent ReadableStreamDefaultReader ReadableStreamBYOBReader '
+  + 'ReadableStreamDefaultController ReadableByteStreamController ReadableStreamBYOBRequest WritableStreamDefaultWriter '
+  + 'WritableStreamDefaultController TransformStreamDefaultController DOMMatrixReadOnly DOMPointReadOnly DOMRectReadOnly DOMQuad '
+  + 'CanvasGradient CanvasPattern TextMetrics PerformanceEntry PerformanceMark PerformanceMeasure URLPattern').split(' ')) {
+  if (name in G) DATA_CLASSES[name] = Reflect.get(G, name);
+}
 const nativeCreateImageBitmap = G.createImageBitmap?.bind(G);
 
-/** @type {Record<string, JobFile> | null} */
-let webFiles = null;
-/** @type {Record<string, string> | null} */
-let webAddresses = null;
-/** The addresses that this job has asked for, and whether each was found. @type {Map<string, boolean> | null} */
-let webRequests = null;
+// The same on every device, so that results are, and so that they say nothing about the volunteer.
+const NAVIGATOR = {
+  appCodeName: 'Mozilla', appName: 'Netscape', appVersion: '5.0 (compatible; Cluster)', userAgent: 'Mozilla/5.0 (compatible; Cluster)',
+  product: 'Gecko', platform: '', language: 'en-US', languages: freeze(['en-US']), onLine: true,
+};
+// These change with the job or the shard, so workers read the program's.
+const SHARD_GLOBALS = ['item', 'index', 'files', 'job', '__BRAIN__'];
+
+/** The globals from before any job code ran, with which each worker starts. @type {Record<string, any>} */
+const standardGlobals = Object.create(null);
+let isWebInstalled = false;
 /** @type {Realm | null} */
-let programRealm = null;
-/** @type {Map<string, Blob>} */
-const objectUrls = new Map();
-let objectUrlCount = 0;
+let currentProgramRealm = null;
+/** Whether the job is the trial run in which `cluster` finds library files (`crates/cli/src/job/discovery.js`). */
+let isDiscovery = false;
+let hasPostedInVain = false;
 
-const addressOf = (/** @type {string} */ name) => new URL(name.replace(/[%?#]/g, encodeURIComponent), JOB_URL).href;
-
-/**
- * An address without query and fragment, and relative if it is below `JOB_URL`.
- * @param {string} url
- */
-function shortAddress(url) {
-  const address = url.replace(/[?#][^]*/, '');
-  if (!address.startsWith(JOB_URL)) return address.slice(0, MAX_TEXT);
-  return address.slice(JOB_URL.length).replace(/(?:%[\da-f]{2})+/gi, (escapes) => new URLSearchParams('=' + escapes).get('') ?? '');
-}
-
-/** @type {(url: string) => JobFile | undefined} */
-function findFile(url) {
-  if (url.startsWith('blob:')) return objectUrls.has(url) ? fileOf(objectUrls.get(url)) : undefined;
-  const data = /^data:([^,]*),/.exec(url);
-  if (data !== null) {
-    const text = unescape(url.slice(data[0].length));
-    const binary = data[1].endsWith(';base64') ? base64ToText(text) : text;
-    const bytes = new Bytes(binary.length);
-    copyCodes(binary, bytes, 0, binary.length);
-    return fileOf(bytes.buffer);
-  }
-  const all = webFiles ?? {};
-  webAddresses ??= Object.assign(Object.create(null), all[ADDRESSES_FILE]?.json());
-  const address = shortAddress(url);
-  const named = (/** @type {string} */ name) => all[webAddresses?.[name] ?? name];
-  let file = named(address);
-  // A package's file may be given by the end of its path: `--file node_modules/pdfjs-dist/cmaps` is called `cmaps`.
-  if (address.startsWith('node_modules/')) {
-    for (let at = address.indexOf('/'); !file && at >= 0; at = address.indexOf('/', at + 1)) file = named(address.slice(at + 1));
-  }
-  webRequests ??= new Map();
-  if (webRequests.size < MAX_REQUESTS_LISTED) webRequests.set(address, file !== undefined);
-  return file;
-}
-
-/** @param {string} url */
-function requireFile(url) {
-  const file = findFile(url);
-  if (file === undefined) throw new NativeTypeError('Cannot load ' + shortAddress(url));
-  return file;
-}
-
-// For the message of a failed shard, since libraries rarely say which file they lacked.
-function missingFiles() {
-  if (webRequests === null) return '';
-  try {
-    const missing = [...webRequests].filter(([, isFound]) => !isFound).map(([address]) => address);
-    return missing.length === 0 ? '' : ' (404, not among the job\'s files: ' + missing.slice(-MAX_MISSING_NAMED).join(', ') + ')';
-  } catch {
-    return '';
-  }
-}
-
-/** @type {(input: any, init: RequestInit | undefined, base: string) => Promise<Response>} */
-async function fetchFile(input, init, base) {
-  (init?.signal ?? input.signal)?.throwIfAborted();
-  const url = new URL(input.url ?? input, base).href;
-  const method = (init?.method ?? input.method ?? 'GET').toUpperCase();
-  const file = findFile(url);
-  let response;
-  if (file === undefined) {
-    response = new NativeResponse(null, { status: 404, statusText: 'Not Found' });
-  } else if (method !== 'GET' && method !== 'HEAD') {
-    response = new NativeResponse(null, { status: 405, statusText: 'Method Not Allowed' });
-  } else {
-    const bytes = file.bytes();
-    const type = objectUrls.get(url)?.type || /^data:([^,;]+)/.exec(url)?.[1]
-      || MEDIA_TYPES[/\.(\w{1,4})$/.exec(shortAddress(url))?.[1].toLowerCase() ?? ''];
-    const headers = { 'content-length': textOf(bytes.length), 'content-type': type ?? 'application/octet-stream' };
-    response = new NativeResponse(method === 'GET' ? bytes : null, { statusText: 'OK', headers });
-  }
-  define(response, 'url', url, false);
-  return response;
-}
-
-/** @param {Blob} blob */
-function createObjectUrl(blob) {
-  objectUrlCount += 1;
-  const url = 'blob:' + JOB_URL + objectUrlCount;
-  objectUrls.set(url, blob);
-  return url;
-}
+const programRealm = () => (currentProgramRealm ??= createRealm(JOB_URL, G));
+const listRequests = () => [...webRequests ?? []];
 
 // Decoders run on the browser's own threads, so images share the queue of keys: one at a time.
 function decodeImage() {
@@ -133,37 +53,79 @@ function decodeImage() {
   });
 }
 
-function defineWebGlobals() {
-  const importer = (/** @type {unknown} */ specifier) => importerOf((programRealm ??= { modules: new Map() }), JOB_URL)(specifier);
-  importer.meta = importerOf({ modules: new Map() }, JOB_URL).meta;
-  // For the trial run in which `cluster` finds the files that libraries load.
-  importer.requests = () => [...webRequests ?? []];
+/**
+ * Defines the globals that the program and each worker have for themselves, and `more`.
+ * @param {any} scope
+ * @param {string} url
+ * @param {WorkerState | null} worker
+ * @param {Record<string, any>} timers
+ * @param {object} more
+ */
+function defineRealmGlobals(scope, url, worker, timers, more) {
+  const base = baseOf(url);
   const globals = {
-    ...DATA_CLASSES,
-    [IMPORTER]: importer,
-    fetch: (/** @type {any} */ input, /** @type {RequestInit} */ init) => fetchFile(input, init, JOB_URL),
-    Request: class Request extends NativeRequest {
-      /** @param {any} input @param {RequestInit} [init] */
-      constructor(input, init) {
-        super(input instanceof NativeRequest ? input : new URL(input, JOB_URL), init);
-      }
-    },
-    location: new URL(JOB_URL),
-    Worker: workerClass(),
-    importScripts: importGlobalScripts,
-    createImageBitmap: decodeImage,
+    ...fetchGlobals(base),
+    ...xhrGlobals(base, worker),
+    Worker: workerClass(base, worker),
+    location: new standardGlobals.WorkerLocation(url),
+    addEventListener: listen.bind(null, scope),
+    removeEventListener: unlisten.bind(null, scope),
+    dispatchEvent: (/** @type {Event} */ event) => fire(scope, event),
+    // Nothing is displayed, so there is no frame to wait for.
+    requestAnimationFrame: (/** @type {FrameRequestCallback} */ callback) => timers.setTimeout(() => callback(performance.now())),
+    cancelAnimationFrame: (/** @type {number} */ id) => timers.clearTimeout(id),
+    ...more,
   };
-  for (const [name, value] of Object.entries(globals)) define(G, name, value, true);
+  for (const [name, value] of Object.entries(globals)) define(scope, name, value, true);
+  trackListeners(scope, worker);
+  defineHandlers(scope, 'message messageerror error unhandledrejection rejectionhandled languagechange offline online');
+}
+
+function defineWebGlobals() {
+  // A URL, so that it can be passed wherever one can, but a constant one.
+  class WorkerLocation extends URL {}
+  for (const name of 'href protocol host hostname port pathname search hash'.split(' ')) {
+    defineProperty(WorkerLocation.prototype, name, { ...getOwnPropertyDescriptor(URL.prototype, name), set() {} });
+  }
+  class WorkerNavigator {}
+  jobNavigator = freeze(Object.assign(new WorkerNavigator(), NAVIGATOR, jobNavigator));
+  const common = { ...DATA_CLASSES, ...connectionGlobals(), WorkerLocation, createImageBitmap: decodeImage };
+  for (const [name, value] of Object.entries(common)) define(G, name, value, true);
   URL.createObjectURL = /** @type {any} */ (createObjectUrl);
   URL.revokeObjectURL = (url) => void objectUrls.delete(url);
+  watchTraps();
+
+  for (const name of [...ALLOWED, ...keys(G)]) if (name in G && !SHARD_GLOBALS.includes(name)) standardGlobals[name] = Reflect.get(G, name);
+  standardGlobals.WorkerNavigator = WorkerNavigator;
+  // A call through `with` would pass the worker's global object as `this`, which these refuse.
+  for (const name of ['atob', 'btoa', 'structuredClone']) standardGlobals[name] = standardGlobals[name]?.bind(G);
+
+  const importer = (/** @type {unknown} */ specifier) => importerOf(programRealm(), JOB_URL)(specifier);
+  importer.meta = importerOf(programRealm(), JOB_URL).meta;
+  defineProperty(importer, 'requests', {
+    get() {
+      isDiscovery = true;
+      return listRequests;
+    },
+  });
+  defineRealmGlobals(G, JOB_URL, null, G, {
+    [IMPORTER]: importer,
+    importScripts: (/** @type {unknown[]} */ ...addresses) => importScriptsInto(programRealm(), addresses),
+    reportError: (/** @type {unknown} */ thrown) => queueMicrotask(() => { throw thrown; }),
+    // The program has no parent to talk to. It gets no `name` and `close`, which would hide a forgotten variable.
+    postMessage: () => void (hasPostedInVain = true),
+  });
 }
 
 /**
  * Serves the files of the job that is loaded next. The first call comes before any job code; later ones run none.
- * @param {Record<string, JobFile>} jobFiles
+ * @param {any[]} fileList Names and contents, alternating.
  */
-function installWeb(jobFiles) {
-  if (webFiles === null) defineWebGlobals();
-  webFiles = jobFiles;
-  webAddresses = webRequests = programRealm = null;
+function installWeb(fileList) {
+  if (!isWebInstalled) defineWebGlobals();
+  isWebInstalled = true;
+  serveFiles(fileList);
+  forgetFailures();
+  currentProgramRealm = null;
+  isDiscovery = false;
 }

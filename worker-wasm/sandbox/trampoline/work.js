@@ -38,13 +38,15 @@ async function work() {
         else if (body === null && main === null) result = failed(compileError, compilePlace);
         else {
           let value = start(table, row, item);
-          if (isPending) value = await value;
-          if (job.isProgram && isGenerator(value)) value = await awaitable(collectRows(value));
+          if (isPending) value = (await supervised(value)).value;
+          if (job.isProgram && isGenerator(value)) value = (await supervised(awaitable(collectRows(value)))).value;
+          if (workerTasks > 0 || fatalError !== null) await supervised(awaitable(finishWorkerTasks()));
           result = returned(value);
         }
       } catch (thrown) {
         result = failed(describe(thrown), stackOf(thrown));
       }
+      addWarnings(result);
       setLiveRow(-1);
       resumeFrom(null);
       clearTimers();
@@ -53,6 +55,11 @@ async function work() {
       if (mayStray) await awaitable(straysTold());
       const hasBuffers = bufferCount > 0;
       reply(table[row], result, ended - started);
+      if (isSpent(result.message)) {
+        // `isRunning` stays set, so that no later message starts a shard.
+        post(port, 'spent');
+        return flush();
+      }
       if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) {
         reportMemory();
         flush();

@@ -1,103 +1,212 @@
 // @ts-check
-// `Worker` and `importScripts` on the executor's own thread, for libraries that insist on a worker.
+// `Worker` on the executor's own thread: its global object, its messages and its end.
 
 /**
- * Gives `target` the property `onTYPE` of an event target.
- * @type {(target: object, events: EventTarget, type: string) => void}
+ * @typedef {object} WorkerState
+ * @property {string} url
+ * @property {Realm} realm
+ * @property {EventTarget} handle The `Worker` object.
+ * @property {WorkerState | null} parent `null` if the program itself has started it.
+ * @property {Set<WorkerState>} children
+ * @property {Set<number>} timers
+ * @property {(() => void)[] | null} inbox Deliveries that wait for the script; `null` once it can receive them.
+ * @property {boolean} isClosed No further task of the worker runs.
+ * @property {boolean} isTerminated Its parent receives nothing more, either.
+ * @property {boolean} isReporting Its own error listeners are running.
  */
-function addHandlerProperty(target, events, type) {
-  const name = 'on' + type;
-  define(target, name, null, true);
-  events.addEventListener(type, (event) => /** @type {any} */ (target)[name]?.(event));
+
+/** Weak, since programs drop workers without terminating them. @type {Set<WeakRef<WorkerState>>} */
+const workerRefs = new Set();
+/** Globals that worker scripts have put on the real global object, through `this` in a plain call or `Function`. @type {Set<string>} */
+const escapedGlobals = new Set();
+
+function openWorkers() {
+  return [...workerRefs].flatMap((reference) => {
+    const worker = reference.deref();
+    if (worker?.isClosed === false) return [worker];
+    workerRefs.delete(reference);
+    return [];
+  });
+}
+
+/** @param {WorkerState} worker */
+function openInbox(worker) {
+  worker.inbox?.forEach(queueTask);
+  worker.inbox = null;
+}
+
+/** @type {(worker: WorkerState, isTerminated: boolean) => void} */
+function closeWorker(worker, isTerminated) {
+  worker.isClosed = true;
+  worker.isTerminated ||= isTerminated;
+  worker.parent?.children.delete(worker);
+  worker.timers.forEach((id) => clearNativeTimeout(id));
+  worker.children.forEach((child) => closeWorker(child, true));
+}
+
+/** The event for the arguments of a `postMessage` call. @param {any[]} given */
+function messageEventOf(given) {
+  if (given.length === 0) throw new NativeTypeError('postMessage() takes a message');
+  const [message, options] = given;
+  const transfer = [...(options?.[Symbol.iterator] ? options : options?.transfer ?? [])];
+  const [data, ports] = cloneValue([message, transfer.filter((it) => it instanceof MessagePort)], { transfer });
+  const event = new MessageEvent('message', { data, ports });
+  // The constructor turns `undefined` into `null`.
+  if (data === undefined) define(event, 'data', undefined, false);
+  return event;
 }
 
 /**
- * A global object for a worker. It holds the worker's own variables, and inherits the executor's.
- * @param {string} url
- * @param {MessagePort} channel
+ * Timers that end with the worker, and whose errors are its own.
+ * @param {WorkerState} worker
  */
-function workerRealm(url, channel) {
-  const own = Object.create(null);
-  const scope = new Proxy(own, {
-    // Claiming unknown names catches `var` declarations. Built-ins are left out, so that they are called without `this`.
-    has: (_, name) => name in own || !(name in G),
-    get(_, name) {
-      if (name in own) return own[name];
-      const value = /** @type {any} */ (G)[name];
-      return typeof value === 'function' && !value.prototype ? value.bind(G) : value;
-    },
+function workerTimers(worker) {
+  /** @type {(name: string) => (handler: unknown, ms?: number, ...rest: unknown[]) => number} */
+  const timerOf = (name) => (handler, ms, ...rest) => {
+    const run = typeof handler === 'function'
+      ? () => apply(handler, worker.realm.scope, rest)
+      : () => compileScript(worker.realm, worker.url, textOf(handler))();
+    const id = standardGlobals[name](() => {
+      if (name === 'setTimeout') worker.timers.delete(id);
+      runInWorker(worker, run);
+    }, ms);
+    worker.timers.add(id);
+    if (worker.isClosed) clearNativeTimeout(id);
+    return id;
+  };
+  const clear = (/** @type {number} */ id) => void (worker.timers.delete(+id) && clearNativeTimeout(id));
+  return { setTimeout: timerOf('setTimeout'), setInterval: timerOf('setInterval'), clearTimeout: clear, clearInterval: clear };
+}
+
+/** Runs scripts of a worker, and gives it the globals that they have put on the real global object. @type {(worker: WorkerState, run: () => void) => void} */
+function adoptingGlobals({ realm }, run) {
+  const before = new Set(keys(G));
+  try {
+    run();
+  } finally {
+    for (const name of keys(G)) if (!before.has(name)) escapedGlobals.add(name);
+    for (const name of escapedGlobals) if (!(name in realm.scope)) forwardProperty(realm.scope, G, name);
+  }
+}
+
+/** @type {(url: string) => Realm} */
+function createWorkerRealm(url) {
+  const scope = Object.setPrototypeOf(new EventTarget(), getPrototypeOf(G));
+  const realm = createRealm(url, scope);
+  const isProgramVariable = (/** @type {string} */ name) => !(name in standardGlobals || SHARD_GLOBALS.includes(name) || escapedGlobals.has(name));
+  const hidden = new Set(Object.getOwnPropertyNames(G).filter(isProgramVariable));
+  // Stands before the real global object. Names that it does not claim either cause a `ReferenceError`.
+  const undeclared = new Proxy(Object.create(null), {
+    has: (_, name) => hidden.has(textOf(name)) || realm.claimed.has(textOf(name)),
+    get: (_, name) => (hidden.has(textOf(name)) ? undefined : Reflect.get(G, name)),
+    set: (_, name, value) => define(scope, name, value, true),
   });
-  /** @type {Realm} */
-  const realm = { modules: new Map(), scope };
-  // Relative addresses mean nothing against a blob URL.
-  const base = url.startsWith('http') ? url : JOB_URL;
-  Object.assign(own, {
-    self: scope,
-    globalThis: scope,
-    location: new URL(base),
-    postMessage: channel.postMessage.bind(channel),
-    addEventListener: channel.addEventListener.bind(channel),
-    removeEventListener: channel.removeEventListener.bind(channel),
-    close: () => channel.close(),
-    fetch: (/** @type {any} */ input, /** @type {RequestInit} */ init) => fetchFile(input, init, base),
-    importScripts: (/** @type {string[]} */ ...scripts) => scripts.forEach((it) => runScript(new URL(it, base).href, scope)),
-    [IMPORTER]: importerOf(realm, base),
-  });
-  addHandlerProperty(own, channel, 'message');
+  realm.lexicals = Object.create(null);
+  realm.environment = [undeclared, scope, realm.lexicals];
   return realm;
 }
 
-/**
- * Runs a classic script whose top-level variables and functions become properties of `scope`.
- * @type {(url: string, scope: object) => void}
- */
-function runScript(url, scope) {
-  const source = requireFile(url).text();
-  const { top, imports } = scanSource(source);
-  const functions = top.filter(({ text }, i) => top[i - 1]?.text === 'function' && IDENTIFIER.test(text));
-  const head = '(function(){with(this){' + functions.map(({ text }) => 'this.' + text + '=' + text + ';').join('');
-  evaluateFile(url, head, applyEdits(source, importEdits(imports, () => IMPORTER)) + '\n}})').call(scope);
+/** @type {(worker: WorkerState, name: string, isModule: boolean) => void} */
+function defineWorkerGlobals(worker, name, isModule) {
+  const { realm, handle } = worker;
+  const { scope } = realm;
+  for (const key of keys(standardGlobals)) defineProperty(scope, key, { value: standardGlobals[key], writable: true, configurable: true });
+  defineProperty(scope, 'self', { get: () => scope, set() {} });
+  const timers = workerTimers(worker);
+  defineRealmGlobals(scope, worker.url, worker, timers, {
+    ...timers,
+    globalThis: scope,
+    name,
+    console: freshConsole(),
+    [IMPORTER]: importerOf(realm, realm.base),
+    queueMicrotask: (/** @type {() => void} */ callback) => queueMicrotask(() => runInWorker(worker, callback)),
+    reportError: (/** @type {unknown} */ thrown) => reportWorkerError(worker, thrown),
+    close: () => closeWorker(worker, false),
+    postMessage(/** @type {unknown[]} */ ...given) {
+      const event = messageEventOf(given);
+      queueTask(() => worker.isTerminated || fire(handle, event));
+    },
+    importScripts(/** @type {unknown[]} */ ...addresses) {
+      if (isModule) throw new NativeTypeError('a module worker cannot call importScripts(); use import');
+      adoptingGlobals(worker, () => importScriptsInto(realm, addresses));
+    },
+  });
 }
 
-/** @param {string[]} scripts */
-function importGlobalScripts(...scripts) {
-  for (const script of scripts) globalEval(withLocalImports(requireFile(new URL(script, JOB_URL).href).text()));
+/** @type {(worker: WorkerState, resource: Resource | undefined, isModule: boolean) => void} */
+function startWorker(worker, resource, isModule) {
+  const { realm, url } = worker;
+  /** @type {() => unknown} */
+  let run;
+  try {
+    if (resource === undefined) throw new NativeTypeError('Cannot load ' + shortAddress(url));
+    if (isModule) {
+      const record = linkModule(realm, url, resource);
+      run = () => evaluateModule(record).catch((thrown) => reportWorkerError(worker, thrown)).then(() => openInbox(worker));
+    } else {
+      const script = compileScript(realm, url, textIn(resource.content, 0));
+      run = () => adoptingGlobals(worker, script);
+    }
+  } catch (thrown) {
+    closeWorker(worker, false);
+    reportLoadFailure(worker, thrown);
+    return;
+  }
+  runInWorker(worker, run);
+  if (!isModule) openInbox(worker);
 }
 
-const workerClass = () => class Worker extends EventTarget {
-  #channel;
+/** @type {(base: string, parent: WorkerState | null) => Function} */
+const workerClass = (base, parent) => defineInterface(class Worker extends EventTarget {
+  /** @type {WorkerState} */
+  #worker;
 
   /**
-   * @param {string | URL} address
+   * @param {unknown} address
    * @param {WorkerOptions} [options]
    */
-  constructor(address, options) {
+  constructor(address, options = undefined) {
     super();
-    const url = new URL(address, JOB_URL).href;
-    const { port1, port2 } = new MessageChannel();
-    this.#channel = port1;
-    addHandlerProperty(this, this, 'message');
-    addHandlerProperty(this, this, 'error');
-    port1.onmessage = ({ data, ports }) => this.dispatchEvent(new MessageEvent('message', { data, ports: [...ports] }));
+    const { type = 'classic', name = '' } = options ?? {};
+    if (arguments.length === 0) throw new NativeTypeError('a Worker needs the URL of its script');
+    if (type !== 'classic' && type !== 'module') throw new NativeTypeError('the type of a Worker is "classic" or "module", not "' + type + '"');
+    const url = resolveUrl(address, base);
+    const worker = {
+      url, realm: createWorkerRealm(url), handle: this, parent, children: new Set(), timers: new Set(), inbox: [],
+      isClosed: false, isTerminated: false, isReporting: false,
+    };
+    this.#worker = worker;
+    trackListeners(this, parent);
+    defineWorkerGlobals(worker, textOf(name), type === 'module');
+    // Drops the references to workers that have ended.
+    openWorkers();
+    workerRefs.add(new WeakRef(worker));
+    parent?.children.add(worker);
     // Callers revoke a blob URL as soon as the constructor returns.
-    const blob = objectUrls.get(url);
-    const source = blob ? createObjectUrl(blob) : url;
-    const realm = workerRealm(source, port2);
-    NativePromise.resolve()
-      .then(async () => (options?.type === 'module' ? loadModule(realm, source, []) : runScript(source, realm.scope ?? G)))
-      .then(() => port2.start(), (error) => {
-        const event = Object.assign(new Event('error', { cancelable: true }), { error, message: describe(error) });
-        if (this.dispatchEvent(event)) writeLine('error', ['Uncaught (in worker)', error], 0);
-      })
-      .finally(() => objectUrls.delete(source));
+    const resource = findFile(url);
+    queueWorkerTask(() => worker.isClosed || parent?.isClosed || startWorker(worker, resource, type === 'module'));
   }
 
-  /** @type {(message: unknown, transfer?: any) => void} */
-  postMessage(message, transfer) {
-    this.#channel.postMessage(message, transfer);
+  /** @type {(type: string, listener: any, options?: any) => void} */
+  addEventListener(type, listener, options) {
+    listen(this, type, listener, options);
+  }
+
+  /** @type {(type: string, listener: any, options?: any) => void} */
+  removeEventListener(type, listener, options) {
+    unlisten(this, type, listener, options);
+  }
+
+  /** @param {unknown[]} given */
+  postMessage(...given) {
+    const worker = this.#worker;
+    const event = messageEventOf(given);
+    const deliver = () => void (worker.isClosed || fire(worker.realm.scope, event));
+    if (worker.inbox === null) queueTask(deliver);
+    else worker.inbox.push(deliver);
   }
 
   terminate() {
-    this.#channel.close();
+    closeWorker(this.#worker, true);
   }
-};
+}, 'message messageerror error');
