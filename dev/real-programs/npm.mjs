@@ -1,9 +1,14 @@
 // @ts-check
 // npm libraries, each used as its documentation shows.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
 
-/** @type {(packages: string, expected: unknown, source: string) => import('./run.mjs').RealProgram} */
-function library(packages, expected, source) {
+import { ROOT } from './harness.mjs';
+
+/** @type {(packages: string, expected: unknown, source: string, files?: Record<string, string | Uint8Array>, ...flags: string[]) => import('./run.mjs').RealProgram} */
+function library(packages, expected, source, files = {}, ...flags) {
   const npm = packages.split(' ');
   const name = packages.replace(/(.)@.*/, '$1');
   return {
@@ -11,10 +16,38 @@ function library(packages, expected, source) {
     npm,
     async check({ cluster, write }) {
       const program = write(`${name.replace(/\W/g, '')}.js`, source);
-      assert.deepEqual(JSON.parse((await cluster('run', program, '--timeout-ms', '120000')).stdout), [expected]);
+      const options = Object.entries(files).map(([file, content]) => `--file=${write(file, content)}`);
+      assert.deepEqual(JSON.parse((await cluster('run', program, '--timeout-ms', '120000', ...options, ...flags)).stdout), [expected]);
     },
   };
 }
+
+/** A BAM file and its index, with reads of four bases at these positions of `chr1`. @param {number[]} positions */
+function bamFiles(positions) {
+  const words = (/** @type {number[]} */ ...values) => Buffer.from(Int32Array.from(values).buffer);
+  const block = (/** @type {Buffer[]} */ ...parts) => {
+    const rest = gzipSync(Buffer.concat(parts)).subarray(10);
+    return Buffer.concat([Buffer.from('1f8b08040000000000ff060042430200', 'hex'), words(rest.length + 17).subarray(0, 2), rest]);
+  };
+  const bin = 4681;
+  const header = block(Buffer.from('BAM\x01'), words(0, 1, 5), Buffer.from('chr1\0'), words(10000));
+  const reads = block(...positions.flatMap((position) =>
+    [words(44, 0, position, (bin << 16) | 2, 1, 4, -1, -1, 0), Buffer.from('r\0'), words(4 << 4), Buffer.from('1248ffffffff', 'hex')]));
+  const [first, end] = [header.length << 16, (header.length + reads.length) << 16];
+  return {
+    'reads.bam': Buffer.concat([header, reads, block()]),
+    'reads.bam.bai': Buffer.concat([Buffer.from('BAI\x01'), words(1, 1, bin, 1, first, 0, end, 0, 1, first, 0)]),
+  };
+}
+
+/** DuckDB as its README starts it, with one query. @type {(module: string, bundles: string, query: string) => string} */
+const duckdb = (module, bundles, query) => `
+  import * as duckdb from '${module}';
+  const bundle = await duckdb.selectBundle(${bundles});
+  const url = URL.createObjectURL(new Blob([\`importScripts("\${bundle.mainWorker}");\`], { type: 'text/javascript' }));
+  const db = new duckdb.AsyncDuckDB(new duckdb.VoidLogger(), new Worker(url));
+  await db.instantiate(bundle.mainModule, bundle.pthreadWorker);
+  export default async () => [Number((await (await db.connect()).query("${query}")).getChildAt(0).get(0))];`;
 
 export default [
   library('lodash@4.18.1', [[1, 2], [3]], `
@@ -109,5 +142,40 @@ export default [
       const { data } = await worker.recognize(canvas);
       await worker.terminate();
       return [data.text.trim()];
+    };`),
+  library('@gmod/bam@7.9.1', [[200, 'ACGT']], `
+    import { BamFile } from '@gmod/bam';
+    export default async () => {
+      const bam = new BamFile({ bamUrl: 'reads.bam', baiUrl: 'reads.bam.bai' });
+      await bam.getHeader();
+      return [(await bam.getRecordsForRange('chr1', 150, 250)).map((read) => [read.start, read.seq])];
+    };`, bamFiles([100, 200, 300])),
+  library('stockfish@19.0.0', 'bestmove a1a8', `
+    export default () => new Promise((resolve) => {
+      const engine = new Worker('node_modules/stockfish/bin/stockfish-19-lite-single.js');
+      engine.onmessage = ({ data }) => data.startsWith('bestmove') && resolve([data]);
+      for (const command of ['uci', 'position fen 6k1/5ppp/8/8/8/8/8/R3K3 w - - 0 1', 'go depth 5']) engine.postMessage(command);
+    });`, {}, ...['js', 'wasm'].map((extension) => `--file=node_modules/stockfish/bin/stockfish-19-lite-single.${extension}`)),
+  library('gdal3.js@2.8.1', 111319, `
+    import initGdalJs from 'gdal3.js';
+    const Gdal = await initGdalJs({ path: 'https://cdn.jsdelivr.net/npm/gdal3.js@2.8.1/dist/package' });
+    export default async () => {
+      const { datasets } = await Gdal.open(new File(['{"type":"Point","coordinates":[1,0]}'], 'point.geojson'));
+      const output = await Gdal.ogr2ogr(datasets[0], ['-f', 'GeoJSON', '-t_srs', 'EPSG:3857']);
+      return [Math.round(JSON.parse(new TextDecoder().decode(await Gdal.getFileBytes(output))).features[0].geometry.coordinates[0])];
+    };`),
+  // This release has Parquet built in. Current ones download it as an extension, which the package lacks.
+  library('duckdb-parquet@npm:@duckdb/duckdb-wasm@1.28.0', 3, duckdb(
+    'duckdb-parquet',
+    "{ mvp: { mainModule: 'https://unpkg.com/duckdb-parquet/dist/duckdb-eh.wasm', mainWorker: 'https://unpkg.com/duckdb-parquet/dist/duckdb-browser-eh.worker.js' } }",
+    "select count(*) from 'https://job.invalid/nested.parquet'",
+  ), { 'nested.parquet': fs.readFileSync(path.join(ROOT, 'crates/datasets/tests/fixtures/nested.parquet')) }),
+  library('webr@0.6.1', [1, 2], `
+    import { WebR } from 'webr';
+    const webR = new WebR({ baseUrl: 'https://cdn.jsdelivr.net/npm/webr@0.6.1/dist/' });
+    await webR.init();
+    export default async () => {
+      const table = await new webR.RDataFrame({ x: [1, 2, 3, 4], y: [3, 5, 7, 9] });
+      return [await (await webR.evalR('round(coef(lm(y ~ x, table)), 6)', { env: { table } })).toArray()];
     };`),
 ];
