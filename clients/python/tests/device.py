@@ -9,6 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster_client._errors import raised
+from cluster_client._pickling._libraries import Mode
 from cluster_client._pickling._program import packed, program
 
 _LOOP = """
@@ -56,7 +57,7 @@ class Device:
 
 def call(folder, function, *arguments, **named):
     """One call, as `Cluster.submit` makes it."""
-    sent = packed(function)
+    sent = packed(function, Mode.CLUSTER)
     args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
     with closing(Device(folder)) as device:
         line = device.run(program(frozenset(sent.needs.imports)), args, [0, None, [arguments, named]])

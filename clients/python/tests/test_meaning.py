@@ -27,13 +27,12 @@ import pytest
 from device import call
 from helpers import text as helper_text
 
-from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
+from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
 from cluster_client._pickling._program import packed
 
 SECRET = "-".join(["never", "sent"])
 LIMIT = 7
 FACTOR = 3
-STEPS = ["shift"]
 Amount = typing.NewType("Amount", int)
 Number = typing.TypeVar("Number", bound=float)
 
@@ -253,7 +252,7 @@ def test_globals_that_strings_name_are_sent(pool):
         lambda: (getattr(sys.modules[__name__], "LIMIT"), sys.modules[__name__].FACTOR),  # noqa: B009
         lambda: [globals()[f"step_{it}"](2) for it in ("double", "scale")],
         lambda: ("{LIMIT}".format(**globals()), eval("FACTOR + one", {**globals(), "one": 1})),
-        lambda: [by_name(it, 1) for it in STEPS],
+        lambda: [globals()[it](1) for it in ("shift", "step_scale")],
         assigned,
     )
 
@@ -271,7 +270,7 @@ def test_globals_that_strings_name_are_sent(pool):
 def test_computed_names_find_functions_and_warn_of_values(pool):
     with warnings.catch_warnings():
         warnings.simplefilter("error", DeviceDiffers)
-        assert list(pool.map(by_name, ["step_double", "shift", "nothing"], [1] * 3)) == [2, 8, None]
+        assert list(pool.map(by_name, ["step_double", "nothing"], [1] * 2)) == [2, None]
         assert type(pool.submit(lambda name: by_name(name.title()), "unit").result()) is Unit
     with pytest.warns(DeviceDiffers, match="global `SECRET` of test_meaning"):
         assert pool.submit(lambda name: globals().get(name), "SECRET").result() is None
@@ -280,9 +279,31 @@ def test_computed_names_find_functions_and_warn_of_values(pool):
     with pytest.warns(DeviceDiffers, match="went through the globals"):
         steps = pool.submit(lambda: [it for it in globals() if it.startswith("step_")]).result()
     assert steps == ["step_double", "step_scale"]
-    for function, argument in (lambda it: eval(it), "SECRET"), (lambda it: by_name(it.lower()), "UPLOAD"):
+    for function, argument in (lambda it: eval(it), "SECRET"), (by_name, "upload"):
         error = pool.submit(function, argument).exception()
         assert isinstance(error, NameError) and "global `SECRET`" in error.__notes__[0]
+
+
+def test_search_for_computed_names_is_repeated_only_after_a_change(pool):
+    space = {}
+    exec("def find(text):\n    return eval(text)\ndef one(n=1):\n    return n", space)
+    assert packed(space["find"]).payload is packed(space["find"]).payload
+
+    def found():
+        return pool.submit(space["find"], "one(), len(Box.kinds)").result()
+
+    space["Box"] = type("Box", (), {"kinds": [int]})
+    assert found() == (1, 1)
+    space["Box"].kinds.append(str)
+    assert found() == (1, 2)
+    space["one"] = lambda: 2
+    assert found() == (2, 2)
+
+
+def test_cluster_does_not_search_for_computed_names(account):
+    with Cluster(**account) as cluster:
+        assert cluster.submit(by_name, "step_double", 1).result() is None
+        assert list(cluster.map(by_name, ["step_double"], [1])) == [None]
 
 
 def test_namespaces_stay_separate(pool):

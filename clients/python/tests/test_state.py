@@ -32,6 +32,16 @@ def recursion_limit(limit):
         sys.setrecursionlimit(before)
 
 
+def test_limit_on_the_digits_of_integers_applies(pool):
+    before = sys.get_int_max_str_digits()
+    sys.set_int_max_str_digits(0)
+    try:
+        assert pool.submit(lambda n: len(str(10**n)), 5000).result() == 5001
+    finally:
+        sys.set_int_max_str_digits(before)
+    assert isinstance(pool.submit(lambda n: len(str(10**n)), 5000).exception(), ValueError)
+
+
 def test_settings_are_those_of_each_submission(pool):
     futures, expected = [], []
     for digits, limit in (50, 5000), (3, 400), (28, 1000), (50, 5000):

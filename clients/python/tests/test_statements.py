@@ -149,6 +149,33 @@ def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly(
     assert "np.random.seed" in reported(lambda: np.random.rand())
 
 
+@pytest.mark.parametrize(
+    ("task", "rest", "expected"),
+    [
+        ("if csv.x: csv.field_size_limit(1)", "csv.field_size_limit(2); check()", 1),
+        ("csv.field_size_limit(1)", "csv.field_size_limit(2); check()", 0),
+        ("csv.register_dialect('b', strict=1)", "csv.register_dialect('a', strict=1); check()", 1),
+        ("csv.register_dialect('a', strict=1)", "csv.register_dialect('a', quoting=1); check()", 1),
+        ("csv.register_dialect(name, **more)", "csv.register_dialect('a', quoting=1); check()", 0),
+        ("csv.__dict__['b'] = 1", "csv.__dict__['a'] = 1; check()", 1),
+        ("csv.size += 1", "csv.size = 1; check()", 1),
+        ("csv", "for _ in 1, 2:\n  check()\n  csv.size = 1", 1),
+        ("csv", "for n in 0, 1:\n  if not n: csv.size = 1\n  else: check()", 1),
+        ("csv", "for _ in 1, 2:\n  check()\ncsv.size = 1", 0),
+        ("csv", "def run():\n  check()\n  csv.size = 1\nrun()\nrun()", 1),
+        ("csv", "def tune(it):\n  it.size = 1\ntune(work)\ntune(csv)\ncheck()", 1),
+    ],
+)
+def test_statements_count_if_they_may_have_run_and_are_not_repeated(tmp_path, monkeypatch, task, rest, expected):
+    script, statements, said = tmp_path / "script.py", Statements(), []
+    script.write_text(f"import csv\ndef work(name, more):\n  {task}\n{rest}\n")
+    monkeypatch.delitem(sys.modules, "csv", raising=False)  # The script changes a copy of the module.
+    monkeypatch.setattr("_csv.field_size_limit", lambda _: None)
+    space = {"__name__": "__main__", "check": lambda: said.append(statements.warning(packed(space["work"]), None))}
+    exec(compile(script.read_text(), script, "exec"), space)
+    assert "".join(filter(None, said)).count("script.py, line") == expected, said
+
+
 _digits = 3
 _options = {}
 _cache = {}

@@ -15,6 +15,7 @@ from ._errors import ClusterError
 from ._files._directories import expanded
 from ._job import Job
 from ._options import CallOptions, JobOptions
+from ._pickling._libraries import Mode
 from ._pickling._program import Packed, packed
 from ._session import NewTask, Session
 from ._storage import Blob, DataSet, UploadFailed, store_data
@@ -79,7 +80,7 @@ class Cluster(Session):
         return mapped.results()
 
     def _packer(self, function: Callable[..., Any]) -> Packer:
-        return JsonPacker(function, packed(function), self._uploads, self._warned)
+        return JsonPacker(function, packed(function, Mode.CLUSTER), self._uploads, self._warned)
 
     def _tasks(self, sending: Sending) -> NewTask:
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from .. import _current
-from . import _annotations, _lookups
+from . import _annotations, _exports, _lookups
 from ._concern import Concern
 
 #: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
@@ -52,6 +52,11 @@ class Scope:
         self.shared: dict[int, type] = dict(initialized.shared) if initialized else {}
         #: Variables that the initializer changed, as the `id` of their module or class, and their name.
         self.pinned: set[tuple[int, str]] = initialized.pinned if initialized else set()
+        #: The packages that the definitions use, and those that the initializer uses and may have configured.
+        self.packages: set[str] = set()
+        self.configured: set[str] = initialized.packages if initialized else set()
+        #: Global objects of libraries, with the state that they have at the caller.
+        self.exports: list[tuple[object, _exports.State]] = []
         self.sources: list[Source] = []
         self.definitions: list[Any] = []
         self.classes: list[type] = []
@@ -78,7 +83,7 @@ class Scope:
 
     def activate(self) -> None:
         """Makes this the scope that imports, arguments and tracebacks refer to."""
-        global _active
+        global _active, _exporting
         if _active is self:
             return
         for name in _active.modules:
@@ -88,6 +93,10 @@ class Scope:
         _active = self
         for source in self.sources:
             _show(*source[:3])
+        if self.exports and _exporting is not self:
+            _exporting = self
+            for target, state in self.exports:
+                _exports.apply(target, state)
 
     def initialize(self, initializer: Callable[[], object]) -> None:
         """Runs the initializer, and keeps later scopes from overwriting the variables that it changed."""
@@ -106,6 +115,8 @@ class Scope:
 
 
 _active = Scope()
+#: The scope whose state the objects of libraries got last.
+_exporting = _active
 #: The interpreter's own modules whose names the caller's have too, such as `__main__`.
 _shadowed: dict[str, types.ModuleType] = {}
 #: Locks and type variables by their number at the caller: definitions and arguments must get the same object.
@@ -139,6 +150,27 @@ def _tolerant(step: Callable[_P, Any]) -> Callable[_P, Any]:
 def imported(name: str) -> types.ModuleType:
     """A module of Python or of a package."""
     return importlib.import_module(name)
+
+
+def note_packages(names: Sequence[str]) -> None:
+    """Records the packages that the definitions use."""
+    _active.packages.update(names)
+
+
+def restore(target: object, package_and_state: tuple[str, _exports.State]) -> None:
+    """Gives a library's global object the caller's state. What the initializer sets takes precedence."""
+    global _exporting
+    package, state = package_and_state
+    if target is not Absent and package not in _active.configured:
+        _exporting = _active
+        _active.exports.append((target, state))
+        _exports.apply(target, state)
+
+
+def read_only(array: Any) -> Any:
+    """Stands for a writable memmap, so that a write fails instead of being lost."""
+    array.flags.writeable = False
+    return array
 
 
 def sent(number: int) -> Any:

@@ -59,6 +59,16 @@ class Pickled(NamedTuple):
         return scope.definitions[0]
 
 
+def _read_limits(module: Any) -> Values:
+    # Python before 3.10.7 has no limit on digits, which 0 stands for.
+    return {"limit": module.getrecursionlimit(), "digits": getattr(module, "get_int_max_str_digits", int)()}
+
+
+def _write_limits(module: Any, values: Values, _: Values) -> None:
+    module.setrecursionlimit(max(values["limit"], _MIN_RECURSION_LIMIT))
+    module.set_int_max_str_digits(values["digits"])
+
+
 def _read_decimal(decimal: Any) -> Values:
     context = decimal.getcontext()
     traps = sorted(signal.__name__ for signal, is_trapped in context.traps.items() if is_trapped)
@@ -173,11 +183,7 @@ def _write_options(write: Callable[[str, Any], None], defaults: Values, values: 
 #: By the name of the module.
 SETTINGS = {
     "os": Setting(_environment.read, _environment.write, "environment variables"),
-    "sys": Setting(
-        lambda module: {"limit": module.getrecursionlimit()},
-        lambda module, values, _: module.setrecursionlimit(max(values["limit"], _MIN_RECURSION_LIMIT)),
-        "recursion limit",
-    ),
+    "sys": Setting(_read_limits, _write_limits, "limits on recursion and on the digits of integers"),
     "time": Setting(lambda _: {}, _time_zone.write, "time zone"),
     "warnings": Setting(lambda it: dict.fromkeys(map(_described, list(it.filters))), _write_filters, "warning filters"),
     "logging": Setting(_logs.read, _logs.write, "logging levels"),
@@ -231,7 +237,7 @@ class Settings(Concern):
 
     def begin_call(self) -> None:
         limit = self._written.get("sys", {}).get("limit", _MIN_RECURSION_LIMIT)
-        self._is_limit_lowered = limit < _MIN_RECURSION_LIMIT and not self._pinned.get("sys")
+        self._is_limit_lowered = limit < _MIN_RECURSION_LIMIT and "limit" not in self._pinned.get("sys", {})
         if self._is_limit_lowered:
             sys.setrecursionlimit(limit)
 

@@ -31,7 +31,7 @@ def _explained(namespaces: Iterable[tuple[dict[str, Any], bool]], text: str) -> 
         if name in namespace:
             reason = "only functions and classes are sent for a computed name"
             if is_candidate(namespace[name]):
-                reason = "it is not named, or it needs a value or package that was not sent"
+                reason = "it needs a value or package, and those are not sent for a computed name"
             return (
                 f"looked up the global `{name}` of {module}, which devices do not have: {reason}. "
                 "Name it in the function's code, or pass it as an argument"

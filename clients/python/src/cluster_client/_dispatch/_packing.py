@@ -13,8 +13,8 @@ from .._errors import CannotTravel
 from .._files._paths import named_in
 from .._pickling._blame import blamed, can_travel
 from .._pickling._definitions import FAILURES, ArgumentPickler
+from .._pickling._libraries import Mode
 from .._pickling._modules import Needs
-from .._pickling._payload import is_mentioned
 from .._pickling._program import Packed, check_callable, name_of, packed, packed_all
 from .._storage import Blob, Uploads
 from .._values import Converter, as_base64
@@ -99,7 +99,7 @@ class RecentFunction:
         begin, slow, future = time.monotonic(), self._slow, self._future
         if slow and future and not future.done() and begin < self._time + _BURST_SECONDS and slow[0] == function:
             return slow[1]
-        fresh = packed(function)
+        fresh = packed(function, Mode.CLUSTER)
         is_slow = time.monotonic() > begin + _SLOW_SECONDS and len(fresh.payload) > 16 * _INLINE_BYTES
         self._slow = (function, fresh) if is_slow else None
         return fresh
@@ -118,12 +118,10 @@ class ExactPacker:
         self._uploads = uploads
         self._pickler = ArgumentPickler()
         self._packed: tuple[int, Packed] | None = None
-        #: The pickles since the last `definitions()`, which may name functions that the code looks up.
-        self._unread: list[bytes | memoryview] = []
         try:
             self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES, [function])
         except FAILURES as error:
-            raise CannotTravel(f"{self.name} cannot travel: {blamed(function, error)}") from None
+            raise CannotTravel(f"{self.name} cannot travel: {blamed(function, error, Mode.ARGUMENT)}") from None
 
     def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
         if not named and _ATOMS.issuperset(map(type, arguments)):
@@ -132,29 +130,21 @@ class ExactPacker:
             return self._part(self._pickler.pickled((arguments, named)), _INLINE_BYTES, (*arguments, *named.values()))
         except FAILURES as error:
             given: list[tuple[object, Any]] = [*enumerate(arguments, 1), *named.items()]
-            which, value = next(((which, it) for which, it in given if not can_travel(it)), ("list", arguments))
-            raise CannotTravel(f"argument {which} of {self.name} cannot travel: {blamed(value, error)}") from None
+            refused = ((which, it) for which, it in given if not can_travel(it, Mode.ARGUMENT))
+            which, value = next(refused, ("list", arguments))
+            reason = blamed(value, error, Mode.ARGUMENT)
+            raise CannotTravel(f"argument {which} of {self.name} cannot travel: {reason}") from None
 
     def definitions(self) -> Packed:
         definitions = self._pickler.definitions
-        unread, self._unread = self._unread, []
-        while True:
-            if self._packed is None or self._packed[0] != len(definitions):
-                self._packed = len(definitions), packed_all(definitions)
-            unnamed = self._packed[1].unnamed
-            content = b"".join(unread) if unnamed else b""
-            for name, found in unnamed.items():
-                if is_mentioned(name, content) and can_travel(found):
-                    self._pickler.number_of(found)
-            if self._packed[0] == len(definitions):
-                break
+        if self._packed is None or self._packed[0] != len(definitions):
+            self._packed = len(definitions), packed_all(definitions)
         needs = Needs()
         needs.update(self._packed[1].needs)
         needs.update(self._pickler.needs)
         return self._packed[1]._replace(needs=needs)
 
     def _part(self, pieces: Sequence[bytes | memoryview], inline: int, values: Sequence[Any]) -> Part:
-        self._unread.append(pieces[0])
         texts, blobs = [], []
         for piece in pieces:
             if len(piece) < inline:

@@ -11,12 +11,13 @@ from typing import Any
 from .._errors import CannotTravel
 from . import _definitions, _lookups, _names, _shared, _source
 from ._definitions import FAILURES
+from ._libraries import Mode
 from ._pickler import Pickler
 
 _DEEPEST = 20
 
 
-def blamed(function: object, error: Exception) -> str:
+def blamed(function: object, error: Exception, mode: Mode) -> str:
     """Why `function` could not be pickled, which failed with `error`."""
     way: list[str] = []
     culprit: Any = function
@@ -26,12 +27,12 @@ def blamed(function: object, error: Exception) -> str:
             return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
         seen.append(culprit)
         unseen = ((how, it) for how, it in _uses(culprit) if not any(it is other for other in seen))
-        found = next(((how, it) for how, it in unseen if _failure(it)), None)
+        found = next(((how, it) for how, it in unseen if _failure(it, mode)), None)
         if found is None:
             break
         way.append(found[0])
         culprit = found[1]
-    last = _failure(culprit) or error
+    last = _failure(culprit, mode) or error
     if isinstance(last, CannotTravel):
         reason = str(last)
         return f"it uses {', which uses '.join(way)}. {reason}" if way else reason
@@ -42,14 +43,14 @@ def blamed(function: object, error: Exception) -> str:
     return f"it uses {', which uses '.join(way)}, {_described(culprit)}. {_advice(culprit)}"
 
 
-def can_travel(value: object) -> bool:
+def can_travel(value: object, mode: Mode) -> bool:
     """Whether a value can be pickled for devices."""
-    return _failure(value) is None
+    return _failure(value, mode) is None
 
 
-def _failure(value: object) -> Exception | None:
+def _failure(value: object, mode: Mode) -> Exception | None:
     try:
-        Pickler().dump(value)
+        Pickler(mode).dump(value)
     except FAILURES as error:
         return error
     return None

@@ -56,6 +56,18 @@ def without_source(kind: Any) -> tuple[Any, ...]:
     raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
 
 
+def values_without_source(kind: Any) -> list[object]:
+    """The values in the call of `without_source`. Names are part of the code, and so is the numbering of an enum."""
+    if issubclass(kind, enum.Enum):
+        members = enumerate(kind.__members__.items())
+        return [it.value for n, (name, it) in members if repr(it.value) not in (str(n + 1), str(1 << n), repr(name))]
+    fields = vars(kind).get("__dataclass_fields__", {}).values()
+    given = [part for it in fields for part in (it.default, it.default_factory, dict(it.metadata), it.type)]
+    given += vars(kind).get("_field_defaults", {}).values()
+    # `make_dataclass` gives this text to a field without a type.
+    return [it for it in given if it is not dataclasses.MISSING and not (type(it) is str and it == "typing.Any")]
+
+
 def _field(field: dataclasses.Field[Any]) -> _definitions.Call:
     options = {it: getattr(field, it) for it in _FIELD_OPTIONS if getattr(field, it) is not dataclasses.MISSING}
     return _definitions.Call(partial(dataclasses.field, **options))
@@ -164,9 +176,10 @@ def _is_added(kind: type, value: object, *, is_named: bool) -> bool:
     function = _source.function_of(value)
     if function is None or _source.is_generated(function):
         return False
+    module = str(function.__globals__.get("__name__"))
     if function.__qualname__.startswith(f"{kind.__qualname__}."):
-        return not has_source(kind)
-    is_own = _modules.is_own(str(function.__globals__.get("__name__")))
+        return module != "collections" and not has_source(kind)  # `namedtuple` makes its methods again.
+    is_own = _modules.is_own(module)
     return is_own or (is_named and not issubclass(kind, enum.Enum | tuple))
 
 

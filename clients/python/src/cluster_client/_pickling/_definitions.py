@@ -6,6 +6,7 @@ import enum
 import io
 import pickle
 import sys
+import typing
 from collections.abc import Callable, Sequence
 from types import FunctionType, GenericAlias, ModuleType, UnionType
 from typing import Any
@@ -13,6 +14,7 @@ from typing import Any
 from .._device import _remote
 from .._errors import CannotTravel
 from . import _libraries, _modules, _source
+from ._libraries import Mode
 from ._modules import Needs
 
 #: What pickling raises for what it cannot do.
@@ -26,17 +28,17 @@ class Call:
     """Is unpickled as the result of a call. Its arguments are unpickled first, in order."""
 
     def __init__(self, function: Callable[..., Any], *arguments: Any) -> None:
-        self.reduced = function, arguments
+        self.reduced: tuple[Any, ...] = function, arguments
 
 
 class ArgumentPickler:
     """Pickles data. The functions and classes in it are only numbered, and `Pickler` sends them once for all calls."""
 
-    def __init__(self) -> None:
+    def __init__(self, mode: Mode = Mode.ARGUMENT) -> None:
         #: What `_remote.sent()` finds by number.
         self.definitions: list[Any] = []
         self.needs = Needs()
-        self._libraries = _libraries.Reducer(self.needs)
+        self._libraries = _libraries.Reducer(self.needs, mode)
         self._numbers: dict[int, int] = {}
 
     def pickled(self, value: object) -> list[bytes | memoryview]:
@@ -70,10 +72,10 @@ class _Overridden(pickle.Pickler):
     """Unlike its base, it accepts `reducer_override` as an attribute of the instance."""
 
 
-def is_picklable(value: object) -> bool:
+def is_picklable(value: object, mode: Mode) -> bool:
     """Whether data can be pickled, whatever the definitions in it need."""
     try:
-        ArgumentPickler().pickled(value)
+        ArgumentPickler(mode).pickled(value)
     except FAILURES:
         return False
     return True
@@ -200,9 +202,15 @@ def is_code(value: object, text: str = "") -> bool:
         return bool(text) and str(value) in text
     if isinstance(value, _libraries.METHODS):
         return is_code(value.__self__)
-    is_type = type(value).__module__ == "typing" or isinstance(value, GenericAlias | UnionType)
+    if is_type(value):  # `Literal` and `Annotated` hold values.
+        return is_code([it for it in typing.get_args(value) if it is not ...], text)
     is_function = isinstance(value, FunctionType | property | classmethod | staticmethod) or is_definition(value)
-    return value is None or is_type or is_function or isinstance(value, type | ModuleType) or _is_exported(value)
+    return value is None or is_function or isinstance(value, type | ModuleType) or _is_exported(value)
+
+
+def is_type(value: object) -> bool:
+    """Whether it is an annotation other than a class, such as `list[int]`."""
+    return type(value).__module__ == "typing" or isinstance(value, GenericAlias | UnionType)
 
 
 def _is_exported(value: Any) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copyreg
+import enum
 import functools
 import os
 import pathlib
@@ -16,7 +17,7 @@ from .._codec import _decoder, _encoder
 from .._codec._format import Unsupported
 from .._device import _remote
 from .._errors import CannotTravel
-from . import _modules, _shared
+from . import _exports, _modules, _shared
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
@@ -25,11 +26,22 @@ _STREAMS = ("stdout", "stderr")
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
 
 
+class Mode(enum.Enum):
+    """What is pickled, which decides what happens to the global objects of libraries and to writable memmaps."""
+
+    #: What a function of `ClusterExecutor` uses. The objects are imported, and the memmaps become read-only.
+    EXECUTOR = enum.auto()
+    #: Its arguments. The objects are copied, and the memmaps are refused.
+    ARGUMENT = enum.auto()
+    #: What a function of `Cluster` uses. Both are copied, and computed names find nothing more.
+    CLUSTER = enum.auto()
+
+
 class Reducer:
     """Records in `needs` the modules that the values need."""
 
-    def __init__(self, needs: Needs) -> None:
-        self._needs = needs
+    def __init__(self, needs: Needs, mode: Mode) -> None:
+        self._needs, self._mode = needs, mode
         self._globals: dict[type, dict[int, tuple[str, str, object]]] = {}
 
     def reduce(self, value: Any) -> Any:
@@ -51,8 +63,8 @@ class Reducer:
             return kind, (value.func,), {"attrname": value.attrname}
         if kind not in self._globals:
             self._globals[kind] = globals_of_type(kind)
-        if found := self._globals[kind].get(id(value)):
-            return getattr, (sys.modules[found[0]], found[1])
+        if (found := self._globals[kind].get(id(value))) and (reference := self.imported(value, *found[:2])):
+            return reference
         package = str(kind.__module__).partition(".")[0]
         if reduced := _shared.reduce(value) or (package == "typing" and _typing(value)):
             return reduced
@@ -65,7 +77,24 @@ class Reducer:
             return _callable(value, needs)
         if package == "pandas":
             return _pandas(value, needs)
-        return _numpy(value) if package == "numpy" else NotImplemented
+        return _numpy(value, self._mode) if package == "numpy" else NotImplemented
+
+    def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
+        """The same for a global object of a library. None if it is to be copied."""
+        reference = getattr, (sys.modules[module], name)
+        if self._mode is not Mode.EXECUTOR:
+            return None if _has_state(value) else reference
+        state = _exports.state_of(value)
+        return (*reference, (module.partition(".")[0], state), None, None, _remote.restore) if state else reference
+
+
+def _has_state(value: Any) -> bool:
+    """Whether a copy would hold anything. One of a sentinel would only lose its identity, and a stream has none."""
+    try:
+        _, arguments, *state = value.__reduce_ex__(5)
+    except TypeError:
+        return False
+    return len(arguments) > 1 or any(state)
 
 
 def globals_of_type(kind: type) -> dict[int, tuple[str, str, object]]:
@@ -168,12 +197,14 @@ def _pandas(value: Any, needs: Needs) -> Any:
     return _decoder.loads, (pickle.PickleBuffer(bytearray(message)),)
 
 
-def _numpy(value: Any) -> Any:
+def _numpy(value: Any, mode: Mode) -> Any:
     np = sys.modules["numpy"]
     if isinstance(value, np.dtype) and value.char in "gG":
         raise CannotTravel(f"the dtype {value} has another layout on devices: convert it with astype()")
-    if _shared.mapped_file(value):
-        raise TypeError("devices cannot write to a memmap of this machine")
+    if mode is not Mode.CLUSTER and _shared.mapped_file(value):
+        if mode is Mode.ARGUMENT:
+            raise TypeError("devices cannot write to a memmap of this machine")
+        return _remote.read_only, (np.array(value, order="C"),)
     if type(value) is np.memmap or (type(value) is np.ndarray and not value.flags.forc):
         # Only the buffer of a contiguous array travels separately, and so only once.
         return np.array(value, order="C").__reduce_ex__(5)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import keyword
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -20,9 +21,10 @@ _HOLE = "\0"
 _PLACEHOLDER = re.compile(r"\{[^{}]*\}|%(\(\w*\))?[-.\d]*[a-z]")
 _QUOTED = re.compile(r"'[^']*'|\"[^\"]*\"")
 _NAME = re.compile(r"(?<![\w.\0])[^\W\d]\w*(?![\w\0])")
-_AT_NAME = re.compile(r"(?<!\w)@(\w+)(?![\w\0])")
+_AT_NAME = re.compile(r"(?<!\w)@(\w+(?:\.\w+)*)")
 _DOTTED = re.compile(r"\b\w+(?:\.\w+)+")
-_CALLED = re.compile(r"(?<![\w.])(\w+)[(.]")
+_PARTIAL_NAME = re.compile(r"(?<![\w.\0])[\w\0]*\0[\w\0]*")
+_FORMULA = re.compile(r"[^~\n\\]*~[^~\n\\]*\([^~\n\\]*")
 _EVALUATORS = ("eval", "evaluate", "query")
 
 
@@ -40,9 +42,7 @@ class Lookups:
     is_computed: bool = False
     #: Regular expressions for the computed names that are partly spelled out, as in `f"step_{name}"`.
     patterns: set[str] = field(default_factory=set)
-    #: The words of all strings, which may end up in a computed name.
-    words: set[str] = field(default_factory=set)
-    #: The dotted names in all strings, which tell the used attributes of a module.
+    #: The dotted names in the lookups, which tell the used attributes of a module.
     paths: ast.Tuple = field(default_factory=lambda: ast.Tuple([], ast.Load()))
 
 
@@ -57,7 +57,16 @@ class _Finder:
         self.found = Lookups()
         self._nodes = list(ast.walk(definition))
         self._assigned: dict[str, list[ast.expr]] = {}
+        #: What is added to variables, as by `+=` or `append`.
+        self._added: dict[str, list[ast.expr]] = {}
         for it in self._nodes:
+            match it:
+                case (
+                    ast.AugAssign(target=ast.Name(id=name), value=part)
+                    | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as part)
+                    | ast.Call(func=ast.Attribute(ast.Name(id=name), "append" | "extend" | "add"), args=[part])
+                ):
+                    self._added.setdefault(name, []).append(part)
             if isinstance(it, ast.Assign) and isinstance(it.targets[0], ast.Name):
                 self._assigned.setdefault(it.targets[0].id, []).append(it.value)
             elif isinstance(it, ast.For | ast.comprehension) and isinstance(it.target, ast.Name):
@@ -70,11 +79,6 @@ class _Finder:
             self._visit(it)
         if any(_is_namespace(it) and it not in self._explained for it in self._nodes):
             self.found.is_computed = True
-        self.found.words = {it for text in self._literals() for it in _words(text)}
-        if self.found.names or self.found.called or self.found.evaluated:
-            for dotted in sorted({it for text in self._literals() for it in _DOTTED.findall(text)}):
-                with contextlib.suppress(SyntaxError):
-                    self.found.paths.elts.append(ast.parse(dotted, mode="eval").body)
 
     def _visit(self, node: ast.AST) -> None:
         match node:
@@ -92,37 +96,52 @@ class _Finder:
                 given = [it for argument in rest[:1] for it in ast.walk(argument) if isinstance(it, ast.expr)]
                 if not rest or any(map(self._is_globals, given)):
                     for text in self._texts(source):
-                        self.found.names |= _identifiers(text) - self._variables
+                        self.found.names |= self._read(text)
                         self.found.is_computed |= _HOLE in text
-                        for word in re.findall(r"[\w\0]*\0[\w\0]*", text):
+                        for word in _PARTIAL_NAME.findall(_QUOTED.sub("", text)):
                             self._key(word)
             case ast.Call(func=ast.Attribute(value=owner, attr=method)) if method in _EVALUATORS:
-                # The expression may be put together from any of the literals.
-                self.found.names |= {it for text in self._literals() for it in _AT_NAME.findall(text)} - self._variables
-                if isinstance(owner, ast.Name) and node.args:
-                    names = {it for text in self._texts(node.args[0]) for it in _identifiers(text)}
-                    self.found.evaluated.setdefault(owner.id, set()).update(names - self._variables)
+                for source in [*node.args[:1], *(it.value for it in node.keywords if it.arg in ("expr", "ex"))]:
+                    for text in self._literals(source, set()):
+                        self.found.names |= self._read(" ".join(_AT_NAME.findall(text)))
+                    if isinstance(owner, ast.Name):
+                        names = {it for text in self._texts(source) for it in self._read(text)}
+                        self.found.evaluated.setdefault(owner.id, set()).update(names)
             case ast.Call(func=ast.Attribute(value=text, attr="format" | "format_map")):
                 given = [*node.args, *(it.value for it in node.keywords if it.arg is None)]
                 if isinstance(text, ast.Constant) and any(map(self._is_globals, given)):
                     self.found.names.update(re.findall(r"(?<!\{)\{(\w+)", str(text.value)))
-            case ast.Call(func=ast.Attribute(attr="startswith" | "endswith" as method), args=[ast.Constant(str(part))]):
-                self._pattern(part + _HOLE if method == "startswith" else _HOLE + part)
             case ast.Attribute(value=module, attr=name) if _is_module(module):
                 self.found.names.add(name)
-            case ast.Constant(str(formula)) if "~" in formula and "\n" not in formula:
-                self.found.called.update(_CALLED.findall(formula))
+            case ast.Constant(str(formula)) if _FORMULA.fullmatch(formula):
+                self._formula(formula)
+
+    def _formula(self, text: str) -> None:
+        """Prose and paths with a tilde are no expression."""
+        with contextlib.suppress(SyntaxError, ValueError):
+            tree = ast.parse(text.strip().replace("~", "+").replace(":", "*"), mode="eval")
+            for it in ast.walk(tree):
+                if isinstance(it, ast.Call) and (path := _names.path_of(it.func)):
+                    self.found.called |= self._read(".".join(path))
+
+    def _read(self, code: str) -> set[str]:
+        """The globals that a piece of code reads. Records the attributes that it takes from them."""
+        for dotted in _DOTTED.findall(code):
+            if all(it.isidentifier() and not keyword.iskeyword(it) for it in dotted.split(".")):
+                self.found.paths.elts.append(ast.parse(dotted, mode="eval").body)
+        return _identifiers(code) - self._variables
 
     def _key(self, text: str) -> None:
         if _HOLE not in text:
             self.found.names.add(text)
             return
         self.found.is_computed = True
-        self._pattern(text)
-
-    def _pattern(self, text: str) -> None:
-        if text.strip(f"{_HOLE}_"):
-            self.found.patterns.add(".*".join(map(re.escape, text.split(_HOLE))))
+        # Only whole words at an end count: `f"step{n}"` names `step2` and `step_two`, but not `stepper`.
+        start, *_, end = text.split(_HOLE)
+        if any(map(str.isalpha, start + end)):
+            after, before = "(?![a-z])" * start[-1:].isalpha(), "(?<![a-zA-Z])" * end[:1].islower()
+            inner = ".*".join(map(re.escape, text[len(start) : len(text) - len(end)].split(_HOLE)))
+            self.found.patterns.add(f"{re.escape(start)}{after}{inner}{before}{re.escape(end)}")
 
     def _is_globals(self, node: ast.expr) -> bool:
         if _is_namespace(node):
@@ -133,10 +152,15 @@ class _Finder:
                 return self._is_globals(inner)
         return isinstance(node, ast.Name) and any(map(_is_namespace, self._assigned.get(node.id, ())))
 
-    def _literals(self) -> Iterator[str]:
-        docstrings = {it.value for it in self._nodes if isinstance(it, ast.Expr)}
-        constants = (it.value for it in self._nodes if isinstance(it, ast.Constant) and it not in docstrings)
-        return (it for it in constants if isinstance(it, str))
+    def _literals(self, node: ast.expr, followed: set[str]) -> Iterator[str]:
+        """The strings that an expression may be put together from."""
+        for it in ast.walk(node):
+            if isinstance(it, ast.Constant) and isinstance(it.value, str):
+                yield it.value
+            elif isinstance(it, ast.Name) and it.id not in followed:
+                followed.add(it.id)
+                for part in (*self._assigned.get(it.id, ()), *self._added.get(it.id, ())):
+                    yield from self._literals(part, followed)
 
     def _texts(self, node: ast.expr, depth: int = 3) -> list[str]:
         """The strings that an expression may give, with holes."""
@@ -178,11 +202,6 @@ def _is_module(node: ast.AST) -> bool:
             is_own = isinstance(name, ast.Name | ast.Constant) and ast.unparse(name) in ("__name__", "'__main__'")
             return is_own and bool({"modules", "import_module", "__import__"} & set(_names.path_of(way) or ()))
     return False
-
-
-def _words(text: str) -> list[str]:
-    """A name by itself, or the names that an expression calls. Prose names nothing."""
-    return [text] if text.isidentifier() else _CALLED.findall(text)
 
 
 def _identifiers(code: str) -> set[str]:

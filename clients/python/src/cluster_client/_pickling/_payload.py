@@ -2,58 +2,65 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterator, Sequence
 from types import ModuleType
 
 from .._device import _remote
-from . import _definitions, _lookups
+from . import _definitions
 from ._definitions import Call
+from ._libraries import Mode
 from ._modules import PACKAGE
 from ._pickler import Deferred, Pickler
+from ._stamp import Stamp
 
 #: Signs that code reads annotations, so that the packages which only annotations name are worth sending.
 _INTROSPECTION = re.compile(r"get_type_hints|_annotations|signature|getfullargspec")
-_STATE_KEYS = ("attributes", "defaults", "deleted", "free", "registered", "uses")
-
-
-def is_mentioned(name: str, content: bytes) -> bool:
-    """Whether a pickle has a string that is this name, or in which it is called, as in `"sin(x)"` or `"np.e"`."""
-    word = re.escape(name.encode())
-    # A short string is 0x8c, its length, its text and 0x94. Patterns that start with text are fast.
-    return re.search(rb"%s(?:(?<=\x8c.%s)\x94|(?<!\w%s)(?:\(|\.\w))" % (word, word, word), content, re.S) is not None
-
-
-def _is_value(name: str, content: bytes) -> bool:
-    """The same in a payload, which also has source text and words of its own."""
-    is_reserved = hasattr(_remote, name) or name in _STATE_KEYS
-    text = name.encode()[:255]
-    return not is_reserved and b"\x8c%c%s\x94" % (len(text), text) in content
+#: With more bytes, a payload is not worth keeping in memory for the sake of the search.
+_MAX_CACHED_BYTES = 2 << 20
 
 
 class Payload:
-    """Pickles definitions. Fails with one of `FAILURES`."""
+    """Pickles definitions with what they name. Fails with one of `FAILURES`."""
 
-    def __init__(self, definitions: Sequence[object]) -> None:
-        self.pickler = pickler = Pickler()
-        #: The candidates for computed names that are sent without the values they use, or not at all.
-        self.unnamed: dict[str, object] = {}
+    def __init__(self, definitions: Sequence[object], mode: Mode) -> None:
+        self.pickler = pickler = Pickler(mode)
         self._done: set[tuple[int, str, int]] = set()
         self._classes = 0
         self._dump(list(definitions))
+        if mode is Mode.EXECUTOR:
+            self._dump(Call(_remote.note_packages, sorted(pickler.needs.modules)))
         while self._add_annotated() or self._add_named():
             pass
         #: The definitions that something names.
         self.code = list(pickler.code)
+        self._named = set(pickler.seen)
+
+    def search_key(self) -> object:
+        """Equal for payloads that `finish()` continues alike while their `stamp()` is current. None if it is cheap."""
+        pickler = self.pickler
+        if not pickler.searched or pickler.file.tell() > _MAX_CACHED_BYTES:
+            return None
+        return hashlib.sha256(pickler.file.getvalue()).digest(), *pickler.searched, *pickler.places.values()
+
+    def stamp(self) -> Stamp:
+        """All that `finish()` has depended on."""
+        unnamed = (it for key, it in self.pickler.seen.items() if key not in self._named)
+        return Stamp((it for it, _ in self.pickler.namespaces), unnamed)
+
+    def finish(self) -> bytes:
+        """Adds the code that computed names may find, without the values that it uses. Returns the whole stream."""
+        pickler = self.pickler
         pickler.is_code_only = True
-        while self._add_annotated() or self._add_unnamed():
+        while self._add_annotated() or self._add(list(self._candidates(is_named=False)), is_wanted=False):
             pass
         for namespace, _ in pickler.searched.values():
             order = [name for name, it in namespace.items() if isinstance(name, str) and is_candidate(it)]
             home = pickler.home(namespace)
             self._dump([Call(_remote.watch, home), Call(_remote.reorder, home, order)])
         # An empty pickle stops the reader before the number of classes.
-        self.content = pickler.file.getvalue() + b"." + len(pickler.classes).to_bytes(4, "little")
+        return pickler.file.getvalue() + b"." + len(pickler.classes).to_bytes(4, "little")
 
     def _dump(self, value: object) -> None:
         self.pickler.dump(value)
@@ -81,29 +88,16 @@ class Payload:
         return is_new
 
     def _add_named(self) -> bool:
-        """The candidates for computed names that the code or its values spell out, at least in part."""
-        if not self.pickler.searched:
-            return False
-        content = self.pickler.file.getvalue()
-        words = {word for it, _ in self.pickler.code for word in _lookups.of_definition(it.node).words}
-        found = [
-            it
-            for it, patterns in self._candidates()
-            if it.name in words or _is_value(it.name, content) or any(re.fullmatch(one, it.name) for one in patterns)
-        ]
-        return self._add([it for it in found if not _is_own_module(it)], is_wanted=True)
+        return self._add([it for it in self._candidates(is_named=True) if not _is_own_module(it)], is_wanted=True)
 
-    def _add_unnamed(self) -> bool:
-        found = [it for it, _ in self._candidates()]
-        self.unnamed |= {it.name: it.namespace[it.name] for it in found if not _is_own_module(it)}
-        return self._add(found, is_wanted=False)
-
-    def _candidates(self) -> Iterator[tuple[Deferred, set[str]]]:
+    def _candidates(self, *, is_named: bool) -> Iterator[Deferred]:
+        """With `is_named`, only those that the key of a lookup spells out in part, as `f"step_{name}"` does."""
         for namespace, patterns in list(self.pickler.searched.values()):
-            for name, value in list(namespace.items()):
+            for name, value in list(namespace.items()) if patterns or not is_named else ():
                 is_new = isinstance(name, str) and (id(namespace), name, 0) not in self._done
-                if is_new and not name.startswith("__") and is_candidate(value):
-                    yield Deferred(namespace, name), patterns
+                is_found = is_new and (not is_named or any(re.fullmatch(it, name) for it in patterns))
+                if is_found and not name.startswith("__") and is_candidate(value):
+                    yield Deferred(namespace, name)
 
 
 def is_candidate(value: object) -> bool:

@@ -19,6 +19,7 @@ from .._device._lookups import BUILTINS
 from .._errors import CannotTravel
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
 from ._definitions import ArgumentPickler, Call
+from ._libraries import Mode
 from ._modules import Needs
 from ._source import Definition
 
@@ -55,7 +56,7 @@ class _Optional:
 class Pickler(pickle.Pickler):
     """Pickles definitions for `_remote.Scope.load()`."""
 
-    def __init__(self, parent: Pickler | None = None) -> None:
+    def __init__(self, mode: Mode, parent: Pickler | None = None) -> None:
         """With a `parent`, it only tries whether that one could pickle a value, and what the value would need."""
         self.file = io.BytesIO()
         super().__init__(self.file, protocol=5)
@@ -74,8 +75,8 @@ class Pickler(pickle.Pickler):
         self.is_code_only: bool = parent.is_code_only if parent else False
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
-        self._parent = parent
-        self._libraries = _libraries.Reducer(self.needs)
+        self._mode, self._parent = mode, parent
+        self._libraries = _libraries.Reducer(self.needs, mode)
         self._homes: dict[int, tuple[Namespace, Call]] = {}
         #: The optional values that are being pickled, by `id`.
         self._pending: set[int] = set()
@@ -88,7 +89,7 @@ class Pickler(pickle.Pickler):
             return self._optional(value)
         if isinstance(value, CellType):
             return _remote.new_cell, ()
-        if _shared.is_view(value):
+        if self._mode is not Mode.CLUSTER and _shared.is_view(value):
             raise TypeError("devices cannot share memory")
         if not _definitions.is_definition(value):
             return self._libraries.reduce(value)
@@ -141,12 +142,13 @@ class Pickler(pickle.Pickler):
         if self._parent or id(value) in self._pending:
             return absent
         try:
+            self._check_code([] if isinstance(value, Call) else [value], None)
             if not _definitions.is_definition(value) and not isinstance(value, Call):
-                plain = ArgumentPickler()
+                plain = ArgumentPickler(self._mode)
                 content, *buffers = plain.pickled(value)
                 if not plain.definitions and not buffers and not isinstance(value, _remote.REGISTRIES):
                     return self._of_library(bytes(content), plain.needs, optional)
-            trial = Pickler(self)
+            trial = Pickler(self._mode, self)
             trial.dump(value)
         except Exception:
             return absent
@@ -212,7 +214,8 @@ class Pickler(pickle.Pickler):
         attributes |= {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__}
         free = _definitions.free_of(function)
         self._check_code([*attributes.values(), *free.values()], definition)
-        for name in ("__name__", "__qualname__", "__module__", "__doc__"):
+        # A docstring that is not in the source may have been made from values.
+        for name in ("__name__", "__qualname__", "__module__", *(() if self.is_code_only else ["__doc__"])):
             attributes[name] = getattr(function, name)
         inner = vars(function).get("__wrapped__")
         is_wrapper = isinstance(inner, FunctionType) and any(it is inner for it in free.values())
@@ -236,12 +239,16 @@ class Pickler(pickle.Pickler):
         definition = _source.of_class(kind) if _classes.has_source(kind) else None
         if definition is None:
             make = _classes.without_source(kind)
+            self._check_code(_classes.values_without_source(kind), None)
         elif outer := _definitions.owner_of(kind, kind.__module__):
             make = getattr, outer, kind.__name__
         else:
             before, make = self._with_source(kind, definition, state)
-        state |= _classes.state_of(kind, definition and definition.node, _definitions.is_picklable)
-        data = [value for name, value in state["attributes"].items() if not name.startswith("__")]
+        state |= _classes.state_of(kind, definition and definition.node, self._is_picklable)
+        if self.is_code_only:
+            state["attributes"].pop("__doc__", None)
+        # The fields of a named tuple are code, and their defaults have been checked.
+        data = [it for name, it in state["attributes"].items() if not re.match("__|_fields$|_field_defaults$", name)]
         self._check_code([*data, *state["free"].values(), *state["defaults"].values()], definition)
         if "_fields" not in vars(kind) and _annotations.are_replaced(
             definition.node if definition else ast.Pass(), kind
@@ -249,6 +256,9 @@ class Pickler(pickle.Pickler):
             state["attributes"]["__annotations__"] = _Optional(_annotations.current(kind))
         made = Call(_remote.define_class, id(kind), str(kind.__module__), *make)
         return _remote.last, (*before, made), state, None, None, _remote.complete_class
+
+    def _is_picklable(self, value: object) -> bool:
+        return _definitions.is_picklable(value, self._mode)
 
     def _with_source(
         self, kind: type, definition: Definition, state: dict[str, Any]
@@ -288,12 +298,16 @@ class Pickler(pickle.Pickler):
         if self._parent:
             return []
         early, late = _annotations.of_definition(definition.node, definition.is_decorated, has_hooks)
-        # Annotations in quotes may be any words, so they do not name values.
-        unquoted = set() if self.is_code_only else _names.loaded_in(definition.node)
+        unquoted = _names.loaded_in(definition.node)
+
+        def is_named(name: str) -> bool:
+            # Annotations in quotes may be any words, so they name types but no other values.
+            value = namespace[name]
+            return _is_bare_code(value) or (not self.is_code_only and (name in unquoted or _definitions.is_type(value)))
 
         def named_in(node: ast.AST) -> list[Deferred]:
             names = sorted(_names.loaded_in(node) & namespace.keys())
-            return [Deferred(namespace, it, node) for it in names if it in unquoted or _is_bare_code(namespace[it])]
+            return [Deferred(namespace, it, node) for it in names if is_named(it)]
 
         self.annotated += named_in(early) + named_in(late)
         return [self.optional_binding(it, is_wanted=not self.is_code_only) for it in named_in(early)]
@@ -312,8 +326,10 @@ class Pickler(pickle.Pickler):
         dotted = spelled & _names.loaded_in(lookups.paths)
         uses = self._used(names, namespace, definition, user)
         for name, value in self._values(dotted, namespace, lookups.paths, user).items():
-            uses[name] = Call(_remote.first, value, uses[name]) if name in uses else value
+            uses[name] = Call(_remote.first, value, uses[name]) if isinstance(value, Call) and name in uses else value
         uses |= self._values(spelled - dotted - names, namespace, None, user)
+        if self._mode is Mode.CLUSTER:
+            return self._bindings(namespace, uses)
         uses |= {name: it for name, it in BUILTINS.items() if name in names and name not in namespace}
         if lookups.is_computed:
             self.searched.setdefault(id(namespace), (namespace, set()))[1].update(lookups.patterns)
@@ -346,9 +362,11 @@ class Pickler(pickle.Pickler):
         found: dict[str, Any] = {}
         for name in sorted((names - _MAINTAINED) & namespace.keys()):
             found[name] = self._lessened(_portable(name, namespace[name]), node, name, user)
-            if source := _libraries.exporter(name, found[name]):
+            source = None if self.is_code_only else _libraries.exporter(name, found[name])
+            if source and (reduced := self._libraries.imported(found[name], source, name)):
                 self.needs.note(source, user)
-                found[name] = Call(getattr, sys.modules[source], name)
+                found[name] = Call(getattr)
+                found[name].reduced = reduced
         return found
 
     def _used(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> dict[str, Any]:
@@ -406,7 +424,8 @@ class Pickler(pickle.Pickler):
         """`names` None stands for all that it has, except for the script, whose values must be named."""
         known = vars(module)
         if names is None and module.__name__ == "__main__":
-            self.searched.setdefault(id(known), (known, set()))
+            if self._mode is not Mode.CLUSTER:
+                self.searched.setdefault(id(known), (known, set()))
             return {}
         if names is None:
             names = {name for name in known if not name.startswith("__") or name in ("__file__", "__getattr__")}

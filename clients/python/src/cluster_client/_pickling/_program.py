@@ -16,9 +16,11 @@ from .._errors import CannotTravel
 from . import _shared
 from ._blame import blamed
 from ._definitions import FAILURES
+from ._libraries import Mode
 from ._modules import PACKAGE, Needs
 from ._payload import Payload
 from ._source import Definition
+from ._stamp import Stamp
 
 #: The parts of this package that also run on devices.
 _DEVICE_MODULES = ("_current", "_errors")
@@ -81,14 +83,17 @@ class Packed(NamedTuple):
     code: Sequence[tuple[Definition, Mapping[str, Any]]]
     #: All globals of which devices get a part, and whether code looks up computed names in them.
     namespaces: Sequence[tuple[dict[str, Any], bool]]
-    #: The functions for computed names that come with their values only once an argument names them.
-    unnamed: Mapping[str, object]
 
 
-def packed(function: object) -> Packed:
+#: The latest results that took a search for computed names, which pickles all code of a script.
+_searches: dict[object, tuple[Stamp, Packed]] = {}
+_MAX_SEARCHES = 4
+
+
+def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
     """A callable with all that it uses. Fails for what cannot travel, and says why."""
     check_callable(function)
-    return packed_all([function])
+    return packed_all([function], mode)
 
 
 def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
@@ -97,26 +102,26 @@ def packed_initializer(initializer: Callable[..., object], arguments: Iterable[A
         return packed(partial(initializer, *arguments))
 
 
-def packed_all(definitions: Sequence[object]) -> Packed:
+def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR) -> Packed:
     """The same for several functions and classes, which then share their modules."""
     try:
-        payload = Payload(definitions)
+        payload = Payload(definitions, mode)
+        search = payload.search_key()
+        if (known := _searches.get(search)) and known[0].is_current():
+            return known[1]
+        content = payload.finish()
     except FAILURES as error:
         if len(definitions) > 1:
             for definition in definitions:
-                packed_all([definition])
-        raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error)}") from None
-    pickler, key = payload.pickler, hashlib.sha256(payload.content).hexdigest()
-    return Packed(
-        payload.content,
-        key,
-        pickler.needs,
-        pickler.places,
-        pickler.classes,
-        payload.code,
-        pickler.namespaces,
-        payload.unnamed,
-    )
+                packed_all([definition], mode)
+        raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error, mode)}") from None
+    pickler, key = payload.pickler, hashlib.sha256(content).hexdigest()
+    result = Packed(content, key, pickler.needs, pickler.places, pickler.classes, payload.code, pickler.namespaces)
+    if search:
+        if len(_searches) >= _MAX_SEARCHES:
+            _searches.clear()
+        _searches[search] = payload.stamp(), result
+    return result
 
 
 def check_callable(function: object) -> None:

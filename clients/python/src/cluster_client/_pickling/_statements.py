@@ -9,16 +9,17 @@ import ast
 import contextlib
 import importlib.metadata
 import inspect
+import itertools
 import linecache
 import re
 import sys
 import threading
 import traceback
 import types
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from pathlib import PurePath
-from types import CodeType, FrameType, FunctionType, ModuleType
+from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel
@@ -29,7 +30,8 @@ from ._program import Packed
 _IRRELEVANT = re.compile(
     r"""(atexit|cluster_client|concurrent|contextlib|faulthandler|gc|logging|multiprocessing|signal|threading|warnings)\b
     | decimal\.(get|set|local)context | time\.tzset | os\.(environb?|putenv|unsetenv)\b
-    | sys\.(argv|excepthook|dont_write_bytecode|meta_path|path|setrecursionlimit|std(in|out|err))\b
+    | sys\.(argv|excepthook|dont_write_bytecode|meta_path|path|std(in|out|err))\b
+    | sys\.(setrecursionlimit|set_int_max_str_digits)
     | numpy\.(seterr|errstate)$ | pandas\.(options|(re)?set_option|option_context)\b
     | matplotlib\.(rc|style|use|interactive|set_loglevel|pyplot\.(?!colormaps)) | joblib\.(register_)?parallel_""",
     re.VERBOSE,
@@ -41,6 +43,11 @@ _GETTER = re.compile(r"\.get\w+$")
 #: Signs that code has a library draw random numbers, and that it brings its own generator.
 _DRAWS = re.compile(r"\b(rvs|\w*(sample|shuffle|[rR]andom)\w*)\(")
 _OWN_GENERATOR = re.compile(r"random_state|seed|rng|Random(State)?\(")
+#: Functions whose calls add up, instead of replacing each other.
+_ADDS = re.compile(r"register|^add|^append|^extend|^insert|^update")
+#: Stands for the keys that code computes.
+_ANY_KEY = "*"
+_Branching = ast.If | ast.IfExp | ast.Match | ast.ExceptHandler
 _MAX_LISTED, _MAX_TEXT = 8, 100
 _Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
 
@@ -51,8 +58,10 @@ class _Statement(NamedTuple):
     file: str
     line: int
     text: str
+    #: What it sets of its target, see `_keys`.
+    keys: frozenset[tuple[str, str]]
     #: The line of the definition that it decorates, or 0.
-    decorated: int = 0
+    decorated: int
 
 
 class Statements:
@@ -83,24 +92,20 @@ class Statements:
         return _worded(found) if found else None
 
     def _executed(self, frames: Sequence[FrameType]) -> Iterator[_Statement]:
-        running = {it.f_code: it.f_lineno for it in frames}
         unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
         for name, module in sys.modules.copy().items():
             file = vars(module).get("__file__") if type(module) is ModuleType else None
             if isinstance(file, str) and id(vars(module)) not in unfinished and _is_own(name, file):
                 if self._finished.get(name, (None,))[0] is not module:
-                    self._finished[name] = (
-                        module,
-                        _Scanner(vars(module), running).of_file(file, linecache.getlines(file)),
-                    )
+                    self._finished[name] = module, _Scanner(vars(module)).of_file(file, linecache.getlines(file))
                 yield from self._finished[name][1]
-        files = {it.co_filename for it in running if it.co_name == "<module>"}
-        typed = _Scanner(vars(sys.modules["__main__"]), running)
+        files = {it.f_code.co_filename for it in frames if it.f_code.co_name == "<module>"}
+        typed = _Scanner(vars(sys.modules["__main__"]))
         for file, lines in reversed(_source.cells()):
             if file not in files and not hasattr(sys.modules["__main__"], "__file__"):
                 yield from typed.of_file(file, lines)
         for frame in frames:
-            scanner = typed if frame.f_globals is typed.namespace else _Scanner(frame.f_globals, running)
+            scanner = typed if frame.f_globals is typed.namespace else _Scanner(frame.f_globals)
             yield from scanner.of_frame(frame)
 
 
@@ -215,10 +220,9 @@ def _resolved(dotted: str) -> Any:
 class _Scanner(_Names):
     """Goes through code that has run, and through the caller's functions that this code has called."""
 
-    def __init__(self, namespace: Mapping[str, Any], running: dict[CodeType, int]) -> None:
+    def __init__(self, namespace: Mapping[str, Any]) -> None:
         super().__init__(namespace)
-        self._running = running
-        self._followed: set[CodeType] = set(running)
+        self._followed: set[object] = set()
 
     def of_file(self, file: str, lines: Sequence[str], until: int | None = None) -> list[_Statement]:
         """`until` is the line that is running."""
@@ -234,35 +238,45 @@ class _Scanner(_Names):
             return self.of_file(code.co_filename, lines, frame.f_lineno)
         with contextlib.suppress(SyntaxError, ValueError):
             if node := _source.node_of(code, lines, is_certain=True):
-                return self._of_function(node, self.namespace, code.co_filename, frame.f_lineno)
+                return self._of_function(node, self.namespace, code.co_filename, frame.f_lineno, {})
         return []
 
     def _of_function(
-        self, node: ast.AST, namespace: Mapping[str, Any], file: str, until: int | None
+        self, node: ast.AST, namespace: Mapping[str, Any], file: str, until: int | None, given: Mapping[str, str]
     ) -> list[_Statement]:
-        inner = _Scanner(namespace, self._running)
+        """`given` are the parameters that hold something of a library."""
+        inner = _Scanner(namespace)
         inner._followed = self._followed
         inner.aliases = (self.aliases if namespace is self.namespace else {}) | dict.fromkeys(_names.variables_of(node))
+        inner.aliases.update(given)
         return list(inner._scan(node.body, file, until)) if isinstance(node, ast.FunctionDef) else []
 
-    def _scan(self, body: Iterable[ast.AST], file: str, until: int | None) -> Iterator[_Statement]:
+    def _scan(
+        self, body: Iterable[ast.AST], file: str, until: int | None, *, is_in_loop: bool = False
+    ) -> Iterator[_Statement]:
+        """In a loop around the running line, the statements after that line may have run too."""
         for node in body:
-            if until and getattr(node, "lineno", 0) > until:
+            if until and getattr(node, "lineno", 0) > until and not is_in_loop:
                 return
+            is_running = until is not None and getattr(node, "lineno", 0) <= until <= getattr(node, "end_lineno", 0)
             for target, culprit in self._targets(node, until):
                 if not _IRRELEVANT.match(target):
                     is_decorator = culprit in getattr(node, "decorator_list", ())
                     text = "@" * is_decorator + ast.unparse(culprit).partition("\n")[0]
                     shown = text if len(text) <= _MAX_TEXT else f"{text[:_MAX_TEXT]}…"
-                    yield _Statement(target, file, culprit.lineno, shown, node.lineno if is_decorator else 0)  # type: ignore[attr-defined]
+                    decorated = getattr(node, "lineno", 0) if is_decorator else 0
+                    yield _Statement(target, file, culprit.lineno, shown, _keys(culprit, target), decorated)
             self.note(node)
             if isinstance(node, ast.Expr | ast.Assign):
-                yield from self._called(node.value)
+                if is_in_loop or not is_running:  # A running function is scanned with its frame.
+                    yield from self._called(node.value)
             elif isinstance(node, ast.If):
-                yield from self._scan(self._branches(node, until), file, until)
+                branches = self._branches(node, None if is_in_loop else until)
+                yield from self._scan(branches, file, until, is_in_loop=is_in_loop)
             elif not isinstance(node, _Scope):
                 inner = (it for it in ast.iter_child_nodes(node) if isinstance(it, ast.stmt | ast.match_case))
-                yield from self._scan(inner, file, until)
+                is_loop = is_running and isinstance(node, ast.For | ast.While)
+                yield from self._scan(inner, file, until, is_in_loop=is_in_loop or is_loop)
 
     def _branches(self, node: ast.If, until: int | None) -> list[ast.stmt]:
         """The statements that may have run. Only conditions that cannot have changed since are evaluated."""
@@ -274,17 +288,23 @@ class _Scanner(_Names):
         return node.orelse if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING") else node.body + node.orelse
 
     def _called(self, node: ast.expr) -> list[_Statement]:
-        function = self.own(node.func) if isinstance(node, ast.Call) else None
-        if type(function) is not FunctionType or function.__code__ in self._followed:
+        if not isinstance(node, ast.Call) or type(function := self.own(node.func)) is not FunctionType:
             return []
-        self._followed.add(function.__code__)
+        arguments = [*zip(function.__code__.co_varnames[: function.__code__.co_argcount], node.args)]
+        arguments += [(it.arg, it.value) for it in node.keywords if it.arg]
+        given = {name: target for name, it in arguments if _names.path_of(it) and (target := self.dotted(it))}
+        # The depth bounds a recursion that passes on an attribute of its argument.
+        key = function.__code__, *((name, *it.split(".")[:4]) for name, it in given.items())
+        if key in self._followed:
+            return []
+        self._followed.add(key)
         if not _modules.is_own(_definitions.name_of(function.__globals__)):
             return []
         try:
             definition = _source.of_function(function)
         except CannotTravel:
             return []
-        return self._of_function(definition.node, function.__globals__, definition.file, None)
+        return self._of_function(definition.node, function.__globals__, definition.file, None, given)
 
     def _targets(self, node: ast.AST, until: int | None) -> Iterator[tuple[str, ast.stmt | ast.expr]]:
         """The dotted names that a statement changes or configures, with the code to show."""
@@ -339,13 +359,36 @@ def _assigned(names: _Names, node: ast.AST) -> Iterator[str]:
             yield target
 
 
+def _keys(node: ast.AST, target: str, variables: Collection[str] = ()) -> frozenset[tuple[str, str]]:
+    """What a statement sets of its target, as pairs of an entry and an option. `variables` may stand for any entry.
+
+    `register_dialect("pipes", strict=True)` sets the option `strict` of the entry `"pipes"`.
+    """
+    name = target.rpartition(".")[2]
+    entry: ast.expr | None = None
+    options = [""]
+    match node:
+        case ast.Assign(targets=[ast.Subscript(slice=key)]) | ast.Delete(targets=[ast.Subscript(slice=key)]):
+            entry = key
+        case ast.Assign(targets=[ast.Attribute()]):
+            pass
+        case ast.Expr(ast.Call() as call) | ast.Assign(value=ast.Call() as call) | (ast.Call() as call):
+            if not name.endswith("seed") and ast.unparse(call.func) not in ("setattr", "delattr"):
+                options = [*map(str, range(len(call.args))), *(it.arg or _ANY_KEY for it in call.keywords)] or [""]
+                entry = call.args[0] if call.args and (len(options) > 1 or _ADDS.search(name)) else None
+    is_computed = entry and not _names.loaded_in(entry).isdisjoint(variables)
+    text = _ANY_KEY if is_computed else ast.unparse(entry) if entry else ""
+    return frozenset((text, it) for it in options)
+
+
 class _Sent:
     """The uses that the sent code makes of libraries."""
 
     def __init__(self, parts: Sequence[Packed]) -> None:
         self._packages = {it.partition(".")[0] for it in parts[0].needs.imports}
         self._used: set[str] = set()
-        self._changed: set[str] = set()
+        #: The keys that the code sets whenever it runs, by their target.
+        self._changed: dict[str, set[tuple[str, str]]] = {}
         self._decorated: set[tuple[str, int]] = set()
         for definition, namespace in (it for part in parts for it in part.code):
             names = _Names(namespace)
@@ -355,11 +398,12 @@ class _Sent:
                 nodes = [it for it in nodes if it not in skipped]
             for node in nodes:
                 names.note(node)
-            for node in nodes:
-                self._used.add(names.dotted(node) or "")
-                self._changed.update(_assigned(names, node))
-                if isinstance(node, ast.Call):
-                    self._changed.add(names.dotted(node.func) or "")
+            self._used.update(names.dotted(it) or "" for it in nodes)
+            conditional = {inner for it in nodes if isinstance(it, _Branching) for inner in ast.walk(it)}
+            for node in (it for it in nodes if it not in conditional and not isinstance(it, ast.AugAssign)):
+                for target in [names.dotted(node.func) or ""] if isinstance(node, ast.Call) else _assigned(names, node):
+                    keys = _keys(node, target, _names.variables_of(definition.node))
+                    self._changed.setdefault(target, set()).update(keys)
             if definition.is_decorated:
                 self._decorated.add((definition.file, definition.node.lineno))  # type: ignore[attr-defined]
         # An initializer such as `random.seed` has no source to look at.
@@ -388,8 +432,12 @@ class _Sent:
         """Whether the code or the initializer does the same."""
         if (statement.file, statement.decorated) in self._decorated:
             return True
-        same = {statement.target, _exported(_resolved(statement.target))} - {None}
-        return statement.target.partition(".")[0] in self._initialized or not self._changed.isdisjoint(same)
+        same = (statement.target, _exported(_resolved(statement.target)))
+        changed = {key for it in same if it for key in self._changed.get(it, ())}
+        return statement.target.partition(".")[0] in self._initialized or all(
+            not changed.isdisjoint(itertools.product((entry, _ANY_KEY), (option, _ANY_KEY)))
+            for entry, option in statement.keys
+        )
 
 
 @lru_cache(maxsize=256)

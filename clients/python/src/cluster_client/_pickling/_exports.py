@@ -1,0 +1,83 @@
+"""The plain state of a library's global object, which `_device/_exports.py` gives to the device's own object."""
+
+from __future__ import annotations
+
+import contextlib
+import enum
+import sys
+from types import FunctionType, MemberDescriptorType, ModuleType
+from typing import Any
+
+from .._device._exports import State
+from .._device._settings import SETTINGS
+from . import _modules
+
+_ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
+#: Modules whose classes are values, with pickles that do not depend on the version.
+_OF_VALUES = ("datetime", "decimal", "fractions", "pathlib", "uuid", "zoneinfo")
+_MAX_DEPTH = 6
+
+
+def state_of(value: object) -> State | None:
+    """None if it has none. Python's own objects, such as `os.environ`, and known settings travel otherwise."""
+    if not _is_of_library(value):
+        return None
+    state, _ = _state(value, {id(value)})
+    return state if state.attributes or state.members else None
+
+
+def _is_of_library(value: object) -> bool:
+    package = str(type(value).__module__).partition(".")[0]
+    return package not in sys.stdlib_module_names and package not in SETTINGS and not isinstance(value, type)
+
+
+def _state(value: object, seen: set[int]) -> tuple[State, bool]:
+    """Also says whether that is all of its state."""
+    kind: Any = next((it for it in (dict, list, set) if isinstance(value, it)), None)
+    members = kind and kind.copy(value)
+    is_whole = _is_plain(members)
+    state = State({}, members if is_whole else None)
+    for name, it in _attributes(value).items():
+        if _is_plain(it):
+            state.attributes[name] = it
+        elif _is_of_library(it) and id(it) not in seen and len(seen) < 100:
+            seen.add(id(it))
+            inner, is_inner_whole = _state(it, seen)
+            is_whole &= is_inner_whole
+            # A part of a library's internals, such as a logger's levels without its handlers, would be inconsistent.
+            if is_inner_whole or not name.startswith("_"):
+                state.attributes[name] = inner
+        else:
+            is_whole = False
+    return state, is_whole
+
+
+def _attributes(value: object) -> dict[str, Any]:
+    found = {}
+    with contextlib.suppress(AttributeError):
+        found = dict(object.__getattribute__(value, "__dict__"))
+    for kind in type(value).__mro__:
+        for name, slot in vars(kind).items() if "__slots__" in vars(kind) else ():
+            if isinstance(slot, MemberDescriptorType):
+                with contextlib.suppress(AttributeError):
+                    found[name] = slot.__get__(value)
+    return {name: it for name, it in found.items() if isinstance(name, str) and not name.startswith("__")}
+
+
+def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
+    """Whether it is data, or something of the caller's, which the library cannot have put there."""
+    kind = type(value)
+    if kind in _ATOMS:
+        return True
+    if kind in (tuple, list, set, frozenset, dict):
+        members = (*value, *value.values()) if kind is dict else value
+        return depth > 0 and all(_is_plain(it, depth - 1) for it in members)
+    if issubclass(kind, ModuleType):
+        return False
+    module = str((value if issubclass(kind, type | FunctionType) else kind).__module__)
+    if module == "numpy":
+        return kind is type or (hasattr(value, "dtype") and not value.dtype.hasobject)
+    is_value = (
+        module.partition(".")[0] in _OF_VALUES or issubclass(kind, enum.Enum) or any(value is it for it in _ATOMS)
+    )
+    return is_value or _modules.is_own(module)
