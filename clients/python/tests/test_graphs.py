@@ -4,6 +4,7 @@ import collections
 import dataclasses
 import datetime
 import decimal
+import itertools
 import random
 import sys
 import types
@@ -136,6 +137,60 @@ def test_tree_with_parents_needs_no_padding():
     assert parse(dumps(nodes[0], CLASSES))[0][:2] == ["graph", 0]
     back = returned(nodes[0])
     assert back.children[4].children[0].parent.parent is back
+
+
+def test_only_shared_objects_become_entries():
+    tags = ["a"]
+    for make in (
+        lambda it: [it, b"b"],
+        lambda it: {"i": it, "tags": tags},
+        lambda it: Point(it, tags),
+        lambda _: Plain(),
+    ):
+        rows = [*map(make, range(1000))]
+        message = dumps({"rows": rows, "best": rows[5]}, CLASSES)
+        assert len(parse(message)[0][2:]) <= 3
+        back = loads(message, CLASSES)
+        assert back["best"] is back["rows"][5] and values.same(back["rows"], rows)
+
+
+def test_objects_that_occur_once_add_no_cost_or_depth():
+    weights = bytearray(100_000)
+    assert len(dumps([[Plain(weights=weights)]] * 10_000, CLASSES)) < 300_000
+    assert len(dumps([Plain(weights=weights) for _ in range(5000)], CLASSES)) < 500_000
+    chain = [Pair(0, [])]
+    for number in range(500):
+        chain.append(Pair(number, [chain[-1]]))
+    back = returned(chain)
+    assert back[500].high[0] is back[499]
+
+
+class Folder:
+    def __repr__(self):
+        return f"Folder({self.parent.name if self.parent else None}, {len(self.children)})"
+
+
+class Step:
+    def __repr__(self):
+        return f"Step({self.parent!r}, {self.child!r}, {self.notes})"
+
+
+def test_links_that_repr_does_not_follow_for_long_need_no_padding():
+    pydantic = pytest.importorskip("pydantic")
+
+    class Model(pydantic.BaseModel, extra="allow"):
+        parent: object = pydantic.Field(None, repr=False)
+        children: object = None
+
+    for kind in Folder, Model:
+        nodes = [kind() for _ in range(1000)]
+        for number, node in enumerate(nodes):
+            node.parent, node.children = nodes[(number - 1) // 3] if number else None, nodes[3 * number + 1 :][:3]
+        assert parse(dumps(nodes[0], [kind]))[0][:2] == ["graph", 0]
+    steps, notes = [Step() for _ in range(1000)], []
+    for first, second in itertools.pairwise(steps):
+        first.child, second.parent, first.notes = second, first, [notes]
+    assert parse(dumps(steps[0], [Step]))[0][:2] == ["graph", 0]
 
 
 def test_many_repetitions_are_paid_with_padding():

@@ -4,6 +4,7 @@ import collections
 import contextlib
 import dataclasses
 import fractions
+import functools
 import importlib.util
 import itertools
 import math
@@ -314,3 +315,106 @@ def test_shadowed_method_of_an_exception_fails_only_its_call(state):
         futures = [pool.submit(shadow, it) for it in (1, 0, 1)]
         state.set(permits=None)
     assert [repr(it.exception()) for it in futures] == ["None", "ValueError('zero')", "None"]
+
+
+def polynomial(coefficients):
+    return ["library.record", "numpy.polynomial", "Polynomial", None, None, "coef", coefficients, "_symbol", "x"]
+
+
+@needs_science
+@pytest.mark.parametrize("lazy", [RANGE, empty("<f8", (MANY, 0)), ["pd.RangeIndex", RANGE, None]], ids=lambda it: it[0])
+def test_implied_members_do_not_reach_the_methods_of_records(lazy):
+    holder = ["library.record", "argparse", "Namespace", None, None, "a", lazy]
+    for head in [
+        polynomial(lazy),
+        polynomial(["list", holder]),
+        graph(polynomial(["ref", 1]), lazy),
+        graph(["list", ["ref", 1]], polynomial(["ref", 2]), ["list", ["ref", 3]], ["list", lazy]),
+        ["library.record", "numpy", "poly1d", None, None, "coeffs", lazy],
+        ["library.record", "scipy.stats._hypotests", "TukeyHSDResult", None, None, "pvalue", lazy],
+        ["library.record", "statistics", "NormalDist", None, None, "_mu", lazy],
+        ["library.record", "scipy.optimize", "RootResults", None, ["dict", "a", 1], "_order_keys", lazy],
+        ["scipy.OptimizeResult", "_order_keys", lazy],
+    ]:
+        with pytest.raises(ClusterError, match=r"stands for|not a list"):
+            loads(hostile.message(head))
+    for head in holder, ["scipy.OptimizeResult", "a", lazy], graph(["list", polynomial(["ref", 1]), lazy], ["list", 1]):
+        assert loads(hostile.message(head))
+
+
+@needs_science
+def test_symbol_that_is_printed_for_each_coefficient_is_short():
+    for symbol in "x" * 1000, ["list", "x"]:
+        assert is_rejected([*polynomial(["list", 1])[:-1], symbol])
+
+
+class Tally(collections.Counter):
+    pass
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        lambda it: ["counter", "a", it],
+        lambda it: ["counter", "a", ["list", it]],
+        lambda it: ["object", 0, ["dict", "a", it]],
+    ],
+)
+def test_nested_counters_that_compare_for_ever_are_rejected(link):
+    def chains(depth):
+        node = functools.reduce(lambda it, _: link(it), range(depth), 1)
+        entries = [link(["ref", it + 3]) for it in range(2 * depth)]
+        pair = ["counter", "x", ["ref", 1], "y", ["ref", 2]]
+        return ["counter", "x", node, "y", node], graph(pair, *entries, ["list"], ["list"])
+
+    for deep, shallow in zip(chains(30), chains(3)):
+        assert "Counter" in str(loads(hostile.message(exception("builtins", "ValueError", [shallow])), [Tally]))
+        for head in deep, exception("builtins", "ValueError", [deep]):
+            with pytest.raises(ClusterError, match="would take too long"):
+                loads(hostile.message(head), [Tally])
+
+
+@needs_science
+def test_counters_whose_values_are_slow_to_sort_are_rejected():
+    maps = ["list", ["chainmap", *(["dict", it, 0] for it in range(5000))]]
+    for first, second in (scalar(1), RANGE), (maps, maps), (["decimal", "1"], long_int(1 << 1_000_000)):
+        inner = ["counter", "x", ["ref", 1], "y", second]
+        whole = ["counter", "x", first, "y", second]
+        for head in whole, graph(inner, first), ["counter", exception("builtins", "OSError", [whole]), 1]:
+            with pytest.raises(ClusterError, match="far more"):
+                loads(hostile.message(head))
+    assert len(decoded(["counter", "x", RANGE, "y", RANGE])) == len(decoded(["counter", 1, scalar(1), 2, 3])) == 2
+
+
+class Verbose:
+    def __repr__(self):
+        return f"Verbose({vars(self).copy()})"
+
+
+@needs_science
+@pytest.mark.parametrize("holder", ["model", "extra", "verbose", "counter", "scipy"])
+def test_cycles_through_a_repr_without_a_guard_are_bounded(holder):
+    pydantic = pytest.importorskip("pydantic")
+    model = pydantic.create_model("Model", **{f"f{it}": (object, None) for it in range(20)})
+
+    def cycle(members, *entries):
+        pairs = [it for number, member in enumerate(members) for it in (f"f{number}", member)]
+        first = {
+            "model": ["object", 0, None, *pairs],
+            "extra": ["object", 0, None, "__pydantic_extra__", ["ref", 1]],
+            "verbose": ["object", 1, None, *pairs],
+            "counter": ["counter", *pairs],
+            "scipy": ["scipy.OptimizeResult", "a", ["ref", 1]],
+        }[holder]
+        second = ["dict", *pairs] if holder in ("extra", "scipy") else ["dict"]
+        return loads(hostile.message(graph(first, second, *entries)), [model, Verbose])
+
+    back = ["list", ["ref", 0]]
+    for members, entries in ([["ref", it + 2] for it in range(20)], [back] * 20), ([back] * 20, []):
+        with pytest.raises(ClusterError, match="would take too long"):
+            cycle(members, *entries)
+    assert len(repr(cycle([["ref", 2], ["ref", 3]], back, back))) < 10_000
+    if holder in ("verbose", "counter"):
+        looped = cycle([["ref", 0]] * 20)
+        with pytest.raises(RecursionError):
+            repr(looped)

@@ -20,15 +20,17 @@ pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 pub const TARGET: &str = "wasm";
 
 /// The Python client's modules that the Python runtime contains too, for the format of checkpoints.
-pub const PYTHON_CLIENT_MODULES: [&str; 11] = [
+pub const PYTHON_CLIENT_MODULES: [&str; 13] = [
     "clients/python/src/cluster_client/_codec/__init__.py",
     "clients/python/src/cluster_client/_codec/_arrays.py",
     "clients/python/src/cluster_client/_codec/_decoder.py",
     "clients/python/src/cluster_client/_codec/_encoder.py",
     "clients/python/src/cluster_client/_codec/_exceptions.py",
+    "clients/python/src/cluster_client/_codec/_exposure.py",
     "clients/python/src/cluster_client/_codec/_format.py",
     "clients/python/src/cluster_client/_codec/_graph.py",
     "clients/python/src/cluster_client/_codec/_hashing.py",
+    "clients/python/src/cluster_client/_codec/_methods.py",
     "clients/python/src/cluster_client/_codec/_objects.py",
     "clients/python/src/cluster_client/_codec/_records.py",
     "clients/python/src/cluster_client/_errors.py",

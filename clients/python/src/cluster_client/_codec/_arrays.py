@@ -491,5 +491,4 @@ DECODERS: dict[str, Callable[..., Any]] = {
     "pd.dtype": lambda d, node: _column(d, node).dtype,
     "scipy.sparse": _sparse,
     "scipy.PPoly": _piecewise,
-    "scipy.OptimizeResult": lambda d, *nodes: import_module("scipy.optimize").OptimizeResult(d.pairs(nodes)),
 }

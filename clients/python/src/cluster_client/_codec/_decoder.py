@@ -27,7 +27,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .._errors import CannotTravel, ClusterError, DeviceDiffers
-from . import _exceptions, _format, _hashing
+from . import _exceptions, _exposure, _format, _hashing
+from ._exposure import Exposed
 
 if TYPE_CHECKING:
     from ._graph import Graph
@@ -43,6 +44,7 @@ _MAX_LINEAGE = 64
 _MAX_SHOWN_MEMBERS = 100_000
 _RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone", "windowspath")
 _MUTABLE_BASES = (object, list, set, dict, collections.OrderedDict)
+_MAY_BE_COUNTER = re.compile(r'\["(counter|object)"')
 _REFERENCE = re.compile(r'\["ref", (\d+)')
 
 
@@ -101,6 +103,12 @@ class _Table:
         self.values: dict[int, Any] = {}
         #: The implied members of the entries that are part of keys.
         self.implied_in_keys = 0
+        #: The numbers of all references that have been decoded, in order.
+        self.references: list[int] = []
+        #: The references in records with methods and in Counters, and those Counters.
+        self.in_records: set[int] = set()
+        self.in_counters: set[int] = set()
+        self.counters: list[Exposed] = []
 
     @functools.cached_property
     def text_of_keys(self) -> str:
@@ -126,6 +134,7 @@ class Decoder:
         self._depth = 0
         self.table: _Table | None = None
         self._graphs = 0
+        self._is_in_counter = False
         #: The caller's classes that have instances in the message, each with the type of their content.
         self.rebuilt: dict[type, Any] = {}
 
@@ -168,6 +177,39 @@ class Decoder:
         yield
         if self._graphs != before:
             raise ValueError("a key is a graph")
+
+    @contextlib.contextmanager
+    def for_methods(self, nodes: Sequence[Any]) -> Iterator[None]:
+        """Surrounds the decoding of a record whose methods compute with its attributes."""
+        size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
+        yield
+        if not self.is_sandboxed:
+            _exposure.check_attributes([Exposed(nodes, size - len(self.rest), self.implied - implied)], self.spend)
+            if self.table:
+                self.table.in_records.update(self.table.references[first:])
+
+    def counts(self, nodes: Sequence[Any]) -> dict[Any, Any]:
+        """The pairs of a Counter, whose `repr` compares the values."""
+        if self.is_sandboxed or set(map(type, nodes)) <= _ATOMS:
+            return self.pairs(nodes)
+        is_inner = self._is_in_counter
+        # A graph or an outer Counter has been measured as a whole.
+        if not (self.table or is_inner) and _MAY_BE_COUNTER.search(json.dumps(nodes)):
+            from ._graph import Graph
+
+            self.spend(Graph([["counter", *nodes]], self.sent, self._budget).cost)
+        size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
+        self._is_in_counter = True
+        pairs = self.pairs(nodes)
+        self._is_in_counter = is_inner
+        if not set(map(type, nodes[1::2])) <= _ATOMS:
+            part = Exposed(nodes[1::2], size - len(self.rest), self.implied - implied)
+            if self.table and (references := self.table.references[first:]):
+                self.table.in_counters.update(references)
+                self.table.counters.append(part)
+            else:
+                _exposure.check_counts([part], self.spend)
+        return pairs
 
     def pairs(self, nodes: Sequence[Any]) -> dict[Any, Any]:
         """The dict of alternating keys and values."""
@@ -237,7 +279,12 @@ class Decoder:
     def instance(self, kind: Any, base: Any, node: Any, fields: Sequence[Any], empty: Any = None) -> Any:
         """An instance of a class whose content has the type `base`. `empty` is that instance, if it exists already."""
         expected: Any = type(None) if base is object else base
-        content: Any = self.value(node, expected)
+        if issubclass(kind, collections.Counter) and not self.is_sandboxed:
+            if node[0] != base.__name__.lower():
+                raise TypeError("the content does not fit the class")
+            content: Any = base(self.value(["counter", *node[1:]]))
+        else:
+            content = self.value(node, expected)
         if type(content) is not expected:  # The methods of a subclass would run.
             raise TypeError(f"unexpected {type(content).__name__}")
         if base in _MUTABLE_BASES:
@@ -268,6 +315,7 @@ class Decoder:
         for number, entry in enumerate(entries):
             if is_fillable(entry) or entry[0] == "deque":
                 table.values[number] = _empty(self, entry)
+        parts: dict[int, Exposed] = {}
         for number in graph.order:
             self.rest, before = bodies[number], self.implied
             if number in table.values:
@@ -276,6 +324,9 @@ class Decoder:
                 table.values[number] = self.value(entries[number])
             self.finish()
             table.implied_in_keys += self.implied - before if graph.key_costs.get(number) else 0
+            parts[number] = Exposed(entries[number], graph.body_bytes[number], self.implied - before)
+        _exposure.check_attributes([parts[it] for it in graph.reachable(table.in_records)], self.spend)
+        _exposure.check_counts([*table.counters, *(parts[it] for it in graph.reachable(table.in_counters))], self.spend)
         self.table, self.rest = outer, rest
         self.implied += (self.implied - implied) * (graph.cost // 8)  # No entry is repeated more often.
         return table.values[0]
@@ -293,6 +344,7 @@ def _library_decoder(tag: str) -> Callable[..., Any]:
 def _reference(decoder: Decoder, number: int) -> Any:
     if decoder.table is None:
         raise ValueError("a reference is outside a graph")
+    decoder.table.references.append(number)
     return decoder.table.values[number]
 
 
@@ -486,7 +538,7 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "ellipsis": lambda _: ...,
     "namespace": _namespace,
     "ordereddict": lambda d, *nodes: collections.OrderedDict(d.pairs(nodes)),
-    "counter": lambda d, *nodes: collections.Counter(d.pairs(nodes)),
+    "counter": lambda d, *nodes: collections.Counter(d.counts(nodes)),
     "defaultdict": lambda d, name, *nodes: collections.defaultdict(_format.FACTORIES[name], d.pairs(nodes)),
     "deque": lambda d, length, *nodes: collections.deque(d.values(nodes), d.value(length)),
     "chainmap": _chain_map,

@@ -21,8 +21,10 @@ _ATOMS = _VERBATIM | {int, float}
 _PACKED_FLOATS = 16
 #: Immutable values that compare by identity.
 _SINGLETONS = ("ellipsis", "ZoneInfo")
-#: Deeper objects would exhaust Python's stack: a tree becomes a graph, and an entry of a graph is postponed.
-_MAX_TREE_DEPTH, _MAX_ENTRY_DEPTH = 100, 40
+#: Deeper objects would exhaust Python's stack, so they are postponed.
+_MAX_TREE_DEPTH = 100
+#: The levels of objects within one entry of a graph, which limits the nesting between its entries.
+_MAX_ENTRY_DEPTH = 32
 #: A little more than the largest result, 256 MiB, would be as a tree. Its padding is 10 MiB.
 _MAX_PADDED_WORK = 320 << 20
 _MAX_TUPLE_MEMBERS = 1 << 27
@@ -35,24 +37,72 @@ def dumps(value: object, classes: Sequence[type] | None = None) -> bytes:
     return encoder.message(encoder.attempt(value))
 
 
-class _NotATree(BaseException):
-    """An object occurs again, or is nested deeply, so the value is written as a graph."""
+class _Place:
+    """Where an object that has an identity was found first."""
+
+    __slots__ = ("depth", "end", "has_references", "is_open", "node", "parent", "reference", "start", "value")
+
+    def __init__(self, value: object, parent: _Place | None, depth: int) -> None:
+        self.value, self.parent, self.depth = value, parent, depth
+        #: None until it is written. Its buffers are those from `start` to `end`.
+        self.node: Any = None
+        self.start = self.end = 0
+        #: The node that stands for it in other places, which gets its number at the end.
+        self.reference: list[Any] | None = None
+        self.has_references = False
+        #: Whether it leads to a cycle or to a postponed object.
+        self.is_open = False
 
 
 class _Scope:
     """The objects of one value, which may refer to each other."""
 
-    def __init__(self, *, is_graph: bool) -> None:
-        self.is_graph = is_graph
-        #: Each object that has an identity, by `id`. Holding the object keeps its `id` from being reused.
-        self.objects: dict[int, object] = {}
-        #: The entries of a graph: their numbers by `id`, and their nodes and buffers by number.
-        self.numbers: dict[int, int] = {}
-        self.entries: dict[int, tuple[Any, list[bytes]]] = {}
+    def __init__(self, value: object) -> None:
+        #: The innermost object that is being written.
+        self.current = _Place(value, None, 0)
+        #: By `id`, each after its parent. Holding an object keeps its `id` from being reused.
+        self.places = {id(value): self.current}
         #: The objects that were too deep to be written where they were found.
-        self.postponed: list[object] = []
+        self.postponed: list[_Place] = []
+        self.is_graph = False
         #: Tuples by `id`, each with the number of values in it and whether one of them has an identity.
         self.tuples: dict[int, tuple[object, int, bool]] = {}
+
+    def refer_to(self, place: _Place) -> list[Any]:
+        """The node for an object that is written elsewhere."""
+        self.is_graph = self.current.has_references = True
+        self.current.is_open |= place.is_open or place.node is None
+        place.reference = place.reference or ["ref", None]
+        return place.reference
+
+    def entries(self, classes: Sequence[type]) -> list[_Place]:
+        """The objects that become entries of the graph. All others stay where they are, which is faster and smaller."""
+        from ._graph import hides_attributes, is_fillable
+
+        repeated: set[_Place] = set()
+        for place in self.places.values():
+            if place.reference or place.parent in repeated:
+                repeated.add(place)
+        entries = []
+        for place in reversed(self.places.values()):
+            if (parent := place.parent) is None:
+                entries.append(place)
+            elif (
+                place.reference
+                or place.is_open
+                or place.depth // _MAX_ENTRY_DEPTH != parent.depth // _MAX_ENTRY_DEPTH
+                # Only as an entry does a container end a chain of values that are built from their parts.
+                or (place.has_references and is_fillable(place.node) and not is_fillable(parent.node))
+                # A container within an entry would hide that a cycle of instances has no guard for `repr`.
+                or (place.has_references and parent.is_open and parent.node[0] in ("object", "counter"))
+                # Only in an entry are the attributes that are never printed left out of the cost.
+                or ((place.has_references or place in repeated) and hides_attributes(place.node, classes))
+            ):
+                entries.append(place)
+                parent.has_references = True
+            else:
+                parent.has_references |= place.has_references
+        return entries[::-1]
 
 
 class Encoder:
@@ -85,13 +135,10 @@ class Encoder:
         """The node for a value that shares no object with any other. A failure leaves no buffers behind."""
         outer, count = self._scope, len(self._buffers)
         try:
-            try:
-                self._scope = _Scope(is_graph=False)
-                return self.node(value)
-            except _NotATree:
-                del self._buffers[count:]
-            self._scope = _Scope(is_graph=True)
-            return self._graph(value, self._scope)
+            scope = self._scope = _Scope(value)
+            node = scope.current.node = self.part(value)
+            scope.current.start, scope.current.end = count, len(self._buffers)
+            return self._graph(scope, count) if scope.is_graph else node
         except BaseException as error:
             del self._buffers[count:]
             if isinstance(error, RecursionError):
@@ -109,19 +156,26 @@ class Encoder:
             return value if -(2**63) <= value < 2**63 else ["int", f"{value:x}"]
         if kind is float:
             return value if math.isfinite(value) else ["float", repr(value)]
-        scope, depth = self._scope, self._depth
+        scope, depth, place = self._scope, self._depth, None
         try:
             if scope and not is_part and self._has_identity(value, scope):
-                if scope.is_graph:
-                    return ["ref", self._entry(value, scope)]
-                if id(value) in scope.objects or depth >= _MAX_TREE_DEPTH:
-                    raise _NotATree
-                scope.objects[id(value)] = value
+                if id(value) in scope.places:
+                    return scope.refer_to(scope.places[id(value)])
+                parent = scope.current
+                place = scope.places[id(value)] = _Place(value, parent, depth)
+                if depth >= _MAX_TREE_DEPTH:
+                    scope.postponed.append(place)
+                    return scope.refer_to(place)
+                scope.current, place.start = place, len(self._buffers)
             if depth >= _format.MAX_DEPTH:
                 raise Unsupported(_format.TOO_DEEP)
             self._depth += 1
             encode = _BY_TYPE.get(kind) or _BY_NAME.get((kind.__module__.partition(".")[0], kind.__name__))
-            return encode(self, value) if encode else self._other(value)
+            node = encode(self, value) if encode else self._other(value)
+            if scope and place:
+                scope.current, place.node, place.end = parent, node, len(self._buffers)
+                parent.is_open |= place.is_open
+            return node
         except Unsupported as error:
             error.prepend(step)
             raise
@@ -142,7 +196,7 @@ class Encoder:
         if kind is tuple or kind is frozenset:
             if _ATOMS.issuperset(map(type, value)):
                 return False
-            return self._measured(value, scope)[2] and scope.is_graph
+            return self._measured(value, scope)[2]
         if kind not in self._identities:
             is_mutable = kind.__hash__ is None and kind is not slice
             is_instance = kind in self._classes or issubclass(kind, BaseException | tuple)
@@ -165,33 +219,29 @@ class Encoder:
             scope.tuples[id(members)] = members, count, has_identity
         return scope.tuples[id(members)]
 
-    def _entry(self, value: object, scope: _Scope) -> int:
-        if id(value) not in scope.numbers:
-            scope.numbers[id(value)], scope.objects[id(value)] = len(scope.numbers), value
-            if self._depth < _MAX_ENTRY_DEPTH or len(scope.numbers) == 1:
-                self._write(value, scope)
-            else:
-                scope.postponed.append(value)
-        return scope.numbers[id(value)]
-
-    def _write(self, value: object, scope: _Scope) -> None:
-        outer, self._buffers = self._buffers, []
-        try:
-            scope.entries[scope.numbers[id(value)]] = self.node(value, is_part=True), self._buffers
-        finally:
-            self._buffers = outer
-
-    def _graph(self, value: object, scope: _Scope) -> Any:
+    def _graph(self, scope: _Scope, first_buffer: int) -> Any:
+        """Moves the entries, with their buffers, out of the tree that has been written."""
         from ._graph import Graph, GraphError
 
-        self._entry(value, scope)
         try:
             while scope.postponed:
-                self._write(scope.postponed.pop(), scope)
+                place = scope.current = scope.postponed.pop()
+                place.start = len(self._buffers)
+                place.node = self.part(place.value)
+                place.end = len(self._buffers)
         except Unsupported as error:
             error.prepend("…")
             raise
-        nodes, buffers = zip(*(scope.entries[it] for it in range(len(scope.entries))))
+        entries = scope.entries(self._sent)
+        nodes = [it.node.copy() for it in entries]
+        owners = [0] * len(self._buffers[first_buffer:])
+        for number, place in enumerate(entries):
+            place.node[:] = "ref", number
+            if place.reference:
+                place.reference[1] = number
+            owners[place.start - first_buffer : place.end - first_buffer] = [number] * (place.end - place.start)
+        buffers = [self._buffers[first_buffer + it] for it in sorted(range(len(owners)), key=owners.__getitem__)]
+        del self._buffers[first_buffer:]
         try:
             graph = Graph(nodes, self._sent.__getitem__, None if self.is_for_sandbox else _MAX_PADDED_WORK)
         except GraphError as error:
@@ -201,7 +251,7 @@ class Encoder:
         free = min(unpaid, self._free_work)
         self._free_work -= free
         padding = self.buffer(bytes((unpaid - free) // _format.WORK_PER_BYTE))
-        self._buffers += (it for own in buffers for it in own)
+        self._buffers += buffers
         return ["graph", padding, *nodes]
 
     def buffer(self, content: bytes) -> int:

@@ -6,13 +6,13 @@ decoder both measure that work here, before anything is built. Its unit is about
 
 from __future__ import annotations
 
-import functools
+import collections
 import graphlib
-import types
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from . import _format
+from ._methods import HASHING, SHOWING, attributes_read, printed_without_guard
 
 #: Containers that exist, empty, before any entry is built, so that they can be part of a cycle.
 CONTAINERS = frozenset(("list", "set", "dict", "ordereddict", "counter", "defaultdict", "namespace"))
@@ -36,16 +36,14 @@ _MAX_LINK_HEIGHT = 40
 _MAX_LEVEL = 4
 #: The work of following one reference while measuring.
 _STEP = 128
-
-_HASHING = ("__hash__", "__eq__")
-_SHOWING = ("__repr__", "__str__", "__format__", "__lt__", *_HASHING)
-_IMPLICIT = ("__iter__", "__getitem__", "__getattr__")
-#: Code with one of these names may read any attribute.
-_REFLECTION = frozenset(("__dict__", "vars", "getattr", "attrgetter", "asdict", "astuple"))
+#: For each level of nesting: a Counter's `repr` sorts the values, and comparing Counters reads each member twice.
+_COUNTER_READS = 3
+_MAPPINGS = frozenset(("dict", "ordereddict", "counter", "defaultdict", "userdict", "chainmap"))
 
 _TOO_LARGE = (
     "repeats its parts so often that printing or comparing it would take too long. If the links are attributes of your "
-    "classes, leave them out of __repr__ and __eq__, as field(repr=False, compare=False) does. Else store indices"
+    "classes, leave them out of __repr__ and __eq__, as field(repr=False, compare=False) and pydantic's "
+    "Field(repr=False) do. Else store indices"
 )
 
 
@@ -60,6 +58,12 @@ def is_fillable(entry: Sequence[Any]) -> bool:
     return entry[0] in CONTAINERS
 
 
+def hides_attributes(node: Sequence[Any], classes: Sequence[type]) -> bool:
+    """Whether a node is an instance with attributes that printing and comparing it do not read."""
+    names = attributes_read(classes[node[1]], SHOWING) if node[0] == "object" else None
+    return names is not None and not names.issuperset(node[3::2])
+
+
 class _Part(NamedTuple):
     """Some of the nodes of an entry."""
 
@@ -69,6 +73,12 @@ class _Part(NamedTuple):
 
 def _joined(parts: Sequence[_Part]) -> _Part:
     return _Part(sum(it.size for it in parts), [number for it in parts for number in it.references])
+
+
+def _is_direct(nodes: Sequence[Any], part: _Part) -> bool:
+    """Whether the references of `part` are all among `nodes`, with no container around them."""
+    direct = sum(type(it) is list and it[:1] == ["ref"] for it in nodes)
+    return direct == len(part.references)
 
 
 class Graph:
@@ -90,6 +100,12 @@ class Graph:
         self._hashed: list[_Part | None] = []
         self._hidden: list[_Part] = []
         self._with_hash: set[int] = set()
+        #: Instances and Counters whose `repr` does not notice a cycle: what it prints, and whether `_is_direct`.
+        self._unguarded: dict[int, tuple[_Part, bool]] = {}
+        #: The references whose mappings a library prints member by member, so that their own `repr` never runs.
+        self._iterated: list[int] = []
+        #: The work that Counters add to the sizes of the parts.
+        self._rereading = 0
         for entry in entries:
             self._add(entry)
         #: The work of hashing each entry that is part of a key.
@@ -98,12 +114,12 @@ class Graph:
         self.height = 0
         #: The entries' numbers. Each comes after those that it needs complete.
         self.order = list(self._sorted())
-        self.size += sum(it.size for it in (*self._shown, *self._hidden))
+        self.size += sum(it.size for it in (*self._shown, *self._hidden)) - self._rereading
         self.cost = 0
         if extra is not None:
             limit = extra + _format.WORK_PER_BYTE * self.size
             hashing = sum(self.key_costs[number] for keys in self._keys for number in keys)
-            self.cost = hashing + _Printing(self._shown + self._hidden, self._guards(), self.size, limit).cost()
+            self.cost = hashing + self._printing(limit)
             if self.cost > limit:
                 raise GraphError(_TOO_LARGE)
 
@@ -118,9 +134,13 @@ class Graph:
         shown, hashed = [own], [own]
         hidden: list[_Part] = []
         is_hashed = True
-        if is_object:
+        if entry[0] == "counter":
+            self._unguarded[len(self._shown)] = own, _is_direct(entry * _COUNTER_READS, own)
+        elif is_object:
             kind = self._sent(entry[1])
-            shown_names, hashed_names = _attributes_read(kind, _SHOWING), _attributes_read(kind, _HASHING)
+            is_printed = printed_without_guard(kind)
+            printed, members = [own], (entry[2][1:] if issubclass(kind, tuple) else [])
+            shown_names, hashed_names = attributes_read(kind, SHOWING), attributes_read(kind, HASHING)
             is_hashed = entry[2] is not None or hashed_names != frozenset()
             if hashed_names != frozenset() and kind.__hash__ is not None:
                 self._with_hash.add(len(self._shown))
@@ -131,6 +151,14 @@ class Graph:
                 (shown if shown_names is None or name in shown_names else hidden).append(part)
                 if hashed_names is None or name in hashed_names:
                     hashed.append(part)
+                if is_printed and is_printed(name):
+                    printed.append(part)
+                    members.append(node)
+                if name == "__pydantic_extra__":
+                    self._iterated += part.references
+            # The `repr` of a list's or a dict's subclass relies on that of its base.
+            if is_printed and (entry[2] is None or issubclass(kind, tuple | collections.Counter)):
+                self._unguarded[len(self._shown)] = (whole := _joined(printed)), _is_direct(members, whole)
         self._shown.append(_joined(shown))
         self._hashed.append(_joined(hashed) if is_hashed else None)
         self._hidden.append(_joined(hidden))
@@ -163,12 +191,24 @@ class Graph:
         size, keys = len(node), range(len(node))[_KEYS.get(tag, slice(0))]
         if tag in ("object", "library.record"):  # The names of attributes.
             keys = range(3 if tag == "object" else 5, len(node), 2)
+        first, nested = len(references), 0
         for position, part in enumerate(node):
             if type(part) is list:
-                size += self._scan(part, references, is_key or position in keys, depth + 1)
+                nested += self._scan(part, references, is_key or position in keys, depth + 1)
             else:
                 size += len(str(part))
-        return size
+        if tag == "scipy.OptimizeResult" or (tag == "library.record" and node[1].startswith("scipy")):
+            self._iterated += references[first:]
+        elif nested and self._extra is not None and self._is_counter(tag, node):
+            self._rereading += nested * (_COUNTER_READS - 1)
+            if self._rereading > self._extra:
+                raise GraphError(_TOO_LARGE)
+            references += references[first:] * (_COUNTER_READS - 1)
+            nested *= _COUNTER_READS
+        return size + nested
+
+    def _is_counter(self, tag: str, node: list[Any]) -> bool:
+        return tag == "counter" or (tag == "object" and issubclass(self._sent(node[1]), collections.Counter))
 
     def _buffer(self, length: Any) -> int:
         if type(length) is not int or length < 0:
@@ -216,15 +256,42 @@ class Graph:
                 self.key_costs[~step] = 0
         self.height = max(heights[it] for it in range(len(self._entries)))
 
-    def _guards(self) -> list[bool]:
-        """Whether `repr` prints "..." for each entry when it meets it again. A named tuple, for one, does not."""
-        return [is_fillable(it) or it[0] in ("tuple", "deque") for it in self._entries] + [True] * len(self._hidden)
+    def reachable(self, numbers: Iterable[int], tags: Container[str] | None = None) -> set[int]:
+        """These entries and all that they lead to. With `tags`, only those whose content has one of them."""
+        found: set[int] = set()
+        pending = list(numbers)
+        while pending:
+            entry = self._entries[number := pending.pop()]
+            tag = entry[2][0] if entry[0] == "object" and type(entry[2]) is list else entry[0]
+            if number not in found and (tags is None or tag in tags):
+                found.add(number)
+                pending += (*self._shown[number].references, *self._hidden[number].references)
+        return found
+
+    def _printing(self, limit: int) -> int:
+        """The work of printing or comparing any one entry.
+
+        A guard is an entry for which `repr` prints "..." when it meets it again. A named tuple, for one, is none.
+        """
+        parts = self._shown + self._hidden
+        guards = [is_fillable(it) or it[0] in ("tuple", "deque") for it in self._entries] + [True] * len(self._hidden)
+        cost = _Printing(parts, guards, set(), self.size, limit).cost()
+        # That covers comparisons, which a cycle ends. `repr` may read fewer attributes, but go around cycles again.
+        iterated = self.reachable(self._iterated, _MAPPINGS)
+        if not iterated and not any(part.references for part, _ in self._unguarded.values()):
+            return cost
+        for number, (part, _) in self._unguarded.items():
+            parts[number], guards[number] = part, False
+        for number in iterated:
+            guards[number] = False
+        direct = {number for number, (_, is_direct) in self._unguarded.items() if is_direct} - iterated
+        return max(cost, _Printing(parts, guards, direct, self.size, limit).cost())
 
 
 class _Visit:
     """An entry on the path of a walk."""
 
-    __slots__ = ("escapes", "number", "parent", "position", "rest", "work")
+    __slots__ = ("escapes", "number", "parent", "position", "rest", "run", "work")
 
     def __init__(self, number: int, part: _Part, parent: int | None) -> None:
         self.number, self.parent, self.work, self.rest = number, parent, part.size, iter(part.references)
@@ -232,13 +299,16 @@ class _Visit:
         self.escapes: dict[int, int] = {}
         #: Of an entry's first visit, among those whose work is not settled.
         self.position: int | None = None
+        #: The direct entries that end the path here.
+        self.run: set[int] | None = None
 
 
 class _Printing:
     """Finds an upper bound for the work of printing any one entry. Like `repr`, it follows every path up to a cycle."""
 
-    def __init__(self, parts: Sequence[_Part], guards: Sequence[bool], size: int, limit: int) -> None:
-        self._parts, self._guards, self._limit = parts, guards, limit
+    def __init__(self, parts: Sequence[_Part], guards: Sequence[bool], direct: set[int], size: int, limit: int) -> None:
+        """`direct` entries print their references with no guard at all. A cycle of those ends in `RecursionError`."""
+        self._parts, self._guards, self._direct, self._limit = parts, guards, direct, limit
         #: Up to this work, an estimate is as good as the exact figure.
         self._harmless = _format.FREE_WORK + _format.WORK_PER_BYTE * size
         self._bounds = {number: it.size for number, it in enumerate(parts) if not it.references}
@@ -260,6 +330,9 @@ class _Printing:
             stack.append(_Visit(number, self._parts[number], stack[-1].number if stack else None))
             if self._guards[number]:
                 path.add(number)
+            elif number in self._direct:
+                run = stack[-1].run = (stack[-2].run if len(stack) > 1 else None) or set()
+                run.add(number)
             if unsettled is not None and number not in unsettled:
                 stack[-1].position, unsettled[number] = len(unsettled), stack[-1]
 
@@ -270,14 +343,14 @@ class _Printing:
                 self._steps += 1
                 if number in self._bounds:
                     visit.work += self._bounds[number]
-                elif number in path:
+                elif number in path or (visit.run and number in visit.run):
                     visit.escapes[number] = visit.escapes.get(number, 0) + 1
                 else:
                     enter(number)
                     break
             else:
                 stack.pop()
-                path.discard(visit.number)
+                (visit.run or path).discard(visit.number)
                 visit.escapes.pop(visit.number, None)
                 self._steps += len(visit.escapes)
                 if unsettled and visit.position is not None and not visit.escapes:
@@ -297,41 +370,12 @@ class _Printing:
         for visit in reversed(visits):
             work = visit.work
             for number, count in visit.escapes.items():
-                is_counted = number == visit.parent and self._guards[visit.number]
+                is_counted = number == visit.parent and (self._guards[visit.number] or self._is_mutual(visit))
                 work += count * (bounds[number] - (visit.work if is_counted else 0))
             is_estimate = work > max(visit.work, self._harmless)
             bounds[visit.number] = self._walk(visit.number, None) if is_estimate else max(work, visit.work)
         self._bounds |= bounds
 
-
-@functools.lru_cache(maxsize=256)
-def _attributes_read(kind: type, methods: tuple[str, ...]) -> frozenset[str] | None:
-    """The names that these methods of a class mention, and the methods that they name. None if they may read any.
-
-    The class is the caller's. What its code does with the attributes of other objects is the caller's affair.
-    """
-    names: set[str] = set()
-    pending = list(methods)
-    while pending:
-        name = pending.pop()
-        for member in (vars(base).get(name) for base in kind.__mro__[:-1]):
-            function: Any = getattr(member, "fget", None) or getattr(member, "func", member)
-            while hasattr(function, "__wrapped__"):
-                function = function.__wrapped__
-            if isinstance(function, types.FunctionType):
-                found = set(_names_in(function.__code__))
-                calls_others = any(type(function.__globals__.get(it)) is types.FunctionType for it in found)
-                if calls_others or found & _REFLECTION or set(function.__code__.co_freevars) - {"__class__"}:
-                    return None
-                pending += (found := {*found, *_IMPLICIT} - names)
-                names |= found
-            elif callable(function) and not hasattr(function, "__objclass__") and name in methods:
-                return None
-    return frozenset(names)
-
-
-def _names_in(code: types.CodeType) -> Iterator[str]:
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _names_in(constant)
+    def _is_mutual(self, visit: _Visit) -> bool:
+        """Whether the parent, printed from this entry, stops at it, as at a guard."""
+        return visit.number in self._direct and visit.parent in self._direct

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import functools
 import re
 import sys
 import types
@@ -28,6 +29,12 @@ _PARTS = {
     "argparse": {"Namespace"},
     "statistics": {"NormalDist"},
 }
+#: Bases with methods that only store and print the attributes, which may be large ranges and sparse matrices.
+_HOLDERS = {
+    "scipy": {"_RichResult", "_Bunch", "CrosstabResult", "MaximumFlowResult"},
+    "sklearn": {"Bunch"},
+    "argparse": {"Namespace", "_AttributeHolder"},
+}
 #: The packages that are imported for a result. The caller must have imported any other.
 _IMPORTABLE = re.compile(
     r"numpy(\.(linalg|polynomial))?|sklearn\.utils|urllib\.parse|argparse|decimal|difflib|http|statistics"
@@ -39,6 +46,8 @@ _GENERATORS = ("collections", "dataclasses", "typing")
 _FIELD_DESCRIPTORS = ("_tuplegetter", "member_descriptor", "getset_descriptor")
 #: scipy keeps the module of its array library in this attribute.
 _ARRAY_MODULE = "_xp"
+#: numpy's polynomials print these attributes once for each coefficient.
+_SYMBOLS, _MAX_SYMBOL_LENGTH = ("_symbol", "_variable"), 100
 
 
 def storage_of(kind: type) -> type | None:
@@ -75,6 +84,13 @@ def _has_no_code(kind: type) -> bool:
         elif hasattr(type(member), "__get__") and type(member).__name__ not in _FIELD_DESCRIPTORS:
             return False
     return True
+
+
+@functools.lru_cache(maxsize=256)
+def _computes(kind: type) -> bool:
+    """Whether a record has methods that may expand its attributes."""
+    bases = (it for it in kind.__mro__ if it not in (object, tuple, dict))
+    return not all(it.__name__ in _HOLDERS.get(_package_of(it), ()) or _has_no_code(it) for it in bases)
 
 
 def encode(encoder: Any, value: Any) -> Any:
@@ -125,11 +141,30 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
         raise TypeError("instances of the class cannot be rebuilt")
     if names != (" ".join(kind._fields) if storage is tuple and hasattr(kind, "_fields") else None):
         raise _missing(module, f"{name} with other fields", "install the devices' version of its package")
-    value = decoder.instance(kind, storage, content, nodes)
+    if _package_of(kind) == "numpy":
+        symbols = [node for key, node in zip(nodes[::2], nodes[1::2]) if type(key) is not str or key in _SYMBOLS]
+        if not all(type(it) is str and len(it) <= _MAX_SYMBOL_LENGTH for it in symbols):
+            raise ValueError(f"the symbol of a polynomial is not a string of up to {_MAX_SYMBOL_LENGTH} characters")
+    with decoder.for_methods([module, name, content, *nodes]) if _computes(kind) else contextlib.nullcontext():
+        value = decoder.instance(kind, storage, content, nodes)
+    if _package_of(kind) == "scipy" and storage is dict:
+        _check_key_order(value)
     if _package_of(kind) == "scipy" and _ARRAY_MODULE in nodes[::2]:
         arrays = import_module("scipy._lib._array_api")
         _format.set_fields(value, {_ARRAY_MODULE: arrays.array_namespace(import_module("numpy").empty(0))})
     return value
+
+
+def _optimize_result(decoder: Any, *nodes: Any) -> Any:
+    result = import_module("scipy.optimize").OptimizeResult(decoder.pairs(nodes))
+    _check_key_order(result)
+    return result
+
+
+def _check_key_order(result: Any) -> None:
+    """scipy's `repr` searches this attribute for each key."""
+    if type(getattr(result, "_order_keys", [])) not in (list, tuple):
+        raise TypeError("the order of a result's keys is not a list")
 
 
 def _member(decoder: Any, module: Any, name: Any, member: Any) -> Any:
@@ -141,4 +176,8 @@ def _member(decoder: Any, module: Any, name: Any, member: Any) -> Any:
     return kind.__members__[member]
 
 
-DECODERS: dict[str, Callable[..., Any]] = {"library.record": _record, "library.enum": _member}
+DECODERS: dict[str, Callable[..., Any]] = {
+    "library.record": _record,
+    "library.enum": _member,
+    "scipy.OptimizeResult": _optimize_result,
+}
