@@ -2,6 +2,7 @@
 //!
 //! The CLI's output directory and the server's ZIP archive share this layout. Values come from untrusted devices.
 
+mod item;
 mod layout;
 mod names;
 mod template;

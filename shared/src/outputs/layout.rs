@@ -1,9 +1,8 @@
 //! The mapping from results to named files.
 
-use serde_json::Value;
-
+use super::item::Item;
 use super::names::Names;
-use super::template::{NameTemplate, default_name};
+use super::template::NameTemplate;
 use super::value::{self, Piece, RowCursor, json_pieces};
 
 /// Maximum stored bytes that are read for one result, which can refer to the same file any number of times.
@@ -45,12 +44,12 @@ impl Layout {
         }
     }
 
-    /// Returns the name that an item's result should have; empty, and so unusable, if the item lacks a column of the
-    /// template.
-    pub fn name(&self, index: u64, item: &Value) -> String {
+    /// Returns the name for the result of an item, given as JSON text; empty, and so unusable, if the item lacks a
+    /// column of the template.
+    pub fn name(&self, index: u64, item: &str) -> String {
         match &self.template {
             Some(template) => template.name(index, item).unwrap_or_default(),
-            None => default_name(index, item),
+            None => Item::new(index, item).default_name(),
         }
     }
 
@@ -141,7 +140,7 @@ impl Layout {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use serde_json::Value;
-
+use super::item::Item;
 use super::names::{is_valid, split_extension};
 
 /// A relative path with placeholders: `{name}`, `{stem}`, `{index}`, `{}` and `{COLUMN}`.
@@ -23,21 +22,37 @@ impl NameTemplate {
         Ok(template)
     }
 
-    /// Expands the template for an item, which is `Null` in a job without a dataset. Fails if the item lacks a column.
-    /// The error message is worded to follow the option's name.
-    pub fn name(&self, index: u64, item: &Value) -> Result<String, String> {
-        let name = default_name(index, item);
-        self.expand(|placeholder| match placeholder {
+    /// Expands the template for the JSON text of an item, which is `null` in a job without a dataset. Fails if the item
+    /// lacks a column. The error message is worded to follow the option's name.
+    pub fn name(&self, index: u64, item: &str) -> Result<String, String> {
+        let item = Item::new(index, item);
+        let name = item.name();
+        let expanded = self.expand(|placeholder| match placeholder {
             "name" => Ok(name.clone()),
             "stem" => Ok(split_extension(&name).0.to_owned()),
             "index" => Ok(index.to_string()),
-            "" => Ok(plain(item)),
-            column => item.get(column).map(plain).ok_or_else(|| {
+            "" => Ok(item.text()),
+            column => item.cell(column).ok_or_else(|| {
                 format!(
                     "has {{{column:.100}}}, but item {index} has no such column; use {{name}}, {{stem}}, {{index}} or a column of the input"
                 )
             }),
-        })
+        })?;
+        // An empty cell must not turn `{id}.txt` into a hidden file. The empty name is unusable, and gets a note.
+        let is_hidden = |path: &str| {
+            path.rsplit('/')
+                .next()
+                .is_some_and(|it| it.starts_with('.'))
+        };
+        let is_empty = |placeholder: &str| match placeholder {
+            "name" | "stem" => name.is_empty(),
+            column => item.cell(column).is_some_and(|cell| cell.is_empty()),
+        };
+        let skeleton = self.expand(|it| Ok(if is_empty(it) { "" } else { "_" }.to_owned()))?;
+        match is_hidden(&skeleton) && !is_hidden(&self.0) {
+            true => Ok(String::new()),
+            false => Ok(expanded),
+        }
     }
 
     fn expand(&self, value: impl Fn(&str) -> Result<String, String>) -> Result<String, String> {
@@ -60,18 +75,6 @@ impl fmt::Display for NameTemplate {
     }
 }
 
-/// Returns the item's `name` field, or else its index.
-pub(super) fn default_name(index: u64, item: &Value) -> String {
-    let name = item.get("name").and_then(Value::as_str);
-    name.map_or_else(|| index.to_string(), str::to_owned)
-}
-
-fn plain(value: &Value) -> String {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned)
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -89,10 +92,40 @@ mod tests {
             ("{}-{stem}", &json!("word"), "word-7"),
         ] {
             let template = NameTemplate::new(template).unwrap();
+            assert_eq!(template.name(7, &item.to_string()).unwrap(), name);
+        }
+        let missing = NameTemplate::new("{zip}")
+            .unwrap()
+            .name(7, &row.to_string());
+        assert!(missing.unwrap_err().contains("no such column"));
+    }
+
+    #[test]
+    fn cells_read_as_in_a_commands_arguments() {
+        let row = r#"{"name":1.50,"id":"007","n":1e5,"long":12345678901234567890123,"none":null}"#;
+        let sheet = r#"{"z":{"$file":"1","name":"in/a.fq"},"a":{"$file":"2","name":"b.fq"}}"#;
+        for (template, item, name) in [
+            (
+                "{id}_{name}_{n}_{none}_{long}",
+                row,
+                "007_1.50_1e5__12345678901234567890123",
+            ),
+            ("{none}.txt", row, ""),
+            (".{id}", row, ".007"),
+            ("{}.txt", "1.50\n", "1.50.txt"),
+            ("{1}", "[0, 2.0]", "2.0"),
+            ("{z}+{a}+{stem}", sheet, "in/a.fq+b.fq+a"),
+            (
+                "{}+{file}",
+                r#"{"name":"a.png","file":{"$file":"1"}}"#,
+                "a.png+a.png",
+            ),
+        ] {
+            let template = NameTemplate::new(template).unwrap();
             assert_eq!(template.name(7, item).unwrap(), name);
         }
-        let missing = NameTemplate::new("{zip}").unwrap().name(7, &row);
-        assert!(missing.unwrap_err().contains("no such column"));
+        let defaults = [row, sheet].map(|item| Item::new(7, item).default_name());
+        assert_eq!(defaults, ["7", "a.fq"]);
     }
 
     #[test]

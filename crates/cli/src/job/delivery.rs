@@ -91,7 +91,8 @@ pub(crate) fn deliver(
     }
     let name = summary.first_failed().and_then(|index| {
         let mut items = Items::of(client, job).ok()?;
-        Some(items.get(index).ok()?.get("name")?.as_str()?.to_owned())
+        let item: Value = serde_json::from_str(items.get(index).ok()?).ok()?;
+        Some(item.get("name")?.as_str()?.to_owned())
     });
     let server = settings::same_server(client.host());
     if summary.names_files() && destination.is_table() {
@@ -123,7 +124,7 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
     match destination {
         Destination::Directory(path, template) if is_single_run => {
             let mut directory = Directory::new(path, template.clone());
-            directory.fail(0, &Value::Null);
+            directory.fail(0, "null");
             directory.report();
         }
         Destination::File(path, _) | Destination::Archive(path, _) if path.is_file() => {

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
 use shared::api::RESULT_FORMATS;
 use shared::outputs::{Layout, NameTemplate};
 
@@ -114,8 +113,7 @@ impl Destination {
         let Some(template) = self.template() else {
             return Ok(());
         };
-        let item = first()?.and_then(|item| serde_json::from_str(&item).ok());
-        let name = template.name(0, &item.unwrap_or(Value::Null));
+        let name = template.name(0, first()?.as_deref().unwrap_or("null"));
         name.map(drop).map_err(invalid_name)
     }
 
@@ -124,8 +122,7 @@ impl Destination {
         let Self::Directory(root, template) = self else {
             return None;
         };
-        let item: Value = serde_json::from_str(item).ok()?;
-        Some(root.join(Layout::new(template.clone(), false).name(index, &item)))
+        Some(root.join(Layout::new(template.clone(), false).name(index, item)))
     }
 
     fn template(&self) -> Option<&NameTemplate> {

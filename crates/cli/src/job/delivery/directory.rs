@@ -5,7 +5,6 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use sdk::FileDigest;
-use serde_json::Value;
 use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
@@ -48,7 +47,7 @@ impl Directory {
     pub(super) fn write(
         &mut self,
         index: u64,
-        item: &Value,
+        item: &str,
         value: &str,
         downloads: &mut Downloads<'_>,
     ) -> Result<(), WriteError> {
@@ -91,7 +90,7 @@ impl Directory {
     }
 
     /// Keeps an earlier result of an item that has failed from passing for a new one.
-    pub(super) fn fail(&mut self, index: u64, item: &Value) {
+    pub(super) fn fail(&mut self, index: u64, item: &str) {
         let name = self.layout.name(index, item);
         // Bytes, rows and other values get different names. A layout of their own leaves those free in this run.
         for value in [r#"{"$bytes":""}"#, r#"{"$rows":[]}"#, "0"] {
@@ -302,7 +301,7 @@ mod tests {
             ),
         ];
         for (index, (name, json, file, _)) in (0..).zip(results) {
-            let item = serde_json::json!({"name": name});
+            let item = serde_json::json!({"name": name}).to_string();
             directory.write(index, &item, json, &mut downloads).unwrap();
             assert_eq!(
                 directory.notes.pop().map(|note| note.ends_with(file)),
@@ -328,7 +327,7 @@ mod tests {
         let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
         let run = |files: &str| {
             let mut directory = Directory::new(root.path(), None);
-            let item = serde_json::json!({"name": "a"});
+            let item = serde_json::json!({"name": "a"}).to_string();
             let value = format!(r#"{{"$files":{files}}}"#);
             let written = directory.write(7, &item, &value, &mut Downloads::new(&client));
             written.map(|()| directory.notes.concat())
@@ -356,7 +355,7 @@ mod tests {
         let run = |results: &[(&str, Option<&str>)]| {
             let mut directory = Directory::new(root.path(), None);
             for (index, (name, value)) in (0..).zip(results) {
-                let item = serde_json::json!({"name": name});
+                let item = serde_json::json!({"name": name}).to_string();
                 let mut downloads = Downloads::new(&client);
                 match value {
                     Some(value) => directory
@@ -398,7 +397,7 @@ mod tests {
         std::os::unix::fs::symlink(parent.path(), root.join("a/link")).unwrap();
         let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
         let (item, value) = (
-            serde_json::json!({"name": "a"}),
+            serde_json::json!({"name": "a"}).to_string(),
             r#"{"$files":{"link/x":"t"}}"#,
         );
         let mut directory = Directory::new(&root, None);

@@ -1,7 +1,7 @@
 //! A job's items, fetched from its dataset page by page.
 
 use sdk::Client;
-use serde_json::Value;
+use serde_json::value::RawValue;
 use shared::api::{DatasetItems, JobState, TaskView};
 
 use crate::terminal::failure::Failure;
@@ -13,7 +13,7 @@ pub(super) struct Items<'c> {
     client: &'c Client,
     dataset: Option<String>,
     first: u64,
-    page: Vec<Value>,
+    page: Vec<Box<RawValue>>,
 }
 
 impl<'c> Items<'c> {
@@ -26,22 +26,23 @@ impl<'c> Items<'c> {
         })
     }
 
-    /// Returns the item at `index`; `Null` if the job has no dataset.
-    pub(super) fn get(&mut self, index: u64) -> Result<&Value, Failure> {
+    /// Returns the JSON text of the item at `index`; `null` if the job has no dataset.
+    pub(super) fn get(&mut self, index: u64) -> Result<&str, Failure> {
         if self.in_page(index).is_none()
             && let Some(dataset) = &self.dataset
         {
             let page: DatasetItems = self.client.dataset_items(dataset, index, PAGE)?;
-            let items = page.items.iter().map(|it| serde_json::from_str(it.get()));
-            self.page = items.map(Result::unwrap_or_default).collect();
+            self.page = page.items;
             self.first = index;
         }
-        Ok(self.in_page(index).unwrap_or(&Value::Null))
+        Ok(self.in_page(index).map_or("null", RawValue::get))
     }
 
-    fn in_page(&self, index: u64) -> Option<&Value> {
+    fn in_page(&self, index: u64) -> Option<&RawValue> {
         let position = index.checked_sub(self.first)?;
-        self.page.get(usize::try_from(position).ok()?)
+        self.page
+            .get(usize::try_from(position).ok()?)
+            .map(Box::as_ref)
     }
 }
 

@@ -8,7 +8,6 @@ use std::sync::{Arc, mpsc};
 use axum::body::Bytes;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use serde_json::Value;
 use shared::ids::Digest32;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
 use store::StoreError;
@@ -49,7 +48,7 @@ pub(super) async fn check(
         if let Some(items) = items.filter(|items| items.count() > 0) {
             items.read_into(0..1, &mut text)?;
         }
-        Ok(serde_json::from_slice(&text).unwrap_or(Value::Null))
+        Ok(String::from_utf8(text).unwrap_or_default())
     });
     template.name(0, &first.await?).map_err(invalid)?;
     Ok(Some(template))
@@ -126,8 +125,7 @@ impl Archive {
             item,
             outcome,
         } = entry;
-        let item = item.and_then(|item| serde_json::from_str(&item).ok());
-        let name = self.layout.name(index, &item.unwrap_or(Value::Null));
+        let name = self.layout.name(index, item.as_deref().unwrap_or("null"));
         let (mut this, name, placed) = source::read(move || {
             let placed = outcome.and_then(|value| {
                 let placed = self.layout.place(index, &name, &value);
