@@ -95,8 +95,8 @@ const filesOf = async ({ language = 'javascript', program, files = {} }, key) =>
 };
 
 // The command fields are the second line of a compiled program's code (`shared/src/job/command.rs`).
-const codeOfCompiled = (/** @type {any} */ { language, argv, stdin, env, okExit, collect }) =>
-  (language === 'wasm' ? `\n${JSON.stringify({ argv, stdin, env, okExit, collect: collect && [collect].flat() })}` : '');
+const codeOfCompiled = (/** @type {any} */ { language, argv, argv0, stdin, env, okExit, collect }) =>
+  (language === 'wasm' ? `\n${JSON.stringify({ argv, argv0, stdin, env, okExit, collect: collect && [collect].flat() })}` : '');
 
 // ---- What it answers ---------------------------------------------------------------------------
 

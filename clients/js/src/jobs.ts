@@ -37,6 +37,8 @@ export interface JobOptions {
   readonly deterministic?: boolean;
   /** Arguments of a WASI command, with placeholders such as `{in}` and `{out}`. */
   readonly argv?: readonly string[];
+  /** The name that a WASI program gets as its first argument. */
+  readonly argv0?: string;
   /** Gives a WASI command the item's file or text as standard input. */
   readonly stdin?: 'item';
   /** Environment variables of a WASI program. */

@@ -21,6 +21,9 @@ pub struct CommandFields {
     /// Arguments of a WASI command, without the program's name. Placeholders such as `{in}` and `{out}` are filled in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub argv: Option<Vec<String>>,
+    /// The name that a WASI program gets as its first argument; defaults to `job.wasm`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub argv0: Option<String>,
     /// Standard input of a WASI command; empty by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stdin: Option<Stdin>,

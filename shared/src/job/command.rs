@@ -13,7 +13,7 @@ use crate::api::CommandFields;
 use crate::ids::Digest32;
 use crate::spec::language::Language;
 
-const NAMES: [&str; 5] = ["argv", "stdin", "env", "okExit", "collect"];
+const NAMES: [&str; 6] = ["argv", "argv0", "stdin", "env", "okExit", "collect"];
 
 /// An invalid command field. The message is shown to clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -22,6 +22,8 @@ pub enum CommandError {
     Language(&'static str),
     #[error("argv must be a list of strings without NUL characters.")]
     Argv,
+    #[error("argv0 must be a string without NUL characters.")]
+    Argv0,
     #[error("stdin must be 'item', and requires 'items'.")]
     Stdin,
     #[error(
@@ -64,6 +66,7 @@ pub(super) fn read(
     });
     let command = CommandFields {
         argv: typed(given(fields, "argv"), are_arguments, CommandError::Argv)?,
+        argv0: typed(given(fields, "argv0"), is_c_string, CommandError::Argv0)?,
         stdin: typed(given(fields, "stdin"), |_| has_items, CommandError::Stdin)?,
         env: typed(given(fields, "env"), are_variables, CommandError::Env)?.unwrap_or_default(),
         ok_exit: typed(given(fields, "okExit"), has_codes, CommandError::OkExit)?
@@ -129,6 +132,7 @@ mod tests {
         for fields in [
             json!({}),
             json!({"argv": []}),
+            json!({"argv0": "gunzip"}),
             json!({"argv": ["a\nb", "{in}"], "stdin": "item", "env": {"A": "b=c"}, "okExit": [10, 20], "collect": ["*"]}),
         ] {
             let mut body = fields.clone();
@@ -152,6 +156,7 @@ mod tests {
             (json!({"argv": "-i 12"}), CommandError::Argv),
             (json!({"argv": [12]}), CommandError::Argv),
             (json!({"argv": ["a\0"]}), CommandError::Argv),
+            (json!({"argv0": "a\0"}), CommandError::Argv0),
             (json!({"stdin": "item"}), CommandError::Stdin),
             (json!({"stdin": "text", "items": "x"}), CommandError::Stdin),
             (json!({"env": ["A=b"]}), CommandError::Env),

@@ -26,10 +26,11 @@ use crate::spec::program::{
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 33] = [
+const FIELDS: [&str; 34] = [
     "allowDowngrade",
     "args",
     "argv",
+    "argv0",
     "checkRate",
     "code",
     "collect",

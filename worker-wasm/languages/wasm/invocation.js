@@ -3,7 +3,7 @@
 
 /**
  * The fields of `shared/src/job/command.rs`.
- * @typedef {{ argv?: string[], stdin?: 'item', env?: Record<string, string>, okExit?: number[], collect?: string[] }} CommandFields
+ * @typedef {{ argv?: string[], argv0?: string, stdin?: 'item', env?: Record<string, string>, okExit?: number[], collect?: string[] }} CommandFields
  *
  * @typedef {object} WasiJob
  * @property {CommandFields} command
@@ -114,7 +114,7 @@ function jsonInvocation(job, { item, index, units, offset }) {
     outPaths: [],
     notes: [],
     resultIsFiles: Boolean(job.command.collect?.length),
-    args: () => [PROGRAM_NAME],
+    args: () => [job.command.argv0 ?? PROGRAM_NAME],
     env() {
       if (env !== undefined) return env;
       const added = [...job.argVariables, ...Object.entries(numbers).map(([name, value]) => `${name}=${value}`)];
@@ -183,7 +183,7 @@ function commandInvocation(job, { item, index, units, offset }) {
     const cellFile = path === undefined ? undefined : fileInValue(cell, stored);
     if (path !== undefined && cellFile !== undefined) cellPaths.set(cell, addCellFile(fileSystem, path, column, cellFile));
   }
-  // As in --output-name (`shared/src/outputs/template.rs`).
+  // As in --output-name (`shared/src/outputs/item.rs`).
   const unnamed = componentsOfCell(pathInCell([...cellPaths.keys()][0]) ?? '').at(-1) ?? String(index);
   const name = fields.name === undefined ? unnamed : (pathInCell(fields.name) ?? textOf(fields.name));
   const fileJson = [item ?? undefined, fields.in, fields.file, ...cells].find((json) => fileInValue(json, stored));
@@ -240,7 +240,7 @@ function commandInvocation(job, { item, index, units, offset }) {
     throw new ShardError('ArgumentError', `cannot fill in ${match}: the item has no such column; ${advice}`);
   };
 
-  const args = [PROGRAM_NAME, ...(job.command.argv ?? []).map((argument) => argument.replace(PLACEHOLDER, expand))];
+  const args = [job.command.argv0 ?? PROGRAM_NAME, ...(job.command.argv ?? []).map((argument) => argument.replace(PLACEHOLDER, expand))];
   const hasStdin = job.command.stdin === 'item' && item !== null;
   return {
     outPaths: [...outPaths],

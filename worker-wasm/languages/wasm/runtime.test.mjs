@@ -440,3 +440,8 @@ test('a shard creates only the job files in directories that it looks into', () 
   });
   assert.deepEqual($files, { 'moved/a/b/file': '<7>' });
 });
+
+test('argv0 is the name of the program in both modes', () => {
+  assert.deepEqual(invocationOf(jobOf({ argv0: 'gunzip', argv: ['x'] })).args(), ['gunzip', 'x']);
+  assert.deepEqual(invocationOf(jobOf({ argv0: 'gunzip' })).args(), ['gunzip']);
+});

@@ -30,6 +30,8 @@ class ExecutorOptions(TypedDict, total=False):
     deterministic: bool
     #: Arguments of a WASI command, with placeholders such as `{in}` and `{out}`.
     argv: list[str]
+    #: The name that a WASI program gets as its first argument.
+    argv0: str
     #: Gives a WASI command the item's file or text as standard input.
     stdin: Literal["item"]
     #: Exit codes of a WASI program that count as success.

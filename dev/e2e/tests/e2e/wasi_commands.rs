@@ -68,7 +68,10 @@ async fn commands_get_their_inputs_and_return_their_outputs() -> Result<()> {
         outcome(r#"{"id":9007199254740993}"#, flags).await?,
         text("job.wasm\0--name\0-1\x009007199254740993\0A=b\0{\"id\":9007199254740993}")
     );
-    assert_eq!(outcome("1", "--ok-exit 10 --").await?, text("job.wasm\0"));
+    assert_eq!(
+        outcome("1", "--ok-exit 10 --argv0 gunzip --").await?,
+        text("gunzip\0")
+    );
     assert_eq!(
         outcome(r#"{"$bytes":"/w=="}"#, "--ok-exit 10 --stdin item").await?,
         r#"{"$bytes":"am9iLndhc20A/w=="}"#

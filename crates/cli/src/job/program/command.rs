@@ -12,6 +12,9 @@ const PLACEHOLDERS: [&str; 8] = [
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct CommandArgs {
+    /// The name that a .wasm program gets as its first argument, by which programs such as busybox choose their work [default: job.wasm]
+    #[arg(long, value_name = "NAME")]
+    argv0: Option<String>,
     /// Give a .wasm command the item's file or text as standard input [default: empty]
     #[arg(long, value_name = "item", value_parser = ["item"], hide_possible_values = true)]
     stdin: Option<String>,
@@ -58,6 +61,7 @@ impl CommandArgs {
         let argv = argv.filter(|argv| is_wasm || !argv.is_empty());
         let command = CommandFields {
             argv: argv.map(<[String]>::to_vec),
+            argv0: self.argv0.clone(),
             stdin: self.stdin.as_ref().map(|_| Stdin::Item),
             env: self.env.iter().cloned().collect(),
             ok_exit: self.ok_exit.clone(),
@@ -65,7 +69,7 @@ impl CommandArgs {
         };
         if !is_wasm && command != CommandFields::default() {
             return Err(Failure::usage(
-                "--stdin, --env, --ok-exit, --collect and arguments after -- need a .wasm program; \
+                "--argv0, --stdin, --env, --ok-exit, --collect and arguments after -- need a .wasm program; \
                  pass values to other programs with --arg",
             ));
         }
