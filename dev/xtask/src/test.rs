@@ -43,6 +43,9 @@ const QUICK_TARGETS: [&str; 6] = [
 /// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
 const SHORT_MODELS: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
 
+/// The instruction limits of the Valgrind test hold for optimised parsers, which take too long to build for every tier.
+const OPTIMISED_PARSERS: &str = "--config=profile.dev.package.datasets.opt-level=2";
+
 /// The choice of tests for one run.
 struct Plan<'a> {
     /// Cargo's arguments for the targets to build.
@@ -64,8 +67,11 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         cross::check()?;
     }
     let is_full = args.all || args.tier == Tier::Full;
+    let targets = ALL_TARGETS
+        .into_iter()
+        .chain(is_full.then_some(OPTIMISED_PARSERS));
     let plan = Plan {
-        targets: ALL_TARGETS.map(String::from).into(),
+        targets: targets.map(String::from).collect(),
         includes: &|test| args.all || tiers::runs_in(&test.path, args.tier),
         pages: if is_full {
             Mode::WithinBudget
@@ -101,8 +107,12 @@ pub(crate) fn check() -> Result<()> {
 fn matching(filter: &str) -> Result<()> {
     let targets = selection::containing(filter)?;
     ensure!(!targets.is_empty(), "no test has {filter:?} in its name");
+    let mut arguments = selection::cargo_arguments(&targets);
+    if targets.iter().all(|target| target.package == "fuzz") {
+        arguments.push(OPTIMISED_PARSERS.into());
+    }
     let plan = Plan {
-        targets: selection::cargo_arguments(&targets),
+        targets: arguments,
         includes: &|test| test.name().contains(filter),
         pages: Mode::Quick,
         has_short_models: false,
