@@ -43,16 +43,27 @@ pub enum RandomMode {
     /// Like `Seeded`, and the script's clock depends only on its own actions. The API calls this
     /// `deterministic`.
     Deterministic,
+    /// Like `Seeded`, but by job and item, wherever the item is in the dataset. The API calls this `seedByItem`.
+    SeededByItem,
+    DeterministicByItem,
 }
 
 impl RandomMode {
     /// Returns the API form: the `random` value and the `deterministic` flag.
     pub const fn told(self) -> (Self, bool) {
         match self {
-            Self::Seeded => (Self::Seeded, false),
+            Self::Seeded | Self::SeededByItem => (Self::Seeded, false),
             Self::System => (Self::System, false),
-            Self::Deterministic => (Self::Seeded, true),
+            Self::Deterministic | Self::DeterministicByItem => (Self::Seeded, true),
         }
+    }
+
+    pub const fn is_deterministic(self) -> bool {
+        self.told().1
+    }
+
+    pub const fn is_by_item(self) -> bool {
+        matches!(self, Self::SeededByItem | Self::DeterministicByItem)
     }
 }
 

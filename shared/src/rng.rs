@@ -9,10 +9,19 @@ use sha2::{Digest, Sha256};
 /// Returns the 128 bits that the generator of one shard starts from: the first 16 bytes of SHA-256(`cluster-rng-v1` ‖
 /// seed ‖ shard), both as 8 bytes little-endian, read as four little-endian words. Single runs are shard 0.
 pub fn shard_state(seed: u64, shard: u64) -> [u32; 4] {
+    state(b"cluster-rng-v1", seed, &shard.to_le_bytes())
+}
+
+/// Like [`shard_state`], from SHA-256(`cluster-item-rng-v1` ‖ seed ‖ the item's JSON text).
+pub fn item_state(seed: u64, item: &str) -> [u32; 4] {
+    state(b"cluster-item-rng-v1", seed, item.as_bytes())
+}
+
+fn state(domain: &[u8], seed: u64, subject: &[u8]) -> [u32; 4] {
     let digest = Sha256::new()
-        .chain_update(b"cluster-rng-v1")
+        .chain_update(domain)
         .chain_update(seed.to_le_bytes())
-        .chain_update(shard.to_le_bytes())
+        .chain_update(subject)
         .finalize();
     let mut words = [0; 4];
     for (word, bytes) in words.iter_mut().zip(digest.chunks_exact(4)) {
@@ -81,6 +90,14 @@ mod tests {
             kept,
             "made: {}",
             serde_json::to_string(&made).unwrap()
+        );
+    }
+
+    #[test]
+    fn item_state_matches_golden_vector() {
+        assert_eq!(
+            item_state(7, r#"{"a":1}"#),
+            [3_588_867_273, 4_138_569_251, 223_542_043, 2_826_513_850]
         );
     }
 

@@ -8,6 +8,7 @@ pub(super) mod jobs;
 pub(super) mod keys;
 pub(super) mod long_shards;
 pub(super) mod reputation;
+pub(super) mod reuse;
 pub(super) mod samples;
 pub(super) mod workers;
 
@@ -37,6 +38,9 @@ macro_rules! with_contract {
                 failed_job_keeps_files_until_its_last_result_is_acknowledged,
                 only_results_that_await_acknowledgement_expire,
                 a_deleted_job_frees_its_quota_at_once;
+            reuse:
+                reused_results_are_completed_shards_that_outlive_their_source,
+                unfinished_job_cannot_be_reused;
             workers:
                 a_worker_id_belongs_to_its_first_secret,
                 invite_admits_up_to_max_uses_distinct_workers,

@@ -34,6 +34,7 @@ mod ranges;
 mod receipts;
 mod records;
 mod reputation;
+mod reuse;
 mod sql;
 pub mod sqlite;
 mod sweeper;
@@ -60,6 +61,7 @@ pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
 pub use receipts::Receipt;
 pub use records::state_bytes;
+pub use reuse::{ReusedRange, ReusedResults, Reusing};
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
 use crate::blob_index::BlobIndex;
@@ -75,6 +77,7 @@ use logs::LogStore;
 use nodes::NodeStore;
 use receipts::ReceiptStore;
 use reputation::ReputationStore;
+use reuse::ReuseStore;
 use workers::WorkerStore;
 
 /// The database. Its methods queue work and return at once; writes fail with [`StoreError::Busy`] if the queue is full.
@@ -82,6 +85,7 @@ pub trait Store:
     JobStore
     + ArchiveStore
     + ReceiptStore
+    + ReuseStore
     + WorkerStore
     + InviteStore
     + AdminActionStore

@@ -19,6 +19,7 @@ mod node;
 mod parts;
 mod ranges;
 mod reducers;
+mod reuse;
 mod rows;
 mod schema;
 mod session;

@@ -15,6 +15,7 @@ mod file_guard;
 mod handle;
 mod jobs;
 mod readers;
+mod reuse;
 mod schema;
 mod shard_sets;
 mod shrink;

@@ -17,6 +17,7 @@ mod logs;
 pub(crate) mod programs;
 pub(crate) mod receipts;
 mod reputation;
+pub(crate) mod reuse;
 mod worker_ids;
 mod workers;
 

@@ -12,10 +12,12 @@ pub(super) mod lookup;
 pub(super) mod misspelt;
 mod request;
 mod results;
+mod reuse;
 mod run;
 pub(crate) mod shards;
 mod show;
 mod state;
+mod stored_file;
 mod stream;
 mod submit;
 

@@ -107,7 +107,7 @@ impl ReadyJob {
         Self::reopened(job)
     }
 
-    /// Prepares a finished job that is reopened to retry its failed shards, none of which is assigned.
+    /// Prepares a job with completed shards, but none that is assigned: one that is retried, or that reuses results.
     pub(crate) fn reopened(job: UnfinishedJob) -> Self {
         let mut ready = Self::resumed(job);
         ready.outline.reclaim = false;

@@ -36,6 +36,17 @@ pub struct KnownRow {
     pub value: serde_json::Value,
 }
 
+/// Results of an earlier job that a new one takes over instead of computing them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Reuse {
+    /// The id of the earlier job.
+    pub job: String,
+    /// The hash of a stored JSON file with a list of `[EARLIER_INDEX, INDEX, COUNT]`, sorted by `INDEX`.
+    pub ranges: String,
+}
+
 /// The packages that a server has for Python programs: `GET /api/packages`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -135,6 +146,12 @@ pub struct RunRequest {
     /// Whether the program's clocks are deterministic too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
+    /// Whether random numbers follow from the item instead of its index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub seed_by_item: Option<bool>,
+    /// Results to take over from an earlier job.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reuse: Option<Reuse>,
     /// Scheduling weight relative to other jobs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<Priority>,

@@ -373,15 +373,12 @@ impl Run {
     /// Returns the seed of `Math.random`, or `None` if the browser's own generator is used.
     pub fn random_seed(&self) -> Option<u64> {
         let (task, ..) = self.kind.script()?;
-        match task.random {
-            RandomMode::Seeded | RandomMode::Deterministic => Some(task.seed),
-            RandomMode::System => None,
-        }
+        (task.random != RandomMode::System).then_some(task.seed)
     }
 
     /// Returns whether the real time is hidden from the script.
     pub fn hides_time(&self) -> bool {
         let script = self.kind.script();
-        script.is_some_and(|(task, ..)| task.random == RandomMode::Deterministic)
+        script.is_some_and(|(task, ..)| task.random.is_deterministic())
     }
 }

@@ -12,9 +12,9 @@ use super::error::JobRequestError;
 use super::request::{self, Fields, JobLimits, given};
 use super::requires::{self, RequiresError};
 use crate::api::submit::RunJsRequest;
-use crate::api::{CommandFields, RedundancyName};
+use crate::api::{CommandFields, RedundancyName, Reuse};
 use crate::features::FeatureSet;
-use crate::ids::{DatasetId, Digest32};
+use crate::ids::{DatasetId, Digest32, JobId};
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
@@ -26,7 +26,7 @@ use crate::spec::program::{
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 34] = [
+const FIELDS: [&str; 36] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -52,7 +52,9 @@ const FIELDS: [&str; 34] = [
     "redundancy",
     "reducer",
     "requires",
+    "reuse",
     "seed",
+    "seedByItem",
     "session",
     "shardConfig",
     "speculation",
@@ -134,6 +136,12 @@ pub enum ProgramRequestError {
     Tolerance,
     #[error("deterministic must be true or false; true requires random 'seeded'.")]
     Deterministic,
+    #[error("seedByItem must be true or false; true requires items and random 'seeded'.")]
+    SeedByItem,
+    #[error(
+        "reuse must be like {{\"job\": \"ID\", \"ranges\": \"HASH\"}}, and requires a dataset and the reducer 'collect'."
+    )]
+    Reuse,
     #[error(
         "knownResults must be a list of up to {MAX_KNOWN} rows such as {{\"index\": 0, \"value\": 42}}, each with a different index."
     )]
@@ -184,6 +192,8 @@ pub struct ProgramRequest {
     pub files: BTreeMap<String, Digest32>,
     pub packages: Vec<Package>,
     pub items: Option<DatasetId>,
+    /// The earlier job, and the stored file with the ranges of its results to take over.
+    pub reuse: Option<(JobId, Digest32)>,
     pub language: Language,
     command: CommandFields,
     name: String,
@@ -257,13 +267,8 @@ impl ProgramRequest {
         parsed.on_shard_error = on_shard_error.or(has_items.then_some(OnShardError::Record));
         // This route never downgrades a sharded job to a single run.
         parsed.allow_downgrade = Some(false);
-        if request::flag(fields, "deterministic", ProgramRequestError::Deterministic)? == Some(true)
-        {
-            if parsed.random == Some(RandomMode::System) {
-                return Err(ProgramRequestError::Deterministic);
-            }
-            parsed.random = Some(RandomMode::Deterministic);
-        }
+        parsed.random = read_random(fields, parsed.random, has_items)?;
+        let keeps_rows = parsed.reducer.as_ref().is_some_and(Reducer::keeps_rows);
         let redundancy = read_redundancy(fields)?;
         if redundancy.rule != CheckRule::None && parsed.random == Some(RandomMode::System) {
             return Err(ProgramRequestError::Unrepeatable);
@@ -274,6 +279,7 @@ impl ProgramRequest {
             files: read_files(fields)?,
             packages,
             items,
+            reuse: read_reuse(fields, items.is_some() && keeps_rows)?,
             language,
             command: command::read(fields, language, limits)?,
             name: read_name(fields)?,
@@ -302,7 +308,9 @@ impl ProgramRequest {
             .inline_items
             .iter()
             .flat_map(|it| files_of_items(&it.0));
-        files.chain(wheels).chain(program).chain(of_items).collect()
+        let ranges = self.reuse.map(|(_, ranges)| ranges);
+        let single = program.into_iter().chain(ranges);
+        files.chain(wheels).chain(single).chain(of_items).collect()
     }
 
     /// Builds the job from the request and the objects in `found`. `seed` is used if the request has none.
@@ -427,6 +435,47 @@ fn is_file_name(name: &str) -> bool {
     name.len() <= MAX_FILE_NAME
         && name.bytes().all(is_plain)
         && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
+}
+
+/// Combines `random` with the flags `deterministic` and `seedByItem`.
+fn read_random(
+    fields: &Fields,
+    random: Option<RandomMode>,
+    has_items: bool,
+) -> Result<Option<RandomMode>, ProgramRequestError> {
+    let is_seeded = random != Some(RandomMode::System);
+    let flag = |name, is_allowed: bool, error: ProgramRequestError| {
+        let is_set = request::flag(fields, name, error.clone())? == Some(true);
+        (is_allowed || !is_set).then_some(is_set).ok_or(error)
+    };
+    let is_deterministic = flag(
+        "deterministic",
+        is_seeded,
+        ProgramRequestError::Deterministic,
+    )?;
+    let is_by_item = flag(
+        "seedByItem",
+        is_seeded && has_items,
+        ProgramRequestError::SeedByItem,
+    )?;
+    Ok(match (is_deterministic, is_by_item) {
+        (false, false) => random,
+        (false, true) => Some(RandomMode::SeededByItem),
+        (true, false) => Some(RandomMode::Deterministic),
+        (true, true) => Some(RandomMode::DeterministicByItem),
+    })
+}
+
+fn read_reuse(
+    fields: &Fields,
+    is_allowed: bool,
+) -> Result<Option<(JobId, Digest32)>, ProgramRequestError> {
+    let read = |value: &Value| {
+        let Reuse { job, ranges } = serde_json::from_value(value.clone()).ok()?;
+        Some((job.parse().ok()?, ranges.parse().ok()?)).filter(|_| is_allowed)
+    };
+    let reuse = given(fields, "reuse").map(|it| read(it).ok_or(ProgramRequestError::Reuse));
+    reuse.transpose()
 }
 
 fn read_session(fields: &Fields) -> Result<Option<String>, ProgramRequestError> {

@@ -222,9 +222,9 @@ fn parse_seed(fields: &Fields) -> Result<Option<u64>, JobRequestError> {
 
 fn parse_random(fields: &Fields) -> Result<Option<RandomMode>, JobRequestError> {
     match choice(fields, "random", JobRequestError::Random)? {
-        // This mode is requested with the `deterministic` field, not as a value of `random`.
-        Some(RandomMode::Deterministic) => Err(JobRequestError::Random),
-        random => Ok(random),
+        random @ (None | Some(RandomMode::Seeded | RandomMode::System)) => Ok(random),
+        // The other modes are requested with fields of their own.
+        Some(_) => Err(JobRequestError::Random),
     }
 }
 

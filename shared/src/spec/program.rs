@@ -8,7 +8,6 @@ use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
 use crate::features::FeatureSet;
 use crate::ids::{DatasetId, Digest32};
-use crate::plan::RandomMode;
 use crate::spec::kinds::RunJs;
 use crate::spec::language::Language;
 
@@ -125,7 +124,7 @@ impl Program {
     /// Results that are compared between devices must not depend on earlier jobs, and a hidden clock cannot be restored.
     pub(crate) fn session_digest(&self, owner: &str, runtime: Option<JobFile>) -> Option<Digest32> {
         let is_reproducible =
-            self.redundancy.rule != CheckRule::None || self.run.random == RandomMode::Deterministic;
+            self.redundancy.rule != CheckRule::None || self.run.random.is_deterministic();
         let session = self.session.as_ref().filter(|_| !is_reproducible)?;
         let wheels = self
             .files

@@ -10,6 +10,7 @@
  * @property {boolean} isCommand False in JSON mode.
  * @property {string} args
  * @property {number} seed
+ * @property {boolean} isSeededByItem
  * @property {string[]} env The variables of `command`.
  * @property {string[]} argVariables
  * @property {InputTree} files
@@ -26,11 +27,11 @@ const PLACEHOLDER = /\{\{([^{}]*)\}\}|\{out\}((?:\.[A-Za-z0-9]+)*)|\{([^{}]*)\}/
 const IDENTIFIER = /^[A-Za-z_]\w*$/;
 
 /**
- * @param {{ code?: string, args: string, seed: number, files: Record<string, InputFile> }} job
+ * @param {{ code?: string, args: string, seed: number, isSeededByItem?: boolean, files: Record<string, InputFile> }} job
  * @param {() => InputFiles} itemFiles
  * @returns {WasiJob}
  */
-function readJob({ code = '', args, seed, files }, itemFiles) {
+function readJob({ code = '', args, seed, isSeededByItem = false, files }, itemFiles) {
   /** @type {CommandFields} */
   const command = JSON.parse(code.split('\n')[1] || '{}');
   const names = Object.keys(files).filter((name) => !name.startsWith(':'));
@@ -39,6 +40,7 @@ function readJob({ code = '', args, seed, files }, itemFiles) {
     isCommand: command.argv !== undefined || command.stdin !== undefined,
     args,
     seed,
+    isSeededByItem,
     env: Object.entries(command.env ?? {}).map(([name, value]) => `${name}=${value}`),
     argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
     files: treeOf(names.sort(), files),
@@ -79,6 +81,13 @@ function shardSeed(jobSeed, index) {
     }
   } while (seed === 0);
   return seed;
+}
+
+/** 32-bit FNV-1a over the UTF-16 code units. @type {(text: string) => number} */
+function hashOf(text) {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return hash >>> 0;
 }
 
 /**
@@ -203,7 +212,7 @@ function commandInvocation(job, { item, index, units, offset }) {
     if (key === 'stem') return name.replace(/([^/])\.[^./]*$/, '$1');
     const cell = fields[key];
     if (cell === undefined) {
-      if (key === 'seed') return String(shardSeed(job.seed, index));
+      if (key === 'seed') return String(shardSeed(job.seed, job.isSeededByItem ? hashOf(item ?? '') : index));
       if (key === 'units') return String(units);
       return key === 'offset' ? String(offset) : undefined;
     }

@@ -363,6 +363,12 @@ test('{seed}, {offset} and {units} are filled in unless the item has such a colu
   assert.ok(seeds.flat().every((seed) => Number.isInteger(seed) && seed > 0 && seed < 2 ** 31));
 });
 
+test('{seed} follows the item in a job that is seeded by item', () => {
+  const seedOf = (item, index) => invocationOf({ ...jobOf({ argv: ['{seed}'] }), isSeededByItem: true }, item, { index }).args()[1];
+  assert.equal(seedOf('"a"', 0), seedOf('"a"', 5));
+  assert.notEqual(seedOf('"a"', 0), seedOf('"b"', 0));
+});
+
 test('an unknown placeholder is passed on with a note', () => {
   const noteOf = (argv, item) => {
     const host = hostOf();

@@ -39,9 +39,9 @@ async function startRuntime(shared, mayCache) {
 }
 
 async function loadForeign(hasItems, isFirst) {
-  const { code, args, seed } = job;
+  const { code, args, seed, isSeededByItem } = job;
   const isRepeatable = job.hidesTime || (!hasItems && job.totalShards <= 1);
-  const shared = { code, args, seed, hasItems, isRepeatable, files, filesKey: job.fileList ?? '' };
+  const shared = { code, args, seed, isSeededByItem, hasItems, isRepeatable, files, filesKey: job.fileList ?? '' };
   const isBroken = foreign === null;
   foreign = null;
   try {

@@ -314,6 +314,7 @@ impl Sandbox {
             ("totalUnits", (payload.total_units as f64).into()),
             ("seed", (payload.seed as f64).into()),
             ("isSeeded", payload.is_seeded.into()),
+            ("isSeededByItem", payload.is_seeded_by_item.into()),
             ("hidesTime", payload.hides_time.into()),
             ("budget", payload.budget.into()),
             ("isProgram", payload.is_program.into()),

@@ -204,6 +204,7 @@ fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
         total_units: 0,
         seed: 0,
         is_seeded: true,
+        is_seeded_by_item: false,
         hides_time: false,
         budget: BUDGET,
         is_program: false,

@@ -24,6 +24,7 @@ pub(crate) struct JobPayload {
     pub(crate) total_units: u64,
     pub(crate) seed: u64,
     pub(crate) is_seeded: bool,
+    pub(crate) is_seeded_by_item: bool,
     /// Job code gets deterministic clocks instead of the real time.
     pub(crate) hides_time: bool,
     /// Bytes that a result's envelope may take.
@@ -167,6 +168,8 @@ impl Work {
         let (task, code, args) = run.kind().script()?;
         let data = run.kind().data();
         let first = run.shards().first().and_then(|shard| run.brain(shard));
+        let seeding_items = run.items().filter(|_| task.random.is_by_item());
+        let mut seeding_items = seeding_items.into_iter().flat_map(|it| it.split('\n'));
         let shards = run.shards().iter().map(|shard| {
             let brain = run.brain(shard);
             Shard {
@@ -175,9 +178,11 @@ impl Work {
                 units: brain.as_ref().map_or(1, |brain| brain.units),
                 offset: brain.as_ref().map_or(0, |brain| brain.offset),
                 number: shard.number,
-                random: run
-                    .random_seed()
-                    .map_or([0; 4], |seed| rng::shard_state(seed, shard.shard.0)),
+                random: match (run.random_seed(), seeding_items.next()) {
+                    (None, _) => [0; 4],
+                    (Some(seed), None) => rng::shard_state(seed, shard.shard.0),
+                    (Some(seed), Some(item)) => rng::item_state(seed, item),
+                },
             }
         });
         Some(Self {
@@ -195,6 +200,7 @@ impl Work {
                 seed: task.seed & MAX_SAFE_INTEGER,
                 parent_job_id: first.map(|brain| brain.parent_job_id),
                 is_seeded: run.random_seed().is_some(),
+                is_seeded_by_item: task.random.is_by_item(),
                 hides_time: run.hides_time(),
                 budget: envelope_budget(max_result_bytes),
                 is_program: run.kind().data().is_some(),

@@ -54,7 +54,10 @@ fn remove(session: &mut Session, id: JobId) -> Result<JobRemoval, PostgresError>
 }
 
 /// Returns the shards whose last result is a failure, whether stored as a row or skipped.
-fn failed_shards(session: &mut Session, job: JobId) -> Result<RangeSetBlaze<u64>, PostgresError> {
+pub(super) fn failed_shards(
+    session: &mut Session,
+    job: JobId,
+) -> Result<RangeSetBlaze<u64>, PostgresError> {
     // A record's second byte is its status; 0 is `ResultStatus::Returned`.
     let sql = "SELECT shard FROM job_rows WHERE job = $1 AND get_byte(result, 1) <> 0";
     let kept = session.all(sql, &[&job.as_bytes().as_slice()], |row| row.count("shard"))?;

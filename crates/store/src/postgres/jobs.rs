@@ -79,7 +79,7 @@ impl JobStore for PostgresStore {
     }
 }
 
-fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
+pub(super) fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
     let node = context.node.0.as_slice();
     let session = &mut *context.session;

@@ -113,7 +113,7 @@ macro_rules! stored_enum {
 }
 
 stored_enum!(api::Language: Javascript, Python, Wasm);
-stored_enum!(plan::RandomMode: Seeded, System, Deterministic);
+stored_enum!(plan::RandomMode: Seeded, System, Deterministic, SeededByItem, DeterministicByItem);
 stored_enum!(job::OnShardError: Fold, Fail, Skip, Record);
 stored_enum!(job::CheckRule: None, Quorum(devices: u8), Adaptive(rate: u16));
 

@@ -95,7 +95,10 @@ fn remove(transaction: &Transaction<'_>, id: JobId) -> rusqlite::Result<(JobRemo
 }
 
 /// Returns the shards whose last result is a failure, whether stored as a row or skipped.
-fn failed_shards(connection: &Connection, job: JobId) -> rusqlite::Result<RangeSetBlaze<u64>> {
+pub(super) fn failed_shards(
+    connection: &Connection,
+    job: JobId,
+) -> rusqlite::Result<RangeSetBlaze<u64>> {
     // A record's second byte is its status; 0 is `ResultStatus::Returned`.
     let sql = "SELECT shard FROM job_rows WHERE job = ?1 AND substr(result, 2, 1) <> x'00'";
     let mut statement = connection.prepare_cached(sql)?;

@@ -78,7 +78,7 @@ impl JobStore for SqliteStore {
     }
 }
 
-fn insert(context: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
+pub(super) fn insert(context: &WriteContext<'_>, job: &NewJob) -> rusqlite::Result<()> {
     let transaction = context.transaction;
     let created = job.created_at.0;
     programs::insert_job(&mut Db(transaction), job)?;

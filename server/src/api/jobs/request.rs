@@ -46,6 +46,7 @@ fn of_script(run: &RunJs) -> RunRequest {
         seed: Some(run.seed.to_string()),
         random: Some(random),
         deterministic: deterministic.then_some(true),
+        seed_by_item: run.random.is_by_item().then_some(true),
         priority: Some(run.policy.priority),
         on_shard_error: Some(run.policy.on_shard_error),
         speculation: Some(run.policy.speculation),

@@ -1,7 +1,6 @@
 //! Submission of programs, with the files and dataset that they reference.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 
 use axum::Json;
 use axum::extract::State;
@@ -14,7 +13,7 @@ use shared::job::{Found, JobSpec, ProgramRequest, Source};
 use store::random;
 
 use super::submit::accept;
-use super::{checking, data_limits};
+use super::{checking, data_limits, reuse, stored_file};
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
 use crate::api::packages;
@@ -52,14 +51,25 @@ pub(super) async fn submit(
     let found = find(app, &origin.client, &request).await?;
     let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
+    let earlier = request.reuse;
     let mut program = request.understood(found, &app.jobs.limits(), seed)?;
     let (wheels, others) = program.file_bytes();
     let notes = [
         checking::of_program(app, body, &mut program).map(str::to_owned),
         data_limits::note(app, &program, file_bytes.saturating_sub(wheels + others)).await?,
     ];
-    let note = notes
+    // After `checking`, which may require checks that the request does not ask for.
+    let (reused, reuse_note) = match earlier {
+        Some(earlier) => {
+            let (reused, note) =
+                reuse::plan(app, &origin.client.owner(), earlier, &program).await?;
+            (reused, Some(note))
+        }
+        None => (None, None),
+    };
+    let note = [reuse_note]
         .into_iter()
+        .chain(notes)
         .flatten()
         .reduce(|all, note| format!("{all} {note}"));
     let execution_model = program.run.plan.into();
@@ -70,7 +80,8 @@ pub(super) async fn submit(
         execution_model,
         note: note.clone(),
     };
-    accept(app, origin, JobSpec::Program(Box::new(program)), created).await
+    let spec = JobSpec::Program(Box::new(program));
+    accept(app, origin, spec, reused, created).await
 }
 
 /// Looks up the files, packages and dataset that a request references.
@@ -123,23 +134,12 @@ async fn file_sizes(
 }
 
 async fn read_program(app: &App, hash: Digest32) -> Result<String, ApiError> {
-    let storage = app.storage.clone();
-    let read = tokio::task::spawn_blocking(move || {
-        let mut bytes = Vec::new();
-        let file = storage.open_file(hash)?;
-        file.take(MAX_PROGRAM_BYTES + 1).read_to_end(&mut bytes)?;
-        std::io::Result::Ok(bytes)
-    });
-    let bytes = read.await.map_err(|_| ApiError::Internal)?;
-    let bytes = bytes.map_err(|error| {
-        tracing::error!(%hash, %error, "cannot read a stored program");
-        ApiError::Internal
-    })?;
-    if bytes.len() as u64 > MAX_PROGRAM_BYTES {
-        return Err(ApiError::BadRequest(format!(
+    let bytes = stored_file::read(app, hash, MAX_PROGRAM_BYTES).await?;
+    let bytes = bytes.ok_or_else(|| {
+        ApiError::BadRequest(format!(
             "The program exceeds {MAX_PROGRAM_BYTES} bytes; pass large data as 'files' instead."
-        )));
-    }
+        ))
+    })?;
     let text = String::from_utf8(bytes).map_err(|_| {
         ApiError::BadRequest("The program is not valid UTF-8. Save it as UTF-8.".into())
     })?;

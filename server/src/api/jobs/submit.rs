@@ -8,7 +8,7 @@ use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
 use shared::ids::JobId;
 use shared::job::{JobSpec, advice, downgrade, parse_add, parse_run_js};
 use shared::plan::Plan;
-use store::{NewJob, random};
+use store::{NewJob, ReusedResults, Reusing, random};
 
 use super::{checking, misspelt};
 use crate::api::idempotency::{Origin, Submission};
@@ -23,7 +23,7 @@ pub(crate) async fn submit_add(
     Submission { body, origin }: Submission,
 ) -> Result<(StatusCode, Json<AddCreated>), ApiError> {
     let created = |job_id, status| AddCreated { job_id, status };
-    accept(&app, origin, parse_add(&body)?, created).await
+    accept(&app, origin, parse_add(&body)?, None, created).await
 }
 
 /// `POST /api/jobs/run-js`
@@ -50,7 +50,7 @@ pub(crate) async fn submit_run_js(
         execution_model,
         note: note.clone(),
     };
-    accept(&app, origin, spec, created).await
+    accept(&app, origin, spec, None, created).await
 }
 
 /// Adapts a script's sharding to the cluster's current capacity. Returns a note for the submitter, if any.
@@ -69,6 +69,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     app: &App,
     origin: Origin,
     spec: JobSpec,
+    reused: Option<ReusedResults>,
     respond: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
     let claim = app.client_keys.claim_to_submit(origin.client.owner());
@@ -101,12 +102,33 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
             is_acknowledged: origin.acknowledges,
             spec,
         };
-        app.store.insert_job(job.clone()).await?;
-        let status = hand_over(&app, permit, ReadyJob::submitted(job, is_shared), plan).await;
+        let status = match insert(&app, job, reused).await? {
+            Some(job) => hand_over(&app, permit, job, plan).await,
+            None => JobStatus::Done,
+        };
         let response = respond(id, replayed_status.unwrap_or(status));
         Ok((StatusCode::CREATED, Json(response)))
     })
     .await
+}
+
+/// Stores a job. Returns `None` if it has ended already, because all its results were reused.
+async fn insert(
+    app: &App,
+    job: NewJob,
+    reused: Option<ReusedResults>,
+) -> Result<Option<ReadyJob>, ApiError> {
+    let Some(reused) = reused else {
+        app.store.insert_job(job.clone()).await?;
+        return Ok(Some(ReadyJob::submitted(job, app.store.may_be_shared())));
+    };
+    match app.store.insert_reusing(job, reused).await? {
+        Reusing::Unfinished(job) => Ok(Some(ReadyJob::reopened(*job))),
+        Reusing::Done => Ok(None),
+        Reusing::EarlierChanged => Err(ApiError::Conflict(
+            "The job to reuse was just deleted or retried; submit again.",
+        )),
+    }
 }
 
 /// Fails if the key has used up its share of the storage. It may have deleted jobs since the last periodic check.

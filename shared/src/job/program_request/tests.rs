@@ -197,3 +197,38 @@ fn invalid_requests_get_specific_messages() {
         assert!(error.starts_with(words), "{body}: {error}");
     }
 }
+
+#[test]
+fn seed_by_item_and_reuse_need_a_dataset() {
+    let id = "5f0c2a9e-1d3b-4c7a-9e21-0b1e5f0c2a9e";
+    let with = |more: Value| {
+        let mut body = json!({"code": "return 1", "items": id});
+        let fields = body.as_object_mut().unwrap();
+        fields.extend(more.as_object().unwrap().clone());
+        read(body)
+    };
+    let reuse = json!({"job": id, "ranges": HASH});
+    let request = with(json!({"seedByItem": true, "deterministic": true, "reuse": reuse})).unwrap();
+    assert_eq!(request.parsed.random, Some(RandomMode::DeterministicByItem));
+    assert!(request.hashes().contains(&HASH.parse().unwrap()));
+    for (invalid, about) in [
+        (
+            json!({"seedByItem": true, "items": null}),
+            "seedByItem must",
+        ),
+        (
+            json!({"seedByItem": true, "random": "system"}),
+            "seedByItem must",
+        ),
+        (json!({"random": "seededbyitem"}), "random must"),
+        (json!({"reuse": reuse, "items": null}), "reuse must"),
+        (
+            json!({"reuse": reuse, "reducer": {"type": "count"}}),
+            "reuse must",
+        ),
+        (json!({"reuse": {"job": id}}), "reuse must"),
+    ] {
+        let error = with(invalid).unwrap_err();
+        assert!(error.starts_with(about), "{error}");
+    }
+}

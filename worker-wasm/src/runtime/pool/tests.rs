@@ -111,6 +111,7 @@ impl Tab {
                 total_units: 1,
                 seed: 0,
                 is_seeded: true,
+                is_seeded_by_item: false,
                 hides_time: false,
                 budget: 4096,
                 is_program: false,

@@ -1,0 +1,69 @@
+//! The part of copying results between jobs that is the same in both databases.
+
+use shared::ids::JobId;
+
+use crate::error::corrupt;
+use crate::outcomes::REDUCED;
+use crate::reuse::ReusedResults;
+use crate::sql::{Param, Sql, SqlResult, number};
+
+pub(crate) fn is_done(db: &mut dyn Sql, job: JobId) -> SqlResult<bool> {
+    let sql = "SELECT 1 FROM job_states WHERE job = $1 AND CAST(outcome AS BIGINT) = $2";
+    db.has(sql, &[job.as_bytes(), &i64::from(REDUCED)])
+}
+
+/// Copies result rows to `job`, in shard order, with the references that keep their files.
+pub(crate) fn copy(db: &mut dyn Sql, job: JobId, results: &ReusedResults) -> SqlResult<()> {
+    // The first and last shard to read, and what to add to a shard for its new index and for its arrival position.
+    let mut numbers: Vec<[i64; 4]> = Vec::new();
+    let mut position = 1;
+    for range in &results.ranges {
+        let (from, count) = (number(range.from), number(range.count));
+        numbers.push([
+            from,
+            from + count - 1,
+            number(range.to) - from,
+            position - from,
+        ]);
+        position += count;
+    }
+    let (sql, used) = match db.is_shared() {
+        true => (
+            "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard + $5, shard + $6, result \
+             FROM job_rows WHERE job = $2 AND shard BETWEEN $3 AND $4",
+            4,
+        ),
+        false => (
+            "INSERT INTO job_rows (job, shard, result) SELECT $1, shard + $5, result \
+             FROM job_rows WHERE job = $2 AND shard BETWEEN $3 AND $4",
+            3,
+        ),
+    };
+    let jobs = [job, results.job];
+    if execute_each(db, sql, jobs, &numbers, used)? != results.count() {
+        return Err(corrupt("a finished job lacks results").into());
+    }
+    // Tabs of earlier releases name no shard for their files, which is stored as -1.
+    numbers.push([-1, -1, 0, 0]);
+    let sql = "INSERT INTO result_files (job, shard, file) SELECT $1, shard + $5, file \
+               FROM result_files WHERE job = $2 AND shard BETWEEN $3 AND $4";
+    execute_each(db, sql, jobs, &numbers, 3).map(drop)
+}
+
+/// Runs a statement with both jobs and the first `used` of each set of numbers.
+fn execute_each(
+    db: &mut dyn Sql,
+    sql: &str,
+    jobs: [JobId; 2],
+    numbers: &[[i64; 4]],
+    used: usize,
+) -> SqlResult<u64> {
+    let each: Vec<Vec<&dyn Param>> = (numbers.iter())
+        .map(|numbers| {
+            let jobs = jobs.iter().map(|it| it.as_bytes() as &dyn Param);
+            let numbers = numbers[..used].iter().map(|it| it as &dyn Param);
+            jobs.chain(numbers).collect()
+        })
+        .collect();
+    db.execute_each(sql, &Vec::from_iter(each.iter().map(Vec::as_slice)))
+}

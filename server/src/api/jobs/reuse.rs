@@ -1,0 +1,116 @@
+//! The `reuse` field of a submission: which results of an earlier job the new one takes over.
+//!
+//! The client says which items are the same. The server guards what the client cannot know: failed results are computed
+//! again, and a job whose results are checked takes only those that were checked in the same way.
+
+use range_set_blaze::RangeSetBlaze;
+use shared::ids::{Digest32, JobId};
+use shared::job::{CheckRule, Program};
+use store::{Outcome, ReusedRange, ReusedResults, shards_between};
+
+use super::stored_file;
+use crate::app::App;
+use crate::http::problem::ApiError;
+
+/// Enough for about 800,000 ranges.
+const MAX_RANGES_BYTES: u64 = 16 << 20;
+
+/// Returns the results to copy, if any, and a note that says how many or why none.
+pub(super) async fn plan(
+    app: &App,
+    owner: &str,
+    (job, ranges): (JobId, Digest32),
+    program: &Program,
+) -> Result<(Option<ReusedResults>, String), ApiError> {
+    let none = |reason: &str| Ok((None, format!("Reused no results: {reason}.")));
+    let Some(earlier) = app.store.job(job).await?.filter(|it| it.owner == owner) else {
+        return none("this key has no job with the earlier results");
+    };
+    let done = earlier.spec.program().filter(|it| {
+        let keeps_rows = it.run.reducer.as_ref().is_some_and(|it| it.keeps_rows());
+        keeps_rows && it.data.is_some() && earlier.outcome == Some(Outcome::Reduced)
+    });
+    let Some(done) = done else {
+        return none("the earlier job has not finished with a result for each item");
+    };
+    if program.redundancy.rule != CheckRule::None && program.redundancy != done.redundancy {
+        return none("the earlier results were not checked as this job requires");
+    }
+    let total = program.run.plan.total_shards();
+    let bytes = stored_file::read(app, ranges, MAX_RANGES_BYTES).await?;
+    let ranges = bytes.and_then(|it| read_ranges(&it, done.run.plan.total_shards(), total));
+    let ranges = ranges.ok_or_else(|| {
+        ApiError::BadRequest(format!(
+            "reuse.ranges must be a JSON file of up to {MAX_RANGES_BYTES} bytes with a list of [EARLIER_INDEX, INDEX, COUNT], \
+             sorted by INDEX, without overlaps, and within both jobs."
+        ))
+    })?;
+    let ranges = without(&ranges, &app.store.failed_shards(job).await?);
+    let results = ReusedResults { job, ranges };
+    match results.count() {
+        0 => none("no item has a successful result in the earlier job"),
+        count => Ok((
+            Some(results),
+            format!(
+                "Reused {count} of {total} results; {} to compute.",
+                total - count
+            ),
+        )),
+    }
+}
+
+fn read_ranges(json: &[u8], earlier_total: u64, total: u64) -> Option<Vec<ReusedRange>> {
+    let ranges: Vec<(u64, u64, u64)> = serde_json::from_slice(json).ok()?;
+    let mut next = 0;
+    let read = |(from, to, count): (u64, u64, u64)| {
+        let is_sorted = std::mem::replace(&mut next, to.checked_add(count)?) <= to;
+        let is_within = next <= total && from.checked_add(count)? <= earlier_total;
+        (is_sorted && is_within).then_some(ReusedRange { from, to, count })
+    };
+    ranges.into_iter().map(read).collect()
+}
+
+/// Splits the ranges around the `failed` shards of the earlier job.
+fn without(ranges: &[ReusedRange], failed: &RangeSetBlaze<u64>) -> Vec<ReusedRange> {
+    let parts = |&ReusedRange { from, to, count }| {
+        let mut kept = shards_between(from, from + count);
+        for shard in failed.range(from..from + count) {
+            kept.remove(shard);
+        }
+        kept.into_ranges().map(move |part| ReusedRange {
+            from: *part.start(),
+            to: to + part.start() - from,
+            count: part.end() - part.start() + 1,
+        })
+    };
+    let ranges = ranges.iter().filter(|range| range.count > 0);
+    ranges.flat_map(parts).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranges_must_be_sorted_and_within_both_jobs() {
+        let read = |json: &str| read_ranges(json.as_bytes(), 4, 6);
+        assert_eq!(read("[[2,0,2],[0,2,4]]").map(|it| it.len()), Some(2));
+        for json in [
+            "[[0,2,2],[2,3,1]]",
+            "[[0,2,1],[0,0,1]]",
+            "[[1,0,4]]",
+            "[[0,3,4]]",
+            "[[1,1,18446744073709551615]]",
+            "[[0,0]]",
+        ] {
+            assert_eq!(read(json), None, "{json}");
+        }
+    }
+
+    #[test]
+    fn failed_shards_are_not_reused() {
+        let ranges = read_ranges(b"[[10,0,5],[12,5,1]]", 20, 20).unwrap();
+        let kept = without(&ranges, &RangeSetBlaze::from_iter([3, 10, 12]));
+        assert_eq!(Some(kept), read_ranges(b"[[11,1,1],[13,3,2]]", 20, 20));
+    }
+}
