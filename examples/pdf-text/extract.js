@@ -6,8 +6,11 @@ import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist';
 
 GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/build/pdf.worker.min.mjs', import.meta.url).href;
 
+// Without its character maps, PDF.js drops Chinese, Japanese and Korean text.
+const CHARACTER_MAPS = { cMapUrl: 'node_modules/pdfjs-dist/cmaps/', cMapPacked: true, useWorkerFetch: true };
+
 export default async ({ file }) => {
-  const pdf = await getDocument({ data: file.bytes() }).promise;
+  const pdf = await getDocument({ data: file.bytes(), ...CHARACTER_MAPS }).promise;
   try {
     const pages = [];
     for (let number = 1; number <= pdf.numPages; number += 1) {

@@ -1,12 +1,14 @@
 //! `cluster map`: runs a program on each item of a dataset.
 
 use crate::connection::settings::ServerArgs;
-use crate::job::delivery::{Destination, OutputArgs};
+use crate::job::delivery::{self, Destination, OutputArgs, Screening};
+use crate::job::discovery::{self, Library};
+use crate::job::incremental::Incremental;
 use crate::job::input::{self, Input, InputArgs};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, trial};
+use crate::job::{late_files, trial};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -18,6 +20,9 @@ pub(crate) struct MapArgs {
     input: InputArgs,
     #[command(flatten)]
     output: OutputArgs,
+    /// Compute only the items that are new or changed since the last such run into the same --output; random numbers then follow the item, not its position
+    #[arg(long, conflicts_with = "try_first")]
+    incremental: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -43,35 +48,43 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
     let input = Input::read(&args.input, args.program.command.needs_file())?;
     let destination = Destination::read(&args.output, None, input.has_files())?;
-    if program
-        .request
-        .reducer
-        .as_ref()
-        .is_some_and(|reducer| reducer.name != "collect")
-    {
+    if !program.keeps_results() {
         destination.check_single_result()?;
     }
     input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
     program.add_python_needs(&args.program, &client)?;
+    let incremental = args
+        .incremental
+        .then(|| Incremental::new(&mut program, &destination));
+    let mut incremental = incremental.transpose()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, &destination)?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
-    (destination.check_name(first_item))
+    let mut library = (destination.check_name(first_item))
         .and_then(|()| {
             discovery::add_library_files(&args.server, &client, &mut program, first_item)
         })
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
+    if let Some(incremental) = &mut incremental {
+        incremental.read_items(&client, uploaded.dataset)?;
+    }
+    let hashes =
+        |library: &Option<Library>| library.as_ref().map(Library::hashes).unwrap_or_default();
     let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
-    let job = match bookmark.resume(&client)? {
+    let mut job = match bookmark.resume(&client)? {
         Some(job) => {
             input::discard(&client, uploaded.dataset);
+            program.request.items = delivery::dataset_of(&client, &job)?;
             job
         }
         None => {
             program.request.items = Some(uploaded.dataset.to_string());
             if args.program.try_first {
                 trial::run_first(&args.server, &mut program, &client)?;
+            }
+            if let Some(incremental) = &incremental {
+                incremental.reuse(&client, &mut program, &hashes(&library))?;
             }
             program.submit(&client)?
         }
@@ -82,7 +95,23 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         with_state: args.program.json,
     };
-    outcome::fetch(&client, &job, &options, &bookmark)?;
+    let fetched = match &mut library {
+        Some(library) => {
+            let server = (&args.server, &client);
+            late_files::fetch(
+                server,
+                (&mut program, library),
+                &mut job,
+                &options,
+                &bookmark,
+            )
+        }
+        None => outcome::fetch(&client, &job, &options, &bookmark, Screening::default()),
+    };
+    if let Some(incremental) = incremental {
+        incremental.record(&client, &job, hashes(&library));
+    }
+    fetched?;
     match uploaded.failed_files {
         0 => Ok(()),
         failed => Err(Failure::WithReason(

@@ -3,7 +3,7 @@
 use shared::api::RESULT_FORMATS;
 
 use crate::connection::settings::JobArgs;
-use crate::job::delivery::{self, Destination, OutputArgs};
+use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::resume::Bookmark;
 use crate::job::trial;
@@ -35,5 +35,11 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         with_state: args.json,
     };
-    outcome::fetch(&client, job, &options, &Bookmark::default())
+    outcome::fetch(
+        &client,
+        job,
+        &options,
+        &Bookmark::default(),
+        Screening::default(),
+    )
 }

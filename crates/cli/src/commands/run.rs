@@ -2,7 +2,7 @@
 
 use crate::connection::settings::ServerArgs;
 use crate::flags;
-use crate::job::delivery::{Destination, OutputArgs};
+use crate::job::delivery::{Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
@@ -64,5 +64,5 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         with_state: args.program.json,
     };
-    outcome::fetch(&client, &job, &options, &bookmark)
+    outcome::fetch(&client, &job, &options, &bookmark, Screening::default())
 }

@@ -39,21 +39,44 @@ use lines::Lines;
 use partial_file::PartialFile;
 use summary::Summary;
 
+type ResultTest<'t> = dyn FnMut(&ResultLine) -> Result<bool, Failure> + 't;
+
+/// A test that each result must pass before it is written.
+#[derive(Default)]
+pub(crate) struct Screening<'s> {
+    /// Returning `true` ends the delivery with [`Failure::Superseded`].
+    pub(crate) is_superseded: Option<&'s mut ResultTest<'s>>,
+    /// The number of results that a superseded job has written. Only standard output cannot start again.
+    pub(crate) printed: u64,
+}
+
+/// The state of reading one job's results.
+struct Reading<'s> {
+    summary: Summary,
+    screening: Screening<'s>,
+}
+
 /// Writes a job's results to `destination`, streaming them while it runs if the format allows.
 pub(crate) fn deliver(
     client: &Client,
     job: &str,
     destination: &Destination,
     csv: CsvOptions,
+    screening: Screening<'_>,
 ) -> Result<(), Failure> {
-    let mut summary = Summary::default();
+    let printed = screening.printed;
+    let mut reading = Reading {
+        summary: Summary::default(),
+        screening,
+    };
     let end = match destination {
         Destination::Stdout(format @ (Format::Ndjson | Format::Whole("json"))) => {
             let lines = Lines::new(client, BufWriter::new(output::results()), *format);
-            write_lines(client, job, 0, &mut summary, lines, stdout_error)?
+            let lines = lines.after(printed);
+            write_lines(client, job, printed, &mut reading, lines, stdout_error)?
         }
         Destination::Stdout(format) => {
-            let end = end_of(client, job)?;
+            let end = end_of(client, job, &mut reading)?;
             let mut stdout = output::results();
             let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
                 stdout.write_all(bytes)
@@ -64,10 +87,11 @@ pub(crate) fn deliver(
             end
         }
         Destination::File(path, format @ (Format::Ndjson | Format::Whole("json"))) => {
-            follow_into(client, job, path, *format, &mut summary)?
+            follow_into(client, job, path, *format, &mut reading)?
         }
         Destination::File(path, Format::Whole(format)) => {
-            let end = download(client, job, &format!("{format}{}", csv.query()), path)?;
+            let query = format!("{format}{}", csv.query());
+            let end = download(client, job, &query, path, &mut reading)?;
             let warnings = (*format == "csv" && end.status == "done").then(|| csv.warnings(path));
             for warning in warnings.into_iter().flatten() {
                 output::err(&format!("Note: {}", output::one_line(&warning)));
@@ -76,16 +100,18 @@ pub(crate) fn deliver(
         }
         Destination::Archive(path, template) => {
             let name = sdk::quoted(&template.to_string());
-            download(client, job, &format!("zip&name={name}"), path)?
+            download(client, job, &format!("zip&name={name}"), path, &mut reading)?
         }
         Destination::Directory(path, template) => {
-            fill_directory(client, job, path, template.as_ref(), &mut summary)?
+            fill_directory(client, job, path, template.as_ref(), &mut reading)?
         }
     };
     if end.status != "done" {
         return job_status::check_status(&client.job(job)?);
     }
-    sample_results(client, job, &mut summary, &end);
+    reading.screening = Screening::default();
+    sample_results(client, job, &mut reading, &end);
+    let summary = reading.summary;
     for warning in summary.warnings() {
         output::err(&format!("Note: {warning}"));
     }
@@ -103,14 +129,15 @@ pub(crate) fn deliver(
     summary.check_status(job, name.as_deref(), &server, &end)
 }
 
-/// Reads some results into `summary` if the download bypassed it: up to the first failure, or a sample if none failed.
-fn sample_results(client: &Client, job: &str, summary: &mut Summary, end: &ResultsEnd) {
+/// Reads some results into the summary if the download bypassed it: up to the first failure, or a sample if none failed.
+fn sample_results(client: &Client, job: &str, reading: &mut Reading<'_>, end: &ResultsEnd) {
     const SOME: u64 = 100;
+    let summary = &reading.summary;
     if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
         return;
     }
     let mut seen = 0;
-    let _ = follow(client, job, 0, summary, stdout_error, |line| {
+    let _ = follow(client, job, 0, reading, stdout_error, |line| {
         seen += 1;
         match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
             true => Err(Failure::Reported.into()),
@@ -199,22 +226,28 @@ fn write_single(
     }
 }
 
-/// Passes each result to `take` as it arrives, and counts it in `summary`, until the job has ended.
+/// Passes each result to `take` as it arrives, and counts it in the summary, until the job has ended.
 fn follow(
     client: &Client,
     job: &str,
     from: u64,
-    summary: &mut Summary,
+    reading: &mut Reading<'_>,
     unwritable: impl Fn(io::Error) -> Failure,
     mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
 ) -> Result<ResultsEnd, Failure> {
     let progress = Arc::new(Progress::of("items"));
     let live = job_status::show_progress(client, job, &progress);
     let mut outage = Outage::default();
+    let Reading { summary, screening } = reading;
     let end = client.follow_results(job, from, POLL_FOREVER, |line| {
         let Some(line) = outage.observe(client, &progress, line) else {
             return Ok(());
         };
+        if let Some(is_superseded) = &mut screening.is_superseded
+            && is_superseded(&line.result)?
+        {
+            return Err(Failure::Superseded(line.result.index.unwrap_or_default()));
+        }
         summary.count(&line.result);
         match take(&line) {
             Ok(()) => {}
@@ -237,12 +270,12 @@ fn write_lines(
     client: &Client,
     job: &str,
     from: u64,
-    summary: &mut Summary,
+    reading: &mut Reading<'_>,
     mut lines: Lines<'_, impl Write>,
     unwritable: impl Fn(io::Error) -> Failure,
 ) -> Result<ResultsEnd, Failure> {
     let write = |line: &Line<'_>| lines.write(line);
-    let end = follow(client, job, from, summary, &unwritable, write)?;
+    let end = follow(client, job, from, reading, &unwritable, write)?;
     lines.finish().map_err(unwritable)?;
     Ok(end)
 }
@@ -253,7 +286,7 @@ fn follow_into(
     job: &str,
     path: &Path,
     format: Format,
-    summary: &mut Summary,
+    reading: &mut Reading<'_>,
 ) -> Result<ResultsEnd, Failure> {
     let unwritable = |error| unwritable(path, &error);
     let mut part = PartialFile::open(path, job).map_err(unwritable)?;
@@ -271,7 +304,13 @@ fn follow_into(
     });
     kept.map_err(unwritable)?;
     let lines = Lines::new(client, &mut part, format);
-    let end = write_lines(client, job, next, summary, lines, unwritable)?;
+    let end = match write_lines(client, job, next, reading, lines, unwritable) {
+        Err(superseded @ Failure::Superseded(_)) => {
+            part.discard().map_err(unwritable)?;
+            return Err(superseded);
+        }
+        end => end?,
+    };
     if end.status == "done" {
         part.finish().map_err(unwritable)?;
         output::err(&format!("Wrote {}", path.display()));
@@ -287,13 +326,13 @@ fn fill_directory(
     job: &str,
     path: &Path,
     template: Option<&NameTemplate>,
-    summary: &mut Summary,
+    reading: &mut Reading<'_>,
 ) -> Result<ResultsEnd, Failure> {
     let mut items = Items::of(client, job)?;
     let mut downloads = Downloads::new(client);
     let mut directory = Directory::new(path, template.cloned());
     let unwritable = |error| unwritable(path, &error);
-    let end = follow(client, job, 0, summary, unwritable, |line| {
+    let end = follow(client, job, 0, reading, unwritable, |line| {
         let index = line.result.index.unwrap_or_default();
         let value = match &line.result {
             ResultLine { error: Some(_), .. } if directory.was_in_use() => {
@@ -327,12 +366,18 @@ fn fill_directory(
 }
 
 /// Downloads a table or an archive, once the job is done.
-fn download(client: &Client, job: &str, format: &str, path: &Path) -> Result<ResultsEnd, Failure> {
+fn download(
+    client: &Client,
+    job: &str,
+    format: &str,
+    path: &Path,
+    reading: &mut Reading<'_>,
+) -> Result<ResultsEnd, Failure> {
     let unwritable = |error| unwritable(path, &error);
     // An unwritable path is reported before the job has run.
     let part = PartialFile::open(path, job).and_then(PartialFile::discard);
     part.map_err(unwritable)?;
-    let end = end_of(client, job)?;
+    let end = end_of(client, job, reading)?;
     if end.status != "done" {
         return Ok(end);
     }
@@ -378,7 +423,11 @@ fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Pat
     failure
 }
 
-fn end_of(client: &Client, job: &str) -> Result<ResultsEnd, Failure> {
+/// Waits until the job has ended, and its results have passed the screening.
+fn end_of(client: &Client, job: &str, reading: &mut Reading<'_>) -> Result<ResultsEnd, Failure> {
+    if reading.screening.is_superseded.is_some() {
+        return follow(client, job, 0, reading, stdout_error, |_| Ok(()));
+    }
     let (state, _) = job_status::until_ended(client, job, "items")?;
     let shards = match &state.task {
         TaskView::RunJs(task) => task.shards,

@@ -24,8 +24,9 @@ use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
 const DISCOVER: &str = include_str!("discovery.js");
-/// A first item that takes longer has presumably loaded its files.
+/// The limit for one local run. Files that an item loads after that are found once a device misses them.
 const RUN_TIME: Duration = Duration::from_secs(90);
+const NO_POSITIONS: &str = r#"{"sources":[],"positions":[]}"#;
 const MAX_RUNS: usize = 50;
 /// An executor's memory with a model, measured with ONNX Runtime: a base, plus a multiple of the model's size.
 const BASE_MEMORY_MB: u64 = 110;
@@ -33,6 +34,9 @@ const MEMORY_PERCENT_OF_MODEL: u64 = 330;
 
 /// Files by address.
 type Found = BTreeMap<String, (PathBuf, FileDigest)>;
+
+/// The hashes of files, by address.
+pub(crate) type LibraryHashes = BTreeMap<String, String>;
 
 /// The value of a discovery run.
 #[derive(Deserialize)]
@@ -43,28 +47,79 @@ struct Report {
     requests: Vec<(String, bool)>,
 }
 
+/// The library files of a program that may load some.
+#[derive(Debug)]
+pub(crate) struct Library {
+    project: Project,
+    sources: LibraryFiles,
+    /// The files of the program's request, without library files.
+    own_files: BTreeMap<String, String>,
+    found: Found,
+    /// The hash of the program and its arguments, if `found` has all that its first item loads.
+    complete_for: Option<String>,
+}
+
 /// Adds the library files to the program. `first_item` gives the JSON text of the item to try.
 pub(crate) fn add_library_files(
     server: &ServerArgs,
     client: &Client,
     program: &mut Program,
     first_item: impl FnOnce() -> Result<Option<String>, Failure>,
-) -> Result<(), Failure> {
-    let found = match program.project.take() {
-        Some(project) => find(server, client, program, &project, first_item)?,
-        None => Found::new(),
+) -> Result<Option<Library>, Failure> {
+    let project = program.project.take();
+    let Some((sources, project)) = project.and_then(|mut it| Some((it.library_files.take()?, it)))
+    else {
+        program.request = program.with_files(&Found::new())?;
+        return Ok(None);
     };
-    for (address, (_, digest)) in &found {
-        let line = format!("Library file {address} ({})", DecimalBytes(digest.bytes));
-        output::err(&output::one_line(&line));
+    let lock = Lock::read(project.lock_path.as_deref())?;
+    let fingerprint = fingerprint(&program.request);
+    let is_current = lock.program.as_ref() == Some(&fingerprint);
+    let mut library = Library {
+        found: locked_files(&project, &sources, &lock, is_current)?,
+        own_files: program.request.files.clone(),
+        complete_for: None,
+        project,
+        sources,
+    };
+    if is_current {
+        library.complete_for = Some(fingerprint);
+    } else if let Some(mut page) = open_page(server, client) {
+        let requested = library.search(&mut page, client, program, first_item()?)?;
+        if let Some(requested) = requested {
+            library
+                .found
+                .retain(|address, _| requested.contains(address));
+            library.complete_for = Some(fingerprint);
+        }
+        library.write_lock(&lock);
     }
-    let models = found.iter().filter(|(address, _)| is_model(address));
-    let model_bytes: u64 = models.map(|(_, (_, digest))| digest.bytes).sum();
-    if model_bytes > 0 {
-        estimate_memory(&mut program.request, model_bytes);
+    library.apply(program, &Found::new())?;
+    Ok(Some(library))
+}
+
+fn fingerprint(request: &RunRequest) -> String {
+    let inputs = serde_json::to_vec(&(
+        request.code.as_ref().or(request.program.as_ref()),
+        &request.args,
+        request.files.keys().collect::<Vec<_>>(),
+    ));
+    let mut inputs = inputs.expect("a request is JSON");
+    // A library may choose other files when it finds a GPU.
+    if request.requires.as_ref().is_some_and(|it| it.gpu) {
+        inputs.extend(b"gpu");
     }
-    program.request = program.with_files(&found)?;
-    Ok(())
+    Digest32::of(&inputs).to_string()
+}
+
+fn open_page(server: &ServerArgs, client: &Client) -> Option<TrialPage> {
+    let report = |error: Failure| {
+        output::err(&format!(
+            "Note: cannot look for files that libraries load; pass any with --file. {}",
+            error.into_text()
+        ));
+    };
+    TrialPage::open(server, client).map_err(report).ok()
 }
 
 /// Sets the job's memory requirement from the size of its models, unless the user has set one.
@@ -74,61 +129,6 @@ fn estimate_memory(request: &mut RunRequest, model_bytes: u64) {
     let memory_mb = u32::try_from(memory_mb).unwrap_or(u32::MAX);
     let requires = request.requires.get_or_insert_default();
     requires.memory_mb.get_or_insert(memory_mb);
-}
-
-/// Returns the library files from the lock file if that is current, and otherwise from local runs.
-fn find(
-    server: &ServerArgs,
-    client: &Client,
-    program: &mut Program,
-    project: &Project,
-    first_item: impl FnOnce() -> Result<Option<String>, Failure>,
-) -> Result<Found, Failure> {
-    let Some(library) = &project.library_files else {
-        return Ok(Found::new());
-    };
-    let lock = Lock::read(project.lock_path.as_deref())?;
-    let request = &program.request;
-    let inputs = serde_json::to_vec(&(
-        &request.code,
-        &request.args,
-        request.files.keys().collect::<Vec<_>>(),
-    ));
-    let mut inputs = inputs.expect("a request is JSON");
-    // A library may choose other files when it finds a GPU.
-    if request.requires.as_ref().is_some_and(|it| it.gpu) {
-        inputs.extend(b"gpu");
-    }
-    let fingerprint = Digest32::of(&inputs).to_string();
-    let is_current = lock.program.as_ref() == Some(&fingerprint);
-    let mut found = locked_files(project, library, &lock, is_current)?;
-    if !is_current {
-        match TrialPage::open(server, client) {
-            Ok(page) => {
-                let mut discovery = Discovery {
-                    project,
-                    library,
-                    page,
-                    item: first_item()?,
-                };
-                let is_complete = discovery.run(client, program, &mut found)?;
-                let digests = found
-                    .iter()
-                    .map(|(address, (_, digest))| (address, *digest));
-                let updated = Lock::new(is_complete.then_some(fingerprint), digests);
-                if let Some(path) = project.lock_path.as_ref().filter(|_| updated != lock)
-                    && let Err(error) = updated.write(path)
-                {
-                    output::err(&format!("Note: {}", error.into_text()));
-                }
-            }
-            Err(error) => output::err(&format!(
-                "Note: cannot look for files that libraries load; pass any with --file. {}",
-                error.into_text()
-            )),
-        }
-    }
-    Ok(found)
 }
 
 /// Returns the files in the lock, verified by hash. A missing one is an error only if the program is unchanged.
@@ -181,46 +181,100 @@ fn with_addresses(failure: Failure, found: &Found) -> Failure {
     }))
 }
 
-struct Discovery<'a> {
-    project: &'a Project,
-    library: &'a LibraryFiles,
-    page: TrialPage,
-    item: Option<String>,
-}
+impl Library {
+    pub(crate) fn hashes(&self) -> LibraryHashes {
+        let files = self.found.iter();
+        let files = files.map(|(address, (_, digest))| (address.clone(), digest.hash.to_string()));
+        files.collect()
+    }
 
-impl Discovery<'_> {
-    /// Updates `found`. Returns whether the list is known to be complete, which it is not if the item keeps failing.
-    fn run(
+    /// Adds the files that a later item loads to the program and the lock file. Returns whether there were new ones.
+    pub(crate) fn add_files_of(
         &mut self,
+        item: Option<String>,
+        server: &ServerArgs,
         client: &Client,
         program: &mut Program,
-        found: &mut Found,
     ) -> Result<bool, Failure> {
+        let Some(mut page) = open_page(server, client) else {
+            return Ok(false);
+        };
+        let (before, lock) = (self.found.clone(), self.lock());
+        program.request.files.clone_from(&self.own_files);
+        self.search(&mut page, client, program, item)?;
+        self.write_lock(&lock);
+        self.apply(program, &before)?;
+        Ok(self.found.len() > before.len())
+    }
+
+    /// Puts the files into the program's request, and lists those that are not `known`.
+    fn apply(&self, program: &mut Program, known: &Found) -> Result<(), Failure> {
+        for (address, (_, digest)) in &self.found {
+            if !known.contains_key(address) {
+                let line = format!("Library file {address} ({})", DecimalBytes(digest.bytes));
+                output::err(&output::one_line(&line));
+            }
+        }
+        let models = self.found.iter().filter(|(address, _)| is_model(address));
+        let model_bytes: u64 = models.map(|(_, (_, digest))| digest.bytes).sum();
+        if model_bytes > 0 {
+            estimate_memory(&mut program.request, model_bytes);
+        }
+        program.request = program.with_files(&self.found)?;
+        Ok(())
+    }
+
+    fn lock(&self) -> Lock {
+        let files = self.found.iter();
+        let digests = files.map(|(address, (_, digest))| (address, *digest));
+        Lock::new(self.complete_for.clone(), digests)
+    }
+
+    fn write_lock(&self, current: &Lock) {
+        let lock = self.lock();
+        if let Some(path) = self.project.lock_path.as_ref().filter(|_| lock != *current)
+            && let Err(error) = lock.write(path)
+        {
+            output::err(&format!("Note: {}", error.into_text()));
+        }
+    }
+
+    /// Runs an item until it lacks no file that can be found. Returns the addresses that it asks for, if it succeeds.
+    fn search(
+        &mut self,
+        page: &mut TrialPage,
+        client: &Client,
+        program: &mut Program,
+        item: Option<String>,
+    ) -> Result<Option<BTreeSet<String>>, Failure> {
         let mut absent = BTreeSet::new();
         for _ in 0..MAX_RUNS {
-            let request = program.with_files(found)?;
+            let request = self.trial_request(program, &absent)?;
             program
                 .send_files(client)
-                .map_err(|error| with_addresses(error, found))?;
-            let Some(report) = self.try_item(client, request, &absent)? else {
-                return Ok(true);
+                .map_err(|error| with_addresses(error, &self.found))?;
+            let Some(report) = run_once(page, client, &request, item.as_deref())? else {
+                output::err(&format!(
+                    "Note: the search for files that libraries load was stopped after {} s, so the next command repeats it",
+                    RUN_TIME.as_secs()
+                ));
+                return Ok(None);
             };
-            let known = (found.len(), absent.len());
+            let known = (self.found.len(), absent.len());
             for (address, _) in report.requests.iter().filter(|(_, is_found)| !is_found) {
                 if absent.contains(address) {
                     continue;
                 }
-                match hashed(self.library.locate(address, false)?)? {
-                    Some(file) => drop(found.insert(address.clone(), file)),
+                match hashed(self.sources.locate(address, false)?)? {
+                    Some(file) => drop(self.found.insert(address.clone(), file)),
                     None => drop(absent.insert(address.clone())),
                 }
             }
             // Success ends the search only if no new file was found: the item may have skipped an optional file.
-            if found.len() == known.0 && report.has_succeeded {
-                found.retain(|address, _| report.requests.iter().any(|(it, _)| it == address));
-                return Ok(true);
+            if self.found.len() == known.0 && report.has_succeeded {
+                return Ok(Some(report.requests.into_iter().map(|it| it.0).collect()));
             }
-            if known == (found.len(), absent.len()) {
+            if known == (self.found.len(), absent.len()) {
                 break;
             }
         }
@@ -232,49 +286,60 @@ impl Discovery<'_> {
                 output::err(&output::one_line(&note));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
-    /// Runs the item once. Returns `None` if the run was stopped at its time limit.
-    fn try_item(
-        &mut self,
-        client: &Client,
-        request: RunRequest,
+    /// Returns the request that runs the program inside `discovery.js`.
+    fn trial_request(
+        &self,
+        program: &mut Program,
         absent: &BTreeSet<String>,
-    ) -> Result<Option<Report>, Failure> {
-        let code = format!(
+    ) -> Result<RunRequest, Failure> {
+        let mut request = program.with_files(&self.found)?;
+        if let Some(module) = &self.project.unbundled {
+            let name = &self.project.bundle_name;
+            let (module, positions) = (
+                program.named_text(module)?,
+                program.named_text(NO_POSITIONS)?,
+            );
+            request.files.insert(name.clone(), module);
+            request.files.insert(format!("{name}.positions"), positions);
+        }
+        request.program = None;
+        request.code = Some(format!(
             "{DISCOVER}\nexport default discover(async () => {}, {});",
             self.project.main_function(),
             serde_json::json!(absent)
-        );
-        let request = RunRequest {
-            code: Some(code),
-            ..request
-        };
-        let progress = Progress::new();
-        progress.say("Looking for files that libraries load");
-        let tried = self
-            .page
-            .run(client, &request, self.item.as_deref(), RUN_TIME);
-        progress.clear();
-        let (run, _) = tried?;
-        let error = run
-            .error
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default();
-        if error.contains("stopped at its limit") {
-            return Ok(None);
-        }
-        let report = run
-            .return_value
-            .and_then(|value| serde_json::from_str(value.get()).ok());
-        report.map(Some).ok_or_else(|| {
-            Failure::message(output::one_line(&format!(
-                "Cannot look for files that libraries load: {error}"
-            )))
-        })
+        ));
+        Ok(request)
     }
+}
+
+/// Returns `None` if the run was stopped at its time limit.
+fn run_once(
+    page: &mut TrialPage,
+    client: &Client,
+    request: &RunRequest,
+    item: Option<&str>,
+) -> Result<Option<Report>, Failure> {
+    let progress = Progress::new();
+    progress.say("Looking for files that libraries load");
+    let tried = page.run(client, request, item, RUN_TIME);
+    progress.clear();
+    let (run, _) = tried?;
+    let error = run.error.as_ref().map(ToString::to_string);
+    let error = error.unwrap_or_default();
+    if error.contains("stopped at its limit") {
+        return Ok(None);
+    }
+    let report = run
+        .return_value
+        .and_then(|value| serde_json::from_str(value.get()).ok());
+    report.map(Some).ok_or_else(|| {
+        Failure::message(output::one_line(&format!(
+            "Cannot look for files that libraries load: {error}"
+        )))
+    })
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
 use crate::connection::outage::{Outage, POLL_FOREVER};
 use crate::job::blocked::{BlockedNotice, PAUSED};
 use crate::job::live_output::LiveOutput;
+use crate::job::node_only;
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -58,6 +59,9 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
 
 /// Formats an item's error on one line.
 pub(crate) fn reason(error: &ItemError) -> String {
+    if let Some(text) = node_only::explained(&error.message, error.stack.as_deref()) {
+        return output::one_line(&text);
+    }
     let line = error.line;
     let position = line.map_or_else(String::new, |line| format!(" (line {line})"));
     output::one_line(&format!("{}: {}{position}", error.kind, error.message))

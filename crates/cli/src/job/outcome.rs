@@ -6,9 +6,9 @@ use serde_json::value::RawValue;
 use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
 
 use crate::connection::settings;
-use crate::job::delivery::{self, CsvOptions, Destination};
+use crate::job::delivery::{self, CsvOptions, Destination, Screening};
 use crate::job::resume::Bookmark;
-use crate::job::{advice, job_status, verification};
+use crate::job::{advice, job_status, node_only, verification};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -26,6 +26,7 @@ pub(crate) fn fetch(
     job: &str,
     options: &OutputOptions,
     bookmark: &Bookmark,
+    screening: Screening<'_>,
 ) -> Result<(), Failure> {
     let server = settings::same_server(client.host());
     let output = options.destination.option();
@@ -45,7 +46,7 @@ pub(crate) fn fetch(
         TaskView::RunJs(task) => task.name.as_deref(),
         TaskView::Add { .. } => None,
     };
-    let fetched = fetch_results(client, job, &state, options);
+    let fetched = fetch_results(client, job, &state, options, screening);
     if let Err(Failure::WithReason(Reason::JobFailed | Reason::TimedOut | Reason::Cancelled, _)) =
         fetched
     {
@@ -68,10 +69,14 @@ fn fetch_results(
     job: &str,
     state: &JobState,
     options: &OutputOptions,
+    screening: Screening<'_>,
 ) -> Result<(), Failure> {
     let destination = &options.destination;
     if keeps_results(state) {
-        let delivered = delivery::deliver(client, job, destination, options.csv);
+        let delivered = delivery::deliver(client, job, destination, options.csv, screening);
+        if matches!(delivered, Err(Failure::Superseded(_))) {
+            return delivered;
+        }
         if state.checks.is_some() {
             verification::report(&client.job(job)?);
         }
@@ -104,7 +109,7 @@ fn fetch_results(
         }
     }
     match returned? {
-        _ if writes_files => delivery::deliver(client, job, destination, options.csv),
+        _ if writes_files => delivery::deliver(client, job, destination, options.csv, screening),
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
     }
@@ -163,6 +168,9 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
         124 => Reason::TimedOut,
         _ => Reason::JobFailed,
     };
+    if let Some(text) = node_only::explained(&error.message, error.stack.as_deref()) {
+        return Err(Failure::WithReason(reason, output::one_line(&text)));
+    }
     let line = output::one_line(&error.to_string());
     let text = match &error.stack {
         // A compile error's stack is only its position, which the message already has.

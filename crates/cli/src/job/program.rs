@@ -7,6 +7,7 @@ mod packs;
 mod python;
 mod reducer;
 mod redundancy;
+mod reuse;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -26,6 +27,7 @@ use crate::job::text_file;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
+pub(crate) use reuse::Ranges;
 
 /// Longer code is uploaded as a file, since servers accept 32 KiB of inline code by default.
 const MAX_INLINE_BYTES: usize = 16 << 10;
@@ -147,7 +149,11 @@ impl Program {
     /// Deletes the temporary files. Call this once the server has them, because Ctrl-C exits without running
     /// destructors.
     pub(crate) fn remove_temporary_files(&mut self) {
-        self.temporary.clear();
+        let is_temporary = |path: &Path| self.temporary.iter().any(|it| it.path() == path);
+        // A second job, with more library files, is packed again.
+        (self.files)
+            .retain(|hash, (path, _)| !is_temporary(path) || self.packs.members.contains(hash));
+        (self.temporary).retain(|file| self.files.values().any(|(path, _)| path == file.path()));
         self.downloads = None;
     }
 

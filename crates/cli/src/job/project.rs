@@ -17,6 +17,7 @@ use shared::ids::Digest32;
 
 use crate::terminal::failure::Failure;
 use detect::Bundling;
+pub(crate) use download::{cache_directory, store};
 pub(crate) use library_files::{LibraryFiles, is_model};
 pub(crate) use lock::Lock;
 
@@ -24,7 +25,7 @@ pub(crate) use lock::Lock;
 pub(crate) const GENERATED: &str = ".cluster";
 
 /// Code that may load a file at run time.
-const LOADERS: [&str; 7] = [
+const LOADERS: [&str; 8] = [
     "fetch(",
     "fetch.",
     "fetch;",
@@ -32,13 +33,16 @@ const LOADERS: [&str; 7] = [
     "import(",
     "importScripts",
     "new Worker",
+    "XMLHttpRequest",
 ];
 
-/// A bundled program.
+/// A program that is bundled, or that may load library files.
 #[derive(Debug)]
 pub(crate) struct Project {
     /// The bundle's name among the job's files. It contains the bundle's hash.
     pub(crate) bundle_name: String,
+    /// A program that devices run as it is, as a module. Only discovery runs have it, under `bundle_name`.
+    pub(crate) unbundled: Option<String>,
     /// A module to import before the bundle.
     preload: Option<String>,
     /// `None` for a program from standard input.
@@ -48,13 +52,14 @@ pub(crate) struct Project {
 }
 
 /// Job files by name, with their text.
-pub(crate) type GeneratedFiles = [(String, String); 2];
+pub(crate) type GeneratedFiles = Vec<(String, String)>;
 
 impl Project {
-    /// Bundles the program at `path`, whose text is `code`. Returns `None` if devices can run it as it is.
+    /// Bundles the program at `path`, whose text is `code`, if it needs that. Returns `None` if devices can run it as it
+    /// is, and it names no library file.
     pub(crate) fn build(path: &str, code: &str) -> Result<Option<(Self, GeneratedFiles)>, Failure> {
         let shape = detect::shape(Path::new(path), code);
-        if shape.bundling == Bundling::Unneeded {
+        if shape.bundling == Bundling::Unneeded && !loads_files(code) {
             return Ok(None);
         }
         let unreadable = |error| Failure::message(format!("Cannot read '{path}': {error}"));
@@ -62,7 +67,11 @@ impl Project {
             "-" => fs::canonicalize(".").map(|directory| directory.join("stdin.js")),
             path => fs::canonicalize(path),
         };
-        let entry = entry.map_err(unreadable)?;
+        let entry = match entry {
+            // A pipe such as `<(…)` has no directory.
+            Err(_) if shape.bundling == Bundling::Unneeded => return Ok(None),
+            entry => entry.map_err(unreadable)?,
+        };
         let root = entry.parent().unwrap_or(&entry);
         let text = match shape.is_function_body {
             true => Some(format!(
@@ -71,29 +80,45 @@ impl Project {
             )),
             false => (path == "-").then(|| code.to_owned()),
         };
-        let bundled = esbuild::find(root)
-            .and_then(|esbuild| bundle::run(&esbuild, root, &entry, text.as_deref()));
-        let bundle = match bundled {
-            Err(_) if shape.bundling == Bundling::Optional => return Ok(None),
-            bundled => bundled?,
+        let run = |esbuild: PathBuf| bundle::run(&esbuild, root, &entry, text.as_deref());
+        let bundle = match shape.bundling {
+            Bundling::Unneeded => None,
+            Bundling::Optional => esbuild::find(root).and_then(run).ok(),
+            Bundling::Required => Some(esbuild::find(root).and_then(run)?),
         };
-        let hash = Digest32::of(bundle.code.as_bytes()).to_string();
-        let bundle_name = format!("{GENERATED}/bundle-{}.mjs", &hash[..32]);
-        let library_files = LibraryFiles::new(root, &bundle.origins.sources);
-        let loads_files = LOADERS.iter().any(|it| bundle.code.contains(it))
-            && library_files.may_serve(&bundle.code);
-        let origins = serde_json::to_string(&bundle.origins).expect("positions are JSON");
-        let files = [
-            (format!("{bundle_name}.positions"), origins),
-            (bundle_name.clone(), bundle.code),
-        ];
+        let Some(bundle) = bundle else {
+            let module = text.unwrap_or_else(|| code.to_owned());
+            let project = Self::new(path, root, &module, &[]);
+            let project = project.library_files.is_some().then_some(Self {
+                unbundled: Some(module),
+                ..project
+            });
+            return Ok(project.map(|project| (project, Vec::new())));
+        };
         let project = Self {
-            bundle_name,
             preload: pdfjs_worker(code, &bundle.origins.sources),
-            lock_path: (path != "-").then(|| format!("{path}.lock").into()),
-            library_files: loads_files.then_some(library_files),
+            ..Self::new(path, root, &bundle.code, &bundle.origins.sources)
         };
+        let origins = serde_json::to_string(&bundle.origins).expect("positions are JSON");
+        let files = vec![
+            (format!("{}.positions", project.bundle_name), origins),
+            (project.bundle_name.clone(), bundle.code),
+        ];
         Ok(Some((project, files)))
+    }
+
+    /// `sources` are the files that `module` was bundled from, relative to `root`.
+    fn new(path: &str, root: &Path, module: &str, sources: &[String]) -> Self {
+        let hash = Digest32::of(module.as_bytes()).to_string();
+        let library_files = LibraryFiles::new(root, sources);
+        Self {
+            bundle_name: format!("{GENERATED}/bundle-{}.mjs", &hash[..32]),
+            unbundled: None,
+            preload: None,
+            lock_path: (path != "-").then(|| format!("{path}.lock").into()),
+            library_files: Some(library_files)
+                .filter(|it| loads_files(module) && it.may_serve(module)),
+        }
     }
 
     /// A JavaScript expression for the program's function. CommonJS may export it as `exports.default`.
@@ -107,6 +132,10 @@ impl Project {
             None => main,
         }
     }
+}
+
+fn loads_files(code: &str) -> bool {
+    LOADERS.iter().any(|it| code.contains(it))
 }
 
 /// The worker module of PDF.js, unless the program provides it. In Node the library finds it by itself, so programs

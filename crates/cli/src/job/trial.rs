@@ -117,8 +117,12 @@ fn described(json: &str) -> String {
 
 /// The JSON text of a dataset's first item.
 pub(crate) fn first_item(client: &Client, dataset: &str) -> Result<Option<String>, Failure> {
-    let first: DatasetItems = client.dataset_items(dataset, 0, 1)?;
-    Ok(first.items.first().map(|item| item.get().to_owned()))
+    item(client, dataset, 0)
+}
+
+pub(crate) fn item(client: &Client, dataset: &str, index: u64) -> Result<Option<String>, Failure> {
+    let page: DatasetItems = client.dataset_items(dataset, index, 1)?;
+    Ok(page.items.first().map(|item| item.get().to_owned()))
 }
 
 /// The dashboard in a local browser.

@@ -37,7 +37,7 @@ pub(crate) fn of(outcome: Result<(), Failure>, style: ExitStyle) -> ExitCode {
             output::err(&text);
             Some(reason)
         }
-        Err(Failure::Reported) => None,
+        Err(Failure::Reported | Failure::Superseded(_)) => None,
     };
     match style {
         ExitStyle::Legacy => ExitCode::FAILURE,

@@ -23,6 +23,8 @@ pub(crate) enum Failure {
     Reported,
     /// The reader closed stdout, as with `| head`. Exits with 0.
     PipeClosed,
+    /// The results from this index on must come from another job. Whoever screens results handles this.
+    Superseded(u64),
 }
 
 /// The cause of a failure, which selects its exit code.
@@ -57,7 +59,7 @@ impl Failure {
             | Self::Usage(text)
             | Self::Message(text)
             | Self::WithReason(_, text) => text,
-            Self::Reported | Self::PipeClosed => String::new(),
+            Self::Reported | Self::PipeClosed | Self::Superseded(_) => String::new(),
         }
     }
 }

@@ -62,6 +62,7 @@ mod python_packages;
 mod quiet;
 mod refusals;
 mod restart;
+mod reuse;
 mod scripts;
 mod secrets;
 mod sessions;

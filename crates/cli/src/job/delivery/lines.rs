@@ -29,6 +29,12 @@ impl<'c, W: Write> Lines<'c, W> {
         }
     }
 
+    /// Continues after `count` results that are already written.
+    pub(super) const fn after(mut self, count: u64) -> Self {
+        self.is_started = count > 0;
+        self
+    }
+
     /// Writes a result, or an error in its place if it is unavailable.
     pub(super) fn write(&mut self, line: &Line<'_>) -> Result<(), WriteError> {
         if self.is_array {

@@ -44,13 +44,16 @@ impl Program {
             let hash = self.named_text(&text)?;
             self.request.files.insert(name, hash);
         }
-        let code = format!("export default {};\n", project.main_function());
+        let code = match project.unbundled {
+            Some(_) => code,
+            None => format!("export default {};\n", project.main_function()),
+        };
         self.project = Some(project);
         Ok(code)
     }
 
     /// Stores a text in a temporary file, and returns its hash.
-    pub(super) fn named_text(&mut self, text: &str) -> Result<String, Failure> {
+    pub(crate) fn named_text(&mut self, text: &str) -> Result<String, Failure> {
         let unkept = |error| {
             Failure::message(format!(
                 "Cannot write the program to a temporary file: {error}"
@@ -129,6 +132,14 @@ impl Program {
         }
         self.pack_files(&mut request)?;
         Ok(request)
+    }
+
+    /// Returns the hashes of the `--file` files by name, until library files are added.
+    pub(crate) fn own_files(&self) -> BTreeMap<&String, &String> {
+        let files = self.request.files.iter().chain(&self.aliased);
+        files
+            .filter(|(name, _)| !name.starts_with(GENERATED))
+            .collect()
     }
 
     /// Returns the path of the file with this hash, and whether it is temporary.

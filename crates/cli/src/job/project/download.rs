@@ -28,7 +28,7 @@ pub(super) fn base_url(variables: &[&str], default: &str) -> Result<String, Fail
     Ok(default.to_owned())
 }
 
-pub(super) fn cache_directory(name: &str) -> Result<PathBuf, Failure> {
+pub(crate) fn cache_directory(name: &str) -> Result<PathBuf, Failure> {
     let cache = dirs::cache_dir().ok_or_else(|| {
         Failure::message("There is no cache directory for downloads; set HOME or XDG_CACHE_HOME")
     })?;
@@ -76,7 +76,7 @@ pub(super) fn get(url: &str, directory: &Path) -> Result<Option<File>, Failure> 
 
 /// Writes a file atomically.
 #[cfg_attr(windows, expect(unused_variables, reason = "Windows has no mode"))]
-pub(super) fn store(mut content: impl Read, path: &Path, mode: u32) -> Result<(), Failure> {
+pub(crate) fn store(mut content: impl Read, path: &Path, mode: u32) -> Result<(), Failure> {
     let mut write = || {
         let directory = path.parent().filter(|it| it != &Path::new(""));
         let mut file = NamedTempFile::new_in(directory.unwrap_or(Path::new(".")))?;

@@ -1,0 +1,145 @@
+//! Library files that only a later item loads, such as a character map for one of many PDFs.
+//!
+//! A result that lacked a file is not written. Its item runs again in the local browser, and only that run's requests
+//! are looked up, so a device chooses no path. If it finds a file, a second job takes over the unaffected results.
+
+use std::collections::BTreeSet;
+
+use sdk::Client;
+use shared::api::ResultLine;
+
+use crate::connection::outage::POLL_FOREVER;
+use crate::connection::settings::ServerArgs;
+use crate::job::delivery::Screening;
+use crate::job::discovery::Library;
+use crate::job::outcome::{self, OutputOptions};
+use crate::job::program::{Program, Ranges};
+use crate::job::resume::Bookmark;
+use crate::job::{job_status, trial};
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::output;
+
+/// How the sandbox reports a missing file: the start of a result's note, and a part of an error's message.
+const NOTE_START: &str = "The job lacks ";
+const ERROR_PART: &str = " (404, not among the job's files: ";
+/// Each item may lack another of the user's own files, which no local run can find.
+const MAX_FRUITLESS_RUNS: usize = 10;
+/// Local runs that look for further files before the second job.
+const MAX_RUNS_AHEAD: usize = 100;
+
+/// Returns the text with which a result reports missing files. Items that lack the same have the same.
+fn missing_in(result: &ResultLine) -> Option<&str> {
+    match &result.error {
+        Some(error) => Some(error.message.split_once(ERROR_PART)?.1),
+        None => result
+            .notes
+            .iter()
+            .find_map(|it| it.strip_prefix(NOTE_START)),
+    }
+}
+
+struct LateFiles<'a> {
+    server: &'a ServerArgs,
+    client: &'a Client,
+    program: &'a mut Program,
+    library: &'a mut Library,
+    /// Reports of missing files for which a local run has found nothing.
+    fruitless: BTreeSet<String>,
+}
+
+/// Writes the results of `job` like [`outcome::fetch`]. Updates `job` to the last one that was submitted. `program` must
+/// name the job's dataset.
+pub(crate) fn fetch(
+    (server, client): (&ServerArgs, &Client),
+    (program, library): (&mut Program, &mut Library),
+    job: &mut String,
+    options: &OutputOptions,
+    bookmark: &Bookmark,
+) -> Result<(), Failure> {
+    let mut late = LateFiles {
+        server,
+        client,
+        program,
+        library,
+        fruitless: BTreeSet::new(),
+    };
+    let mut printed = 0;
+    loop {
+        let screening = Screening {
+            is_superseded: Some(&mut |result| late.is_superseded(result)),
+            printed,
+        };
+        match outcome::fetch(client, job, options, bookmark, screening) {
+            Err(Failure::Superseded(index)) => {
+                *job = late.resubmit(job, index)?;
+                printed = index;
+            }
+            fetched => return fetched,
+        }
+    }
+}
+
+impl LateFiles<'_> {
+    fn is_superseded(&mut self, result: &ResultLine) -> Result<bool, Failure> {
+        let missing = missing_in(result).filter(|it| !self.fruitless.contains(*it));
+        let Some(missing) = missing.filter(|_| self.fruitless.len() < MAX_FRUITLESS_RUNS) else {
+            return Ok(false);
+        };
+        let has_found = self.repeat(result.index.unwrap_or_default())?;
+        if !has_found {
+            self.fruitless.insert(missing.to_owned());
+        }
+        Ok(has_found)
+    }
+
+    /// Waits for `job`, and submits the one that computes its items again from `first` on, if they lacked a file.
+    fn resubmit(&mut self, job: &str, first: u64) -> Result<String, Failure> {
+        output::err("Note: the items that lacked a library file will run again with it");
+        let (state, _) = job_status::until_ended(self.client, job, "items")?;
+        // A job with `--on-shard-error fail` may have failed for the file, and keeps no results.
+        let ranges = match job_status::check_status(&state) {
+            Ok(()) => self.unaffected(job, first)?,
+            Err(Failure::WithReason(Reason::JobFailed, _)) => Ranges::default(),
+            Err(cancelled) => return Err(cancelled),
+        };
+        self.program.reuse(&state, &ranges)?;
+        let job = self.program.submit(self.client)?;
+        self.program.remove_temporary_files();
+        Ok(job)
+    }
+
+    /// Returns the results that stay. Repeats an item for each other report, so that one more job usually suffices.
+    fn unaffected(&mut self, job: &str, first: u64) -> Result<Ranges, Failure> {
+        let (mut ranges, mut reports, mut examples) =
+            (Ranges::default(), BTreeSet::new(), Vec::new());
+        self.client.follow_results(job, 0, POLL_FOREVER, |line| {
+            let Ok(line) = line else {
+                return Ok::<_, Failure>(());
+            };
+            let index = line.result.index.unwrap_or_default();
+            match missing_in(&line.result).filter(|it| !self.fruitless.contains(*it)) {
+                Some(missing) if index >= first => {
+                    if examples.len() < MAX_RUNS_AHEAD && reports.insert(missing.to_owned()) {
+                        examples.push(index);
+                    }
+                }
+                Some(_) | None => ranges.push(index, index),
+            }
+            Ok(())
+        })?;
+        let mut fruitless = 0;
+        for index in examples.into_iter().filter(|it| *it != first) {
+            if fruitless < MAX_FRUITLESS_RUNS && !self.repeat(index)? {
+                fruitless += 1;
+            }
+        }
+        Ok(ranges)
+    }
+
+    /// Runs an item locally. Returns whether that has added a file to the program.
+    fn repeat(&mut self, index: u64) -> Result<bool, Failure> {
+        let dataset = self.program.request.items.as_deref().unwrap_or_default();
+        let item = trial::item(self.client, dataset, index)?;
+        (self.library).add_files_of(item, self.server, self.client, self.program)
+    }
+}

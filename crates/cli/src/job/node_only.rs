@@ -1,0 +1,88 @@
+//! Errors that mean that an npm package needs Node.js, reworded to name the package.
+
+/// Globals that only Node.js has.
+const GLOBALS: [&str; 5] = ["process", "Buffer", "require", "__dirname", "__filename"];
+/// The text after the name of a built-in module's member, in the errors of `project/node_builtin.js`.
+const BUILTIN: &str = " is part of Node.js";
+const NODE_MODULES: &str = "node_modules/";
+
+/// Returns the explanation if the error with this `message` and `stack` comes from a package's use of Node.js.
+pub(crate) fn explained(message: &str, stack: Option<&str>) -> Option<String> {
+    let used = node_feature(message)?;
+    // The stand-ins for built-in modules are frames of their own, and a bundle's helpers are between those of packages.
+    let is_generated = |frame: &&str| frame.contains("node:") || frame.contains(".cluster/");
+    let frames = stack?.lines().filter(|line| !line.contains(message));
+    let packages = frames.filter(|it| !is_generated(it)).map_while(package_of);
+    let packages = Vec::from_iter(packages);
+    let (inner, outer) = (packages.first()?, packages.last()?);
+    let subject = match inner == outer {
+        true => "it".to_owned(),
+        false => format!("its dependency {inner}"),
+    };
+    Some(format!(
+        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`. Use a package that \
+         supports browsers, or a WASI build of the program"
+    ))
+}
+
+fn node_feature(message: &str) -> Option<&str> {
+    // The second form is WebKit's.
+    let is_missing = |name: &&str| {
+        message.starts_with(&format!("{name} is not defined"))
+            || message.starts_with(&format!("Can't find variable: {name}"))
+    };
+    let builtin = || Some(message.split_once(BUILTIN)?.0);
+    let dynamic = || {
+        message
+            .starts_with("Dynamic require of ")
+            .then_some("require")
+    };
+    GLOBALS
+        .into_iter()
+        .find(is_missing)
+        .or_else(builtin)
+        .or_else(dynamic)
+}
+
+fn package_of(frame: &str) -> Option<&str> {
+    let (_, path) = frame.rsplit_once(NODE_MODULES)?;
+    let (end, _) = (path.match_indices('/')).nth(usize::from(path.starts_with('@')))?;
+    Some(&path[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn package_that_uses_node_is_named() {
+        let stack = "ReferenceError: process is not defined
+            at family (node_modules/sharp/node_modules/@os/libc/index.js)
+            at __require2 (.cluster/bundle-1.mjs:23:52)
+            at eval (node_modules/sharp/dist/sharp.mjs)
+            at main (p.js:2:1)
+            at each (node_modules/lodash/each.js)";
+        let text = explained("process is not defined", Some(stack)).unwrap();
+        assert!(
+            text.starts_with("The package sharp needs Node.js"),
+            "{text}"
+        );
+        assert!(
+            text.contains("dependency @os/libc uses `process`"),
+            "{text}"
+        );
+
+        let message = "fs.readFileSync is part of Node.js, and jobs run in browsers";
+        let stack = "unavailable@node:cluster-builtin.js\nread@node_modules/a/a.js";
+        let text = explained(message, Some(stack)).unwrap();
+        assert!(text.contains("it uses `fs.readFileSync`"), "{text}");
+    }
+
+    #[test]
+    fn other_errors_are_left_alone() {
+        let own = "at main (p.js:1:1)\nat each (node_modules/lodash/each.js)";
+        assert_eq!(explained("process is not defined", Some(own)), None);
+        let package = "at f (node_modules/a/a.js)";
+        assert_eq!(explained("window is not defined", Some(package)), None);
+    }
+}

@@ -1,0 +1,51 @@
+//! The part of a request that takes over results of an earlier job.
+
+use serde::Serialize;
+use shared::api::{JobState, Reuse, TaskView};
+
+use super::Program;
+use crate::terminal::failure::Failure;
+
+/// The results to take over, as `[EARLIER_INDEX, INDEX, COUNT]`.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Ranges(Vec<[u64; 3]>);
+
+impl Ranges {
+    /// Takes result `earlier` for item `index`, which must be greater than that of the last call.
+    pub(crate) fn push(&mut self, earlier: u64, index: u64) {
+        match self.0.last_mut() {
+            Some([from, to, count]) if (*from + *count, *to + *count) == (earlier, index) => {
+                *count += 1;
+            }
+            Some(_) | None => self.0.push([earlier, index, 1]),
+        }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Program {
+    /// Makes the next submission take these results of `earlier`, and compute the others with its seed.
+    pub(crate) fn reuse(&mut self, earlier: &JobState, ranges: &Ranges) -> Result<(), Failure> {
+        if let TaskView::RunJs(task) = &earlier.task {
+            self.request.seed = Some(task.seed.to_string());
+        }
+        let json = serde_json::to_string(ranges).expect("numbers are JSON");
+        self.request.reuse = match ranges.is_empty() {
+            true => None,
+            false => Some(Reuse {
+                job: earlier.job_id.to_string(),
+                ranges: self.named_text(&json)?,
+            }),
+        };
+        Ok(())
+    }
+
+    /// Returns whether a job over items has a result for each, and not only an aggregate.
+    pub(crate) fn keeps_results(&self) -> bool {
+        let reducer = self.request.reducer.as_ref();
+        reducer.is_none_or(|reducer| reducer.name == "collect")
+    }
+}

@@ -1,0 +1,159 @@
+//! `cluster map` with results of an earlier job: `--incremental`, and library files that only a later item loads.
+
+use std::fs;
+use std::path::Path;
+use std::process::Output;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::cluster::Cluster;
+use crate::command_line::prepared;
+
+/// `run` tells a reused result from one that was computed again.
+const DRAW: &str = "export default (item) => {
+    if (item === 'bad') throw new Error('no');
+    const run = crypto.getRandomValues(new Uint32Array(2)).join();
+    return { item, draw: Math.random(), run };
+};";
+
+struct Project<'n> {
+    net: &'n Cluster,
+    directory: TempDir,
+}
+
+impl<'n> Project<'n> {
+    fn new(net: &'n Cluster, program: &str) -> Result<Self> {
+        let directory = TempDir::new()?;
+        let project = Self { net, directory };
+        project.write("p.js", program)?;
+        Ok(project)
+    }
+
+    fn write(&self, name: &str, text: &str) -> Result<()> {
+        let path = self.directory.path().join(name);
+        fs::create_dir_all(path.parent().unwrap_or(Path::new("")))?;
+        Ok(fs::write(path, text)?)
+    }
+
+    fn read(&self, name: &str) -> Result<String> {
+        Ok(fs::read_to_string(self.directory.path().join(name))?)
+    }
+
+    /// Maps over the words of `items`. Returns standard output and standard error.
+    async fn map(&self, items: &str, flags: &str) -> Result<(String, String)> {
+        self.write("in.txt", &items.replace(' ', "\n"))?;
+        let line = format!("map p.js --input in.txt {flags}");
+        let arguments = Vec::from_iter(line.split_whitespace());
+        let mut command = prepared(self.net.server.base(), &arguments)?;
+        command.current_dir(&self.directory);
+        command.env("XDG_CACHE_HOME", self.directory.path().join("cache"));
+        let Output { stdout, stderr, .. } =
+            tokio::task::spawn_blocking(move || command.output()).await??;
+        Ok((String::from_utf8(stdout)?, String::from_utf8(stderr)?))
+    }
+
+    /// Runs with `--incremental`, expects `note`, and returns the values.
+    async fn again(&self, items: &str, flags: &str, note: &str) -> Result<Vec<Value>> {
+        let flags = format!("--incremental --output out.json {flags}");
+        let (_, stderr) = self.map(items, &flags).await?;
+        ensure!(stderr.contains(note), "no {note:?} in {stderr}");
+        let lines: Vec<Value> = serde_json::from_str(&self.read("out.json")?)?;
+        Ok(lines.iter().map(|line| line["value"].clone()).collect())
+    }
+}
+
+async fn computes_only_new_and_failed_items(net: &Cluster) -> Result<()> {
+    let project = Project::new(net, DRAW)?;
+    let first = project.again("a b bad c", "", "does not exist yet").await?;
+    let second = (project.again("new c a b bad", "", "Reused 3 of 5 results")).await?;
+    assert_eq!(second[0]["item"], "new");
+    assert_eq!(
+        json!(second[1..]),
+        json!([first[3], first[0], first[1], null])
+    );
+    let third = project.again("b new", "", "Reused 2 of 2 results").await?;
+    assert_eq!(json!(third), json!([first[1], second[0]]));
+
+    // `c` has left the output, so it is computed again, at another position.
+    let fourth = project.again("b new c", "", "Reused 2 of 3").await?;
+    assert_ne!(fourth[2]["run"], first[3]["run"]);
+    assert_eq!(fourth[2]["draw"], first[3]["draw"]);
+    assert_ne!(fourth[2]["draw"], fourth[0]["draw"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn incremental_map_reuses_results_or_says_why_not() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tabs = net.join_two().await?;
+    computes_only_new_and_failed_items(&net).await?;
+
+    let project = Project::new(&net, "return item + item")?;
+    project.write("table", "1")?;
+    project.write("out.json", "the user's own")?;
+    project
+        .again("a", "", "no earlier --incremental run")
+        .await?;
+    project.again("b", "", "every item is new").await?;
+    let checked = "--redundancy quorum";
+    project.again("b", checked, "were not checked").await?;
+    project.again("b", checked, "Reused 1 of 1").await?;
+    project.again("b", "--arg n=1", "arguments have").await?;
+    project
+        .again("b", "--arg n=1 --file table", "a --file has")
+        .await?;
+    project.write("p.js", "return item + '!'")?;
+    let values = project.again("b", "", "the program has changed").await?;
+    assert_eq!(values, ["b!"]);
+
+    for items in ["b", "a b"] {
+        project.map(items, "--incremental --output out.csv").await?;
+    }
+    assert_eq!(project.read("out.csv")?, "item,result\r\na,a!\r\nb,b!\r\n");
+    let (_, stderr) = project.map("a", "--incremental").await?;
+    assert!(stderr.contains("--incremental needs --output"), "{stderr}");
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn library_file_of_a_later_item_is_added_and_own_file_is_not() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let program = "const response = await fetch(item === 'own' ? 'own.txt' : `node_modules/maps/${item}.txt`);
+        return response.ok ? response.text() : 'missing';";
+    let project = Project::new(&net, program)?;
+    project.write("own.txt", "private")?;
+    for name in ["a", "b", "c", "d"] {
+        project.write(&format!("node_modules/maps/{name}.txt"), &name.repeat(2))?;
+    }
+    let (stdout, stderr) = project.map("a own b a c", "").await?;
+    let lines = stdout.lines().map(serde_json::from_str::<Value>);
+    let values = lines.map(|line| Ok(line?["value"].clone()));
+    let values = values.collect::<Result<Vec<_>>>()?;
+    assert_eq!(values, ["aa", "missing", "bb", "aa", "cc"], "{stderr}");
+    assert!(stderr.contains("Reused 3 of 5 results"), "{stderr}");
+    assert!(project.read("p.js.lock")?.contains("maps/c.txt"));
+
+    let (_, stderr) = project.map("c d", "--output out.csv").await?;
+    assert_eq!(project.read("out.csv")?, "item,result\r\nc,cc\r\nd,dd\r\n");
+    assert!(stderr.contains("Reused 1 of 2 results"), "{stderr}");
+    net.close().await
+}
+
+mod postgres {
+    use testkit::postgres::Postgres;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn incremental_map_reuses_results() -> Result<()> {
+        let postgres = Postgres::start();
+        let url = postgres.create_database()?;
+        let net = Cluster::start_with(|setup| setup.env("DATABASE_URL", &url)).await?;
+        let _tab = net.join().await?;
+        computes_only_new_and_failed_items(&net).await?;
+        net.close().await
+    }
+}
