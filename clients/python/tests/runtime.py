@@ -15,6 +15,8 @@ def module(name):
         package = importlib.machinery.ModuleSpec("_cluster", None, is_package=True)
         package.submodule_search_locations.append(str(SOURCES))
         sys.modules["_cluster"] = importlib.util.module_from_spec(package)
+        # It patches numpy's WebAssembly build, and reads the bytecode of the devices' Python.
+        sys.modules["_cluster.numpy_hooks"] = types.ModuleType("_cluster.numpy_hooks")
     return importlib.import_module(f"_cluster.{name}")
 
 
