@@ -32,7 +32,7 @@ pub struct ProtocolVersion(pub u16);
 impl ProtocolVersion {
     /// The version that this build speaks. A change to a leaf, a message or the interface of the runtime bundles needs
     /// a new one. `Hello` keeps its layout, so that an old page is told to reload.
-    pub const CURRENT: Self = Self(2);
+    pub const CURRENT: Self = Self(3);
 }
 
 /// Attempts `first .. first + count` of one leaf.

@@ -14,6 +14,7 @@ const MEDIA_TYPES = /** @type {Record<string, string>} */ ({
   xml: 'application/xml',
 });
 const HTTP_TOKEN = /^[-!#$%&'*+.^\x60|~\w]+$/;
+const PACKAGE_FILE = /node_modules\/|^https:..(?:cdn.jsdelivr.net|unpkg.com)\//;
 const MAX_REQUESTS_LISTED = 20000;
 const MAX_MISSING_NAMED = 3;
 // For each shard. Its log has room for 160 lines.
@@ -27,6 +28,8 @@ let jobFileIndex = null;
 let webRequests = null;
 /** The addresses without a file since the last result, as keys. @type {Record<string, true> | null} */
 let newlyMissing = null;
+/** A library may cache a failed load, so later results in this executor are in doubt too. @type {string | null} */
+let missedPackageFile = null;
 /** @type {Map<string, Blob>} */
 const objectUrls = new Map();
 let objectUrlCount = 0;
@@ -34,7 +37,7 @@ let objectUrlCount = 0;
 /** @param {any[]} list */
 function serveFiles(list) {
   jobFileList = list;
-  jobFileIndex = webRequests = newlyMissing = null;
+  jobFileIndex = webRequests = newlyMissing = missedPackageFile = null;
 }
 
 const addressOf = (/** @type {string} */ name) => new URL(name.replace(/[%?#]/g, encodeURIComponent), JOB_URL).href;
@@ -158,10 +161,15 @@ function missingFiles() {
  * The lines come last, so that no other output displaces them. Uses only captured built-ins.
  */
 function reportMissingFiles() {
-  if (newlyMissing === null) return null;
+  if (newlyMissing === null) {
+    return missedPackageFile === null ? null : 'The job lacks ' + missedPackageFile + ', which an earlier item on this device asked for';
+  }
   const missing = keys(newlyMissing);
   newlyMissing = null;
   for (let i = 0; i < missing.length && i < MAX_MISSING_LOGGED; i += 1) warn('Missing file: ' + missing[i]);
+  for (let i = 0; i < missing.length; i += 1) {
+    if (match(PACKAGE_FILE, missing[i]) !== null) missedPackageFile = excerpt(missing[i], 160);
+  }
   const others = missing.length > 1 ? ' and ' + (missing.length - 1) + ' more' : '';
   return 'The job lacks ' + excerpt(missing[0], 160) + others + ', which the program asked for; if it is needed, send it with --file';
 }

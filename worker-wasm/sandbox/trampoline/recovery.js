@@ -84,7 +84,7 @@ const supervised = (promise) => awaitable(new NativePromise((resolve, reject) =>
 /** The next job of a session is not blamed for an error that came after the last one's end, and reuses no module of it. */
 function forgetFailures() {
   if (fatalError !== null) for (let i = 0; i < MAX_MODULES; i += 1) loadedModules[i] = undefined;
-  fatalError = abortShard = null;
+  fatalError = suspectedError = abortShard = null;
 }
 
 /** @param {string | null} message The error of the shard that has just ended. */
@@ -95,13 +95,15 @@ function isSpent(message) {
 }
 
 /**
- * Adds notes on what may have gone wrong in a program without an error.
+ * Adds notes on what may have gone wrong in a program without an error. A success shows that it has recovered.
  * @param {{ value: string, message: string | null, note: string | null }} result
  */
 function addWarnings(result) {
   const addNote = (/** @type {string} */ note) => (result.note = result.note === null ? note : result.note + '; ' + note);
   const missing = reportMissingFiles();
-  if (missing !== null && result.message === null) addNote(missing);
+  // This note comes first, because the command line recognises notes by their start.
+  if (missing !== null && result.message === null) result.note = result.note === null ? missing : missing + '; ' + result.note;
+  if (result.message === null) suspectedError = null;
   if (trapMessage !== null && indexOf(result.message ?? '', trapMessage) < 0) addNote('The program caught a WebAssembly failure: ' + trapMessage);
   if (hasPostedInVain && result.value === '' && result.message === null) addNote('postMessage() in a program has no receiver; return the value instead');
   hasPostedInVain = false;

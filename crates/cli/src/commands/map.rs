@@ -71,7 +71,13 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     let hashes =
         |library: &Option<Library>| library.as_ref().map(Library::hashes).unwrap_or_default();
-    let bookmark = Bookmark::new(&client, &program.request, &uploaded.fingerprint);
+    let request = program.request.clone();
+    let bookmark_for = |program: &Program| {
+        let mut request = request.clone();
+        request.files.clone_from(&program.request.files);
+        Bookmark::new(&client, &request, &uploaded.fingerprint)
+    };
+    let bookmark = bookmark_for(&program);
     let mut job = match bookmark.resume(&client)? {
         Some(job) => {
             input::discard(&client, uploaded.dataset);
@@ -103,7 +109,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
                 (&mut program, library),
                 &mut job,
                 &options,
-                &bookmark,
+                bookmark_for,
             )
         }
         None => outcome::fetch(&client, &job, &options, &bookmark, Screening::default()),

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::{CallError, Client};
 use serde::{Deserialize, Serialize};
-use shared::api::{DatasetItems, JobState, JobStatus};
+use shared::api::{CommandFields, DatasetItems, JobState, JobStatus};
 use shared::ids::{DatasetId, Digest32};
 use shared::plan::RandomMode;
 
@@ -151,12 +151,19 @@ impl Incremental {
             }
             earlier => earlier?,
         };
-        let ranges = matching(
-            &BASE64.decode(record.items).unwrap_or_default(),
-            &self.items,
-        );
+        let earlier_items = BASE64.decode(record.items).unwrap_or_default();
+        let uses_position = uses_position(&program.request.command);
+        let ranges = matching(&earlier_items, &self.items, uses_position);
         if ranges.is_empty() {
-            return none("every item is new or has changed");
+            return none(match uses_position {
+                true => "the arguments use the position of an item, and none has kept it",
+                false => "every item is new or has changed",
+            });
+        }
+        if program.request.command.argv.is_none() && ranges.has_moved() {
+            output::err(
+                "Note: some reused results belong to items that have moved. If the program uses an item's index, omit --incremental",
+            );
         }
         program.reuse(&earlier, &ranges)
     }
@@ -169,10 +176,9 @@ impl Incremental {
         if let Some(change) = self.inputs.change_since(&record.inputs) {
             return Err(change);
         }
-        let differs = |(address, hash)| library.get(address).is_some_and(|it| it != hash);
-        match record.library.iter().any(differs) {
-            true => Err("a library file has changed"),
-            false => Ok(record),
+        match record.library == *library {
+            true => Ok(record),
+            false => Err("the library files have changed"),
         }
     }
 
@@ -206,15 +212,26 @@ fn record_path(output: &Path) -> Option<Result<PathBuf, Failure>> {
     Some(cache_directory(DIRECTORY).map(|it| it.join(name)))
 }
 
+fn uses_position(command: &CommandFields) -> bool {
+    let mut arguments = command.argv.iter().flatten();
+    arguments.any(|it| it.contains("{index") || it.contains("{offset"))
+}
+
 /// Pairs each item with an equal earlier one. Equal items are paired in order, each earlier one once.
-fn matching(earlier: &[u8], items: &[u8]) -> Ranges {
-    let mut unpaired: HashMap<&[u8], Vec<u64>> = HashMap::new();
+fn matching(earlier: &[u8], items: &[u8], uses_position: bool) -> Ranges {
+    let position = |index: u64| uses_position.then_some(index);
+    let mut unpaired: HashMap<_, Vec<u64>> = HashMap::new();
     for (index, hash) in earlier.chunks_exact(ITEM_HASH_BYTES).enumerate().rev() {
-        unpaired.entry(hash).or_default().push(index as u64);
+        let index = index as u64;
+        let equal = unpaired.entry((hash, position(index))).or_default();
+        equal.push(index);
     }
     let mut ranges = Ranges::default();
     for (index, hash) in (0..).zip(items.chunks_exact(ITEM_HASH_BYTES)) {
-        if let Some(earlier) = unpaired.get_mut(hash).and_then(Vec::pop) {
+        if let Some(earlier) = unpaired
+            .get_mut(&(hash, position(index)))
+            .and_then(Vec::pop)
+        {
             ranges.push(earlier, index);
         }
     }
@@ -236,7 +253,10 @@ mod tests {
             ("aab", "aaab", json!([[0, 0, 2], [2, 3, 1]])),
             ("ab", "cd", json!([])),
         ] {
-            assert_eq!(json!(matching(&hashes(earlier), &hashes(items))), expected);
+            let ranges = matching(&hashes(earlier), &hashes(items), false);
+            assert_eq!(json!(ranges), expected);
         }
+        let in_place = matching(&hashes("abcd"), &hashes("bacde"), true);
+        assert_eq!(json!(in_place), json!([[2, 2, 2]]));
     }
 }

@@ -17,7 +17,7 @@ use crate::job::program::{Program, Ranges};
 use crate::job::resume::Bookmark;
 use crate::job::{job_status, trial};
 use crate::terminal::failure::{Failure, Reason};
-use crate::terminal::output;
+use crate::terminal::{interrupt, output};
 
 /// How the sandbox reports a missing file: the start of a result's note, and a part of an error's message.
 const NOTE_START: &str = "The job lacks ";
@@ -48,13 +48,13 @@ struct LateFiles<'a> {
 }
 
 /// Writes the results of `job` like [`outcome::fetch`]. Updates `job` to the last one that was submitted. `program` must
-/// name the job's dataset.
+/// name the job's dataset. `bookmark` gives the one that the same command would look for, which changes with the files.
 pub(crate) fn fetch(
     (server, client): (&ServerArgs, &Client),
     (program, library): (&mut Program, &mut Library),
     job: &mut String,
     options: &OutputOptions,
-    bookmark: &Bookmark,
+    bookmark: impl Fn(&Program) -> Bookmark,
 ) -> Result<(), Failure> {
     let mut late = LateFiles {
         server,
@@ -65,11 +65,12 @@ pub(crate) fn fetch(
     };
     let mut printed = 0;
     loop {
+        let bookmark = bookmark(late.program);
         let screening = Screening {
             is_superseded: Some(&mut |result| late.is_superseded(result)),
             printed,
         };
-        match outcome::fetch(client, job, options, bookmark, screening) {
+        match outcome::fetch(client, job, options, &bookmark, screening) {
             Err(Failure::Superseded(index)) => {
                 *job = late.resubmit(job, index)?;
                 printed = index;
@@ -95,6 +96,9 @@ impl LateFiles<'_> {
     /// Waits for `job`, and submits the one that computes its items again from `first` on, if they lacked a file.
     fn resubmit(&mut self, job: &str, first: u64) -> Result<String, Failure> {
         output::err("Note: the items that lacked a library file will run again with it");
+        interrupt::end_with(format!(
+            "The job {job} lacks a library file. The same command submits a new one with it"
+        ))?;
         let (state, _) = job_status::until_ended(self.client, job, "items")?;
         // A job with `--on-shard-error fail` may have failed for the file, and keeps no results.
         let ranges = match job_status::check_status(&state) {
@@ -117,9 +121,11 @@ impl LateFiles<'_> {
                 return Ok::<_, Failure>(());
             };
             let index = line.result.index.unwrap_or_default();
-            match missing_in(&line.result).filter(|it| !self.fruitless.contains(*it)) {
+            match missing_in(&line.result) {
                 Some(missing) if index >= first => {
-                    if examples.len() < MAX_RUNS_AHEAD && reports.insert(missing.to_owned()) {
+                    let is_new =
+                        !self.fruitless.contains(missing) && reports.insert(missing.to_owned());
+                    if is_new && examples.len() < MAX_RUNS_AHEAD {
                         examples.push(index);
                     }
                 }

@@ -33,7 +33,9 @@ pub(super) async fn plan(
     let Some(done) = done else {
         return none("the earlier job has not finished with a result for each item");
     };
-    if program.redundancy.rule != CheckRule::None && program.redundancy != done.redundancy {
+    let were_checks_dropped = (earlier.checked.as_ref()).is_some_and(|it| it.is_unrepeatable);
+    let is_checked_alike = program.redundancy == done.redundancy && !were_checks_dropped;
+    if program.redundancy.rule != CheckRule::None && !is_checked_alike {
         return none("the earlier results were not checked as this job requires");
     }
     let total = program.run.plan.total_shards();

@@ -138,7 +138,7 @@ impl Program {
     pub(crate) fn own_files(&self) -> BTreeMap<&String, &String> {
         let files = self.request.files.iter().chain(&self.aliased);
         files
-            .filter(|(name, _)| !name.starts_with(GENERATED))
+            .filter(|(name, _)| name.split('/').next() != Some(GENERATED))
             .collect()
     }
 

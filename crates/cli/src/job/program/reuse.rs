@@ -21,6 +21,10 @@ impl Ranges {
         }
     }
 
+    pub(crate) fn has_moved(&self) -> bool {
+        self.0.iter().any(|[from, to, _]| from != to)
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
