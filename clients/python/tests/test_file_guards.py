@@ -2,23 +2,26 @@
 
 import json
 import os
+import shutil
 import sys
+import time
+import warnings
 from base64 import b64encode
 from pathlib import Path, PureWindowsPath
 
 import hostile
 import pytest
 
-from cluster_client import CannotTravel, ClusterError, ClusterExecutor
+from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._encoder import dumps
 from cluster_client._dispatch._sending import RunAgain
-from cluster_client._files import _contents, _report, _sharing
+from cluster_client._files import _contents, _outputs, _report, _sharing
 from cluster_client._files._outputs import name_problem
 from cluster_client._files._paths import on_device
 
 
-def forged(**sections):
-    return {"value": {"$bytes": b64encode(dumps(([None], {}, [], [], sections))).decode()}}
+def forged(calls=1, **sections):
+    return {"value": {"$bytes": b64encode(dumps(([None] * calls, {}, [], [], sections))).decode()}}
 
 
 def writing(*paths, content=b"x", origin="new", events=()):
@@ -96,6 +99,31 @@ def test_outputs_are_bounded_and_well_formed(state, root, monkeypatch):
         with pytest.raises(ClusterError, match="are free"):
             pool.submit(abs, 1).result()
     assert tree(root) == before
+
+
+def test_missing_parents_count_against_the_limits(state, root, monkeypatch):
+    out, before = on_device(root / "out"), tree(root)
+    monkeypatch.setattr(_sharing, "MAX_FILES", 20)
+    with ClusterExecutor(outputs="out") as pool:
+        state.forged = writing(*(f"{out}/{it}/a/b/c/d/file" for it in range(4)))
+        with pytest.raises(ClusterError, match="limit"):
+            pool.submit(abs, 1).result()
+        with monkeypatch.context() as patched:
+            usage = shutil.disk_usage(root)._replace(free=_outputs._RESERVED_BYTES + 3 * 4096)
+            patched.setattr(shutil, "disk_usage", lambda _: usage)
+            state.forged = writing(f"{out}/a/b/c/file")
+            with pytest.raises(ClusterError, match="16,385 bytes are needed"):
+                pool.submit(abs, 1).result()
+        assert tree(root) == before
+        # The calls of a chunk share the limit.
+        rows = [(it, f"{out}/{it}/a/b/c/d/file", 0, "new") for it in range(4)]
+        state.forged = forged(4, files=(json.dumps([[], rows]).encode(), b""))
+        with pytest.raises(ClusterError, match="limit"):
+            list(pool.map(abs, range(4), chunksize=4))
+        assert len(tree(root)) == len(before) + 18
+        # A parent counts once, and only if it is missing.
+        state.forged = writing(*(f"{out}/0/a/new/{it}" for it in range(19)))
+        pool.submit(abs, 1).result()
 
 
 def test_device_gets_only_shared_files(state, root):
@@ -185,6 +213,7 @@ def test_unchanged_files_are_uploaded_once_and_only_if_needed(state, root):
         with ClusterExecutor(share="data") as pool:
             list(pool.map(len, ["data/a"] * 3))
     assert sum(it.startswith("PUT") for it in state.asked) == 3  # The program, the manifest and the file.
+    assert len(state.answers) == len(state.jobs)  # The server keeps no response for an upload.
 
 
 def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, monkeypatch):
@@ -201,6 +230,59 @@ def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, m
                 future.result()
                 work.append((measured.calls, len(json.dumps(state.jobs[-1].items))))
     assert all(large < 1.5 * small for few, many in zip(work[:2], work[2:]) for small, large in zip(few, many)), work
+
+
+def test_large_arguments_are_not_searched_for_paths_without_share(state, root):
+    state.forged, work = forged(), []
+    with ClusterExecutor(outputs="out") as pool:
+        for count in 100, 1_000:
+            packer, words = pool._packer(len), [f"word {it}" for it in range(count)]
+            with hostile.measured(10**6) as measured:
+                part = packer.call((words, "last"), {})
+            work.append(measured.calls)
+            assert "last" in part.paths and len(part.paths) < 50
+    assert work[1] < 1.5 * work[0], work
+    with ClusterExecutor(share="data") as pool:
+        pool.submit(len, [*words, "data/a"]).result()
+    assert b"content of data/a" in state.files.values()
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "seen", "is_coarse", "is_reported"),
+    [
+        ([], ["a"], ["a"], True, True),
+        ([], ["new"], [""], True, True),
+        (["0"], ["a"], ["0", "a"], False, True),
+        (["0"], ["a"], ["0", "1"], False, False),
+    ],
+)
+def test_change_after_submission_is_never_used_silently(
+    state, root, monkeypatch, before, after, seen, is_coarse, is_reported
+):
+    monkeypatch.setattr(_sharing, "_SCAN_PAUSE", 10**6)
+    monkeypatch.setattr(_sharing, "_FEW_ENTRIES", 1)
+    for name in "01":
+        (root / "data" / name).touch()
+    with ClusterExecutor(share="data") as pool, warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", DeviceDiffers)
+        state.forged = forged()
+        pool.submit(abs, 1).result()
+        for name in before:
+            (root / "data" / name).write_text("before")
+        time.sleep(0.05)  # File times advance in steps.
+        state.set(permits=0, forged=forged(seen=json.dumps([on_device(root / "data" / it) for it in seen]).encode()))
+        tick = time.time_ns()
+        future = pool.submit(abs, 1)
+        for name in after:
+            (root / "data" / name).write_text("after")
+        if is_coarse:
+            monkeypatch.setattr(_contents, "_FINE_STEP_NS", 3600 * 10**9)
+            exact = _contents.changed_at
+            for module in "_contents", "_snapshot":
+                monkeypatch.setattr(f"cluster_client._files.{module}.changed_at", lambda it: min(exact(it), tick))
+        state.set(permits=None)
+        future.result()
+    assert ["after submitting" in str(it.message) for it in caught] == [True] * is_reported
 
 
 def test_file_without_a_copy_must_not_change(state, root, monkeypatch):

@@ -133,6 +133,7 @@ def counted(number):
     return CALLS.count(number), read(f"data/{number}")
 
 
+@pytest.mark.slow
 def test_attempt_that_lacks_a_file_has_no_effect(sharing, capsys):
     write({"data/rate": "19", "data/1": "one", "data/2": "two"})
     pool = sharing(share="data", outputs="out")
@@ -156,6 +157,7 @@ def test_lines_of_a_long_first_attempt_are_shown_once(sharing, capsys):
     assert capsys.readouterr().out == "start\n19\n"
 
 
+@pytest.mark.slow
 def test_each_call_gets_only_its_files(sharing, items):
     write({f"data/{it}.txt": f"text {it}" for it in range(400)})
     pool = sharing(share="data")
@@ -171,6 +173,7 @@ def test_each_call_gets_only_its_files(sharing, items):
     assert len(items) <= 12
 
 
+@pytest.mark.slow
 def test_content_is_that_of_the_submission(sharing, monkeypatch):
     monkeypatch.setattr(_sharing, "_SCAN_PAUSE", 10**6)
     write({"data/a": "1"})
@@ -290,6 +293,7 @@ def unpacked():
     return "model/weights"
 
 
+@pytest.mark.slow
 def test_calls_do_not_silently_find_leftovers(sharing):
     pool = sharing(session="test-files-plain")
     assert list(pool.map(lambda _: (append("log"), read("log"))[1], range(3), chunksize=3)) == ["+"] * 3
@@ -314,6 +318,7 @@ def offset():
     return int(read("offset"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_checked", [False, True])
 def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypatch):
     write({"data/factor": "10", "data/offset": "2", "private": "", **{f"data/{it}": str(it) for it in range(2)}})
@@ -337,6 +342,7 @@ def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypat
     assert not is_checked or {len(it) for it in results.values()} == {1}
 
 
+@pytest.mark.slow
 def test_paths_of_a_windows_caller(sharing, tmp_path, monkeypatch):
     def on_drive(path):
         return f"/C:{path.as_posix()}"
@@ -360,6 +366,7 @@ def test_paths_of_a_windows_caller(sharing, tmp_path, monkeypatch):
     assert read("out/new.txt") == "new"
 
 
+@pytest.mark.slow
 def test_files_takes_directories(sharing):
     write({"model/a.txt": "a", "model/deep/b.txt": "b", "model/.secret": ""})
     pool = sharing(files={"m": "model"}, session="test-files-plain")

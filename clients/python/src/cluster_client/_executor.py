@@ -145,7 +145,7 @@ class ClusterExecutor(Session):
         return compared(fn(*arguments, **named), remote.result())
 
     def _packer(self, function: Callable[..., Any]) -> Packer:
-        return ExactPacker(function, self._uploads)
+        return ExactPacker(function, self._uploads, has_share=bool(self._sharing.roots))
 
     def _tasks(self, sending: Sending) -> NewTask:
         state, submitter = Snapshot(sending.options.variables), Origin.here()

@@ -112,10 +112,10 @@ class RecentFunction:
 class ExactPacker:
     """Pickles each call by itself, so that it gets its own copy of the callable and the arguments."""
 
-    def __init__(self, function: Callable[..., Any], uploads: Uploads) -> None:
+    def __init__(self, function: Callable[..., Any], uploads: Uploads, *, has_share: bool = False) -> None:
         check_callable(function)
         self.name = name_of(function)
-        self._uploads = uploads
+        self._uploads, self._has_share = uploads, has_share
         self._pickler = ArgumentPickler()
         self._packed: tuple[int, Packed] | None = None
         try:
@@ -152,4 +152,4 @@ class ExactPacker:
             else:
                 blobs.append(self._uploads.of_bytes(piece))
                 texts.append(_file(blobs[-1]))
-        return Part(f"[{','.join(texts)}]", blobs, named_in(values))
+        return Part(f"[{','.join(texts)}]", blobs, named_in(values, has_share=self._has_share))

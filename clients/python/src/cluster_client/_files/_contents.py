@@ -34,12 +34,14 @@ def changed_at(status: os.stat_result) -> int:
 class Version:
     """The metadata of a file or directory at one moment, before its content is read."""
 
-    __slots__ = ("_fields", "_is_recent")
+    __slots__ = ("_fields", "_is_recent", "changed_before")
 
     def __init__(self, status: os.stat_result) -> None:
         self._fields = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
         step = _FINE_STEP_NS if status.st_mtime_ns % 10**9 else _COARSE_STEP_NS
         self._is_recent = abs(time.time_ns() - changed_at(status)) < step
+        #: The latest change happened before this time, in nanoseconds.
+        self.changed_before = changed_at(status) + step
 
     def matches(self, status: os.stat_result) -> bool:
         """Whether the metadata is the same."""
@@ -104,7 +106,7 @@ class SharedFile:
 
     def __init__(self, path: Path, status: os.stat_result, copies: Copies) -> None:
         """Raises `OSError` if the file cannot be read."""
-        self.path, self._version = path, Version(status)
+        self.path, self.version = path, Version(status)
         self.size, self.mtime_ms = status.st_size, status.st_mtime_ns // 10**6
         self._blob: Blob | None = None
         self._has_copy = copies.has_capacity(self.size)
@@ -115,14 +117,14 @@ class SharedFile:
 
     def is_current(self, status: os.stat_result) -> bool:
         """Whether the file, whose `lstat` this is, still has this version."""
-        if self._version.proves_unchanged(status):
+        if self.version.proves_unchanged(status):
             return True
-        if not self._version.matches(status) or not self._has_copy:
-            return self._version.matches(status)
+        if not self.version.matches(status) or not self._has_copy:
+            return self.version.matches(status)
         version = Version(status)
         if hashlib.sha256(self.path.read_bytes()).hexdigest() != self.blob().hash:
             return False
-        self._version = version
+        self.version = version
         return True
 
     def blob(self) -> Blob:
@@ -133,8 +135,8 @@ class SharedFile:
 
     def _read_original(self) -> bytes:
         try:
-            content = self.path.read_bytes() if self._version.matches(self.path.lstat()) else None
-            if content is not None and self._version.matches(self.path.lstat()):
+            content = self.path.read_bytes() if self.version.matches(self.path.lstat()) else None
+            if content is not None and self.version.matches(self.path.lstat()):
                 return content
         except OSError as error:
             raise ClusterError(f"Cannot read the shared file {self.path}: {error.strerror}") from None

@@ -11,7 +11,8 @@ import stat
 import sys
 import threading
 import uuid
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,10 +20,12 @@ from .._errors import ClusterError
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
 from ._snapshot import Snapshot
 
-#: Of one item.
+#: Of one item. Directories count as files.
 MAX_BYTES, MAX_FILES = 256 << 20, 10_000
 #: No call fills the disk beyond this.
 _RESERVED_BYTES = 256 << 20
+#: Each file and directory takes at least this much.
+_BLOCK_BYTES = 4096
 _MAX_DEPTH, _MAX_NAME_BYTES = 32, 255
 
 # fmt: off
@@ -116,6 +119,7 @@ class Outputs:
         for root in roots:
             check_directory(root)
         self.roots = roots
+        self._roots_and_parents = {path for it in roots for path in (it.real, *it.real.parents)}
         self._lock = threading.Lock()
         #: The files that calls have written. Unlike a path, this identifies a file however it is spelt.
         self._written: set[tuple[int, int, int]] = set()
@@ -155,24 +159,43 @@ class Outputs:
             status = _status(local)
         return local, status
 
-    def write(self, outputs: Sequence[Output], snapshot: Snapshot | None, name: str) -> None:
-        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is refused."""
+    def write(self, outputs: Sequence[Output], snapshot: Snapshot | None, name: str, limit: int) -> int:
+        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is refused.
+
+        Returns the number of files and new directories, which may be at most `limit`.
+        """
         path = ""
         try:
             with self._lock:
                 accepted = []
+                sizes: Counter[Path] = Counter()
                 for output in outputs:
                     path = output.path
                     local, status = self._locate(path)
                     if self._is_new(output, local, status, snapshot):
                         accepted.append((output, local, status))
-                self._check_space(accepted)
+                        sizes.update(dict.fromkeys(self._missing_parents(local, sizes), 0))
+                        sizes[local] += len(output.content or b"")
+                    if len(sizes) > limit:
+                        raise _Refusal(
+                            f"with their directories, the outputs exceed the limit of {MAX_FILES:,}. "
+                            "Divide the work among more calls"
+                        )
+                self._check_space(sizes)
                 for output, local, status in accepted:
                     path = output.path
                     self._store(output, local, status)
         except (_Refusal, OSError) as error:
             reason = error.strerror if isinstance(error, OSError) and error.strerror else error
             raise ClusterError(f"Cannot write {shown(path)}, an output of {name}: {reason}") from None
+        return len(sizes)
+
+    def _missing_parents(self, path: Path, counted: Mapping[Path, int]) -> Iterator[Path]:
+        """The directories that writing to a path would add. A device need not have reported them."""
+        for parent in path.parents:
+            if parent in counted or parent in self._roots_and_parents or parent.exists():
+                return
+            yield parent
 
     def _is_new(self, output: Output, local: Path, status: os.stat_result | None, snapshot: Snapshot | None) -> bool:
         if any(it.real == local for it in self.roots) and output.content is not None:
@@ -198,10 +221,9 @@ class Outputs:
             raise _Refusal("two calls have written different content to this path. Use one file for each call")
         return not is_of_call
 
-    def _check_space(self, accepted: Sequence[tuple[Output, Path, object]]) -> None:
+    def _check_space(self, sizes: Mapping[Path, int]) -> None:
         for root in self.roots:
-            # Each file takes at least a block.
-            size = sum(len(it.content or b"") + 4096 for it, local, _ in accepted if local.is_relative_to(root.real))
+            size = sum(it + _BLOCK_BYTES for path, it in sizes.items() if path.is_relative_to(root.real))
             existing = next(it for it in (root.real, *root.real.parents) if it.exists())
             if size and size > (free := shutil.disk_usage(existing).free) - _RESERVED_BYTES:
                 raise _Refusal(

@@ -18,8 +18,9 @@ Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
 
 #: The default of these systems' file systems.
 IGNORES_CASE = sys.platform in ("win32", "darwin")
-#: The search for paths in the arguments of a call ends after this many values.
-_MAX_VALUES = 2_000
+#: The search for paths in the arguments of a call ends after this many values. Without `share`, the paths only
+#: serve to rule out warnings about files that the caller lacks too.
+_MAX_VALUES, _MAX_UNSHARED_VALUES = 2_000, 32
 _MAX_PATH = 1_024
 _NUMBERS = frozenset((int, float, bool, complex, bytes))
 _FILE_ATTRIBUTE_HIDDEN, _JUNCTION = 0x2, 0xA0000003
@@ -90,14 +91,14 @@ def is_hidden(name: str, status: os.stat_result) -> bool:
     return name.startswith(".") or bool(getattr(status, "st_file_attributes", 0) & _FILE_ATTRIBUTE_HIDDEN)
 
 
-def named_in(values: Iterable[Any]) -> tuple[str, ...]:
+def named_in(values: Iterable[Any], *, has_share: bool) -> tuple[str, ...]:
     """The strings and paths among some arguments, also within containers and attributes."""
     found: dict[str, None] = {}
-    pending = list(values)
+    pending, limit = list(values), _MAX_VALUES if has_share else _MAX_UNSHARED_VALUES
     for value in pending:
         if type(value) in _NUMBERS or value is None:
             continue
-        room = max(_MAX_VALUES - len(pending), 0)
+        room = max(limit - len(pending), 0)
         if isinstance(value, str | PurePath):
             text = str.__str__(value) if isinstance(value, str) else str(value)
             if 0 < len(text) <= _MAX_PATH and "\0" not in text and "\n" not in text:

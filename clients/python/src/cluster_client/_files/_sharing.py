@@ -27,7 +27,7 @@ from . import _report
 from ._attachments import Attachments
 from ._contents import Copies
 from ._messages import Explainer
-from ._outputs import Outputs
+from ._outputs import MAX_FILES, Outputs
 from ._paths import IGNORES_CASE, Paths, home, link_of, named_in, names_below, on_device, roots_of, shown
 from ._snapshot import Snapshot
 
@@ -53,7 +53,7 @@ class Sharing:
                 raise FileNotFoundError(errno.ENOENT, "share= names a path that does not exist", str(root.given))
         self.is_used = bool(self.roots or self.outputs.roots)
         self.explainer = Explainer(self.outputs, [it.real for it in (*self.roots, *self.outputs.roots)])
-        self.initial_names = named_in(initargs)
+        self.initial_names = named_in(initargs, has_share=bool(self.roots))
         #: The files that the initializer has turned out to need. Any item may be the first of an interpreter.
         self.of_setup: dict[str, None] = {}
         roots = [*self.roots, *self.outputs.roots]
@@ -181,6 +181,8 @@ class ItemFiles:
         self._attachments: Attachments | None = None
         self._verified: set[str] = set()
         self._changed: list[str] = []
+        #: The paths that a renewed snapshot may show as they became after the submission.
+        self._late: frozenset[str] = frozenset()
 
     @property
     def checks(self) -> Mapping[str, Callable[[object], None]]:
@@ -214,7 +216,8 @@ class ItemFiles:
         sources = (on_device(Path(it).parent) for it in self._sources if Path(it).is_absolute())
         settings = settings | {"directories": list(dict.fromkeys((*settings["directories"], *sources)))}
         fields, blobs = self._attachments.packed(snapshot, self._submission.uploads)
-        fields |= {"manifest": {"$file": snapshot.manifest.hash}, "wantsSeen": not self._state.is_exact}
+        fields["manifest"] = {"$file": snapshot.manifest.hash}
+        fields["wantsSeen"] = not self._state.is_exact or bool(self._late)
         text = json.dumps({**fields, "settings": settings}, separators=(",", ":"))
         if len(text) > _MAX_ITEM_BYTES:
             raise ClusterError(
@@ -240,15 +243,20 @@ class ItemFiles:
 
     def _read_seen(self, section: object) -> None:
         assert self._state
-        if not self._state.is_exact and self._renew(_report.read_seen(section)):
+        seen = _report.read_seen(section)
+        if not self._state.is_exact and self._renew(seen):
             raise self._again()
-        if self._changed:
+        if late := self._late.intersection(seen):
+            sentence = f"read the newer {shown(min(late))}, which you changed just before or after submitting it"
+        elif self._changed:
             sentence = f"read {shown(self._changed[0])}, which you changed after submitting it, and perhaps also before"
-            advice = "With many shared files, pass the paths of those that change as arguments"
-            self._submission.notices.warn(self._origin, "changed file", f"{sentence}. {advice}")
+        else:
+            return
+        advice = "With many shared files, pass the paths of those that change as arguments"
+        self._submission.notices.warn(self._origin, "changed file", f"{sentence}. {advice}")
 
     def _renew(self, paths: Iterable[str]) -> bool:
-        """Takes a new snapshot if one of these shared paths had changed before the submission."""
+        """Takes a new snapshot if one of these shared paths may have changed before the submission."""
         assert self._state
         snapshot, _, submitted = self._state
         changes = {it: at for it in set(paths) - self._verified if (at := snapshot.change_of(it)) is not None}
@@ -256,6 +264,7 @@ class ItemFiles:
             self._changed = [it for it in changes if it in snapshot.files]
             return False
         self._state, self._changed = _State(*self._sharing.snapshot(is_forced=True), 0), []
+        self._late = self._state.snapshot.changed_after(submitted, snapshot)
         return True
 
     def read(self, section: object, outcomes: list[Outcome]) -> None:
@@ -265,11 +274,12 @@ class ItemFiles:
         for position, events in report.events.items():
             # The calls of an item whose initializer has failed share one error.
             self._explain(events, anchors, outcomes, max(position, 0))
+        snapshot, room = self._state and self._state.snapshot, MAX_FILES
         for position, outputs in report.outputs.items():
             if position != SETUP and outcomes[position][1] is not None:
                 continue
             try:
-                self._sharing.outputs.write(outputs, self._state and self._state.snapshot, self._origin.name)
+                room -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, room)
             except ClusterError as error:
                 for failed in range(len(outcomes)) if position == SETUP else [position]:
                     outcomes[failed] = None, error

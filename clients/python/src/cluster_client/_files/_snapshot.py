@@ -25,16 +25,16 @@ class Directory:
     """The names in a directory at one moment, in the system's order. Hidden ones are included."""
 
     def __init__(self, path: Path, status: os.stat_result) -> None:
-        self.path, self._version = path, Version(status)
+        self.path, self.version = path, Version(status)
         self.names = os.listdir(path)  # noqa: PTH208
 
     def is_current(self, status: os.stat_result) -> bool:
         """Whether the directory, whose `stat` this is, still has these names."""
-        if not self._version.proves_unchanged(status):
+        if not self.version.proves_unchanged(status):
             version = Version(status)
             if set(os.listdir(self.path)) != set(self.names):  # noqa: PTH208
                 return False
-            self._version = version
+            self.version = version
         return True
 
 
@@ -140,6 +140,16 @@ class Snapshot:
             return None if not is_link(status) and entry.is_current(status) else changed_at(status)
         parent = posixpath.dirname(key)
         return (self.change_of(parent) if parent != key else None) or 0
+
+    def changed_after(self, moment: int, earlier: Snapshot) -> frozenset[str]:
+        """The files and directories that differ from an earlier snapshot, and may have changed after `moment`."""
+        changed: dict[str, SharedFile | Directory] = {
+            key: it for key, it in self.files.items() if it is not earlier.files.get(key)
+        }
+        for key, directory in self.directories.items():
+            if key not in earlier.directories or set(directory.names) != set(earlier.directories[key].names):
+                changed[key] = directory
+        return frozenset(key for key, it in changed.items() if it.version.changed_before > moment)
 
     def is_outdated_at(self, key: str) -> bool:
         """Whether a path that the caller has named was changed, or created in a shared directory, since then."""

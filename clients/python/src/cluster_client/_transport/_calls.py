@@ -62,7 +62,9 @@ class Calls:
 
     def send(self, method: str, path: str, content: bytes, kind: str, seconds: float = 120) -> Any:
         """Sends bytes as `post` sends JSON."""
-        headers = {"content-type": kind, "idempotency-key": str(uuid.uuid4())}
+        headers = {"content-type": kind}
+        if method != "PUT":  # That is idempotent anyway, and the server stores a response for each key.
+            headers["idempotency-key"] = str(uuid.uuid4())
         if len(content) >= _LEAST_PACKED and not self.http.is_near:
             content, encoding = packed(content)
             headers |= encoding
