@@ -121,7 +121,12 @@ def _is_installed(file: str) -> bool:
 
 def _own_frames() -> list[FrameType]:
     """The caller's running code, the outermost first. Other threads submit on behalf of the main thread."""
-    tops = (sys._getframe(), sys._current_frames().get(threading.main_thread().ident or 0))
+    # A variable that held this frame would form a cycle, and keep the arguments of the call alive.
+    main = threading.main_thread()
+    tops = (
+        sys._getframe(1),
+        None if threading.current_thread() is main else sys._current_frames().get(main.ident or 0),
+    )
     frames = (frame for top in tops if top for frame, _ in traceback.walk_stack(top))
     own = (it for it in frames if _is_own(_definitions.name_of(it.f_globals), it.f_code.co_filename))
     return list(dict.fromkeys(own))[::-1]
