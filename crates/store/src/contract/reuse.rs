@@ -39,6 +39,7 @@ pub(crate) async fn reused_results_are_completed_shards_that_outlive_their_sourc
     assert_eq!(job.completed, RangeSetBlaze::from_iter([0, 2, 3]));
     store.remove_job(job_id(1)).await.unwrap();
     store.close().await.unwrap();
+    drop(store);
 
     let store = location.open();
     let resumed = store.unfinished_jobs().await.unwrap().remove(0);

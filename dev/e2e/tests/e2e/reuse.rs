@@ -135,7 +135,7 @@ async fn library_file_of_a_later_item_is_added_and_own_file_is_not() -> Result<(
     let values = lines.map(|line| Ok(line?["value"].clone()));
     let values = values.collect::<Result<Vec<_>>>()?;
     assert_eq!(values, ["aa", "missing", "bb", "bb", "cc"], "{stderr}");
-    assert!(stderr.contains("Reused "), "{stderr}");
+    assert!(stderr.contains("Reused 2 of 5 results"), "{stderr}");
     assert!(project.read("p.js.lock")?.contains("maps/c.txt"));
 
     let (_, stderr) = project.map("c d", "--output out.csv").await?;
