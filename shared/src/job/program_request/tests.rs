@@ -202,7 +202,7 @@ fn invalid_requests_get_specific_messages() {
 fn seed_by_item_and_reuse_need_a_dataset() {
     let id = "5f0c2a9e-1d3b-4c7a-9e21-0b1e5f0c2a9e";
     let with = |more: Value| {
-        let mut body = json!({"code": "return 1", "items": id});
+        let mut body = json!({"code": "return 1", "items": id.replace('-', "")});
         let fields = body.as_object_mut().unwrap();
         fields.extend(more.as_object().unwrap().clone());
         read(body)
