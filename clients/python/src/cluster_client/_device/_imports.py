@@ -29,6 +29,10 @@ class Imports(Concern):
         self._at_loading: set[str] = set()
         self._in_call: set[str] = set()
         self._latest: str | None = None
+        #: A library may try only once, so the reports of an item whose result is discarded move on to the next item.
+        self._reported: set[str] = set()
+        self._discarded: set[str] = set()
+        self._again: dict[str, Any] = {}
         sys.meta_path.append(self)
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
@@ -50,7 +54,8 @@ class Imports(Concern):
             self._in_call.add(name)
 
     def begin_item(self, item: Item) -> None:
-        self._item = item
+        self._item, self._discarded = item, self._reported if self._again else set()
+        self._reported, self._again = set(), item.again
 
     def begin_call(self) -> None:
         self._latest = None
@@ -63,12 +68,16 @@ class Imports(Concern):
             for frame, _ in traceback.walk_tb(error.__traceback__):
                 if frame.f_code.co_name == "<module>" and not is_own(frame):
                     _notices.add("broken import", module_of(frame).partition(".")[0])
-        _report(self._in_call - {failed or ""})
+        self._in_call.discard(failed or "")
+        _report(self._in_call)
+        self._reported |= self._in_call
         self._in_call.clear()
 
     def end_item(self, item: Item) -> None:
         _report(self._at_loading)
         if not item.is_checked:
+            _report(self._discarded)
+            self._reported |= self._at_loading | self._discarded
             self._at_loading.clear()
         self._item = None
 
