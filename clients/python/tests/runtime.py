@@ -16,7 +16,7 @@ def module(name):
         package.submodule_search_locations.append(str(SOURCES))
         sys.modules["_cluster"] = importlib.util.module_from_spec(package)
         # It patches numpy's WebAssembly build, and reads the bytecode of the devices' Python.
-        sys.modules["_cluster.numpy_hooks"] = types.ModuleType("_cluster.numpy_hooks")
+        sys.modules["_cluster.numpy_hooks"] = types.SimpleNamespace(install=lambda _module: None)
     return importlib.import_module(f"_cluster.{name}")
 
 
