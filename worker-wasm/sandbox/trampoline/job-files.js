@@ -14,7 +14,7 @@ const MEDIA_TYPES = /** @type {Record<string, string>} */ ({
   xml: 'application/xml',
 });
 const HTTP_TOKEN = /^[-!#$%&'*+.^\x60|~\w]+$/;
-const PACKAGE_FILE = /node_modules\/|^https:..(?:cdn.jsdelivr.net|unpkg.com)\//;
+const PACKAGE_FILE = /node_modules\/|^https:..(?:\w+.jsdelivr.net|unpkg.com)\/|^https:.*@v?\d[^/]*\//;
 const MAX_REQUESTS_LISTED = 20000;
 const MAX_MISSING_NAMED = 3;
 // For each shard. Its log has room for 160 lines.

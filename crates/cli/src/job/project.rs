@@ -6,6 +6,7 @@ mod bundle;
 mod detect;
 mod download;
 mod esbuild;
+mod exports;
 mod library_files;
 mod lock;
 mod positions;

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use shared::ids::Digest32;
 
-use super::{download, esbuild};
+use super::{download, esbuild, exports};
 use crate::terminal::failure::Failure;
 
 const HUB: &str = "https://huggingface.co";
-/// Hosts that serve npm packages as `NAME@VERSION/PATH`.
-const CDNS: [&str; 2] = ["https://cdn.jsdelivr.net/npm/", "https://unpkg.com/"];
+/// The ends of prefixes below which npm packages are served as `NAME/PATH`, with or without a version.
+const CDNS: [&str; 2] = [".jsdelivr.net/npm/", "/unpkg.com/"];
 const NODE_MODULES: &str = "node_modules";
 
 #[derive(Debug)]
@@ -67,7 +67,11 @@ impl LibraryFiles {
         if let Some((name, version, path)) = cdn_path(address) {
             let mut copies: Vec<_> = packages.iter().map(|it| it.join(name)).collect();
             copies.sort_by_key(|copy| esbuild::version_of(copy).as_deref() != Some(version));
-            return copies.iter().find_map(|copy| installed(copy.join(path)));
+            let found = copies.iter().find_map(|copy| installed(copy.join(path)));
+            // On another host, the address may only look like that of a package.
+            if found.is_some() || CDNS.iter().any(|cdn| address.contains(cdn)) {
+                return found;
+            }
         }
         if !address.contains("://") {
             // A URL drops the leading `..` of a path.
@@ -75,8 +79,14 @@ impl LibraryFiles {
             // `new URL('package/file', import.meta.url)`, from any directory of the project.
             let ends = address.match_indices('/').map(|(at, _)| &address[at + 1..]);
             let ends = [address].into_iter().chain(ends);
-            let by_package = ends.flat_map(|end| packages.iter().map(move |it| it.join(end)));
-            if let Some(path) = by_path.chain(by_package).find_map(installed) {
+            let ends = ends.flat_map(|end| packages.iter().map(move |it| (it, end)));
+            let by_package = ends.clone().map(|(packages, end)| packages.join(end));
+            let by_export = ends.filter_map(|(packages, end)| exports::resolve(packages, end));
+            if let Some(path) = by_path
+                .chain(by_package)
+                .chain(by_export)
+                .find_map(installed)
+            {
                 return Some(path);
             }
         }
@@ -138,17 +148,20 @@ fn model_path(address: &str) -> Option<&str> {
     (is_file && parts.iter().all(is_plain)).then_some(path)
 }
 
-/// Package, version and path of an address on a CDN.
+/// Package, version and path of an address on a CDN: a known one, or any host with paths like `[npm/]NAME@VERSION/PATH`.
 fn cdn_path(address: &str) -> Option<(&str, &str, &str)> {
-    let rest = CDNS.iter().find_map(|cdn| address.strip_prefix(cdn))?;
-    let (end, _) = rest
-        .match_indices('/')
-        .nth(usize::from(rest.starts_with('@')))?;
-    let (name, version) = match rest[..end].rsplit_once('@') {
-        Some((name, version)) if !name.is_empty() => (name, version),
-        Some(_) | None => (&rest[..end], ""),
-    };
-    Some((name, version.trim_start_matches('v'), &rest[end + 1..]))
+    let (_, path) = address.strip_prefix("https://")?.split_once('/')?;
+    let rest = path.strip_prefix("npm/").unwrap_or(path);
+    let (name, path) = exports::split_package(rest)?;
+    let prefix = address.strip_suffix(rest)?;
+    match name.rsplit_once('@') {
+        Some((name, version)) if !name.is_empty() => {
+            Some((name, version.trim_start_matches('v'), path))
+        }
+        Some(_) | None => {
+            (CDNS.iter().any(|cdn| prefix.ends_with(cdn))).then_some((name, "", path))
+        }
+    }
 }
 
 fn model_file(path: &str, refresh: bool) -> Result<Option<PathBuf>, Failure> {
@@ -199,6 +212,13 @@ mod tests {
             ("node_modules/a/dist/a.js", "load('a.wasm')"),
             ("node_modules/a/dist/a.wasm", "a"),
             ("node_modules/a/dist/unnamed.json", ""),
+            (
+                "node_modules/a/package.json",
+                r#"{"exports": {
+                    "./x.bin": {"node": "./.env", "browser": ["./dist/a.wasm"]},
+                    "./w/*": null, "./w/*.bin": "./dist/*.wasm", "./out": "./../../secret.txt"
+                }}"#,
+            ),
             ("node_modules/@s/b/package.json", r#"{"version":"1.0.0"}"#),
             ("node_modules/@s/b/b.bin", "b1"),
             (
@@ -227,6 +247,11 @@ mod tests {
             ("a.wasm", "a"),
             ("https://a.example/dist/a.wasm", "a"),
             ("https://unpkg.com/@s/b/b.bin", "b1"),
+            ("https://fastly.jsdelivr.net/npm/@s/b/b.bin", "b1"),
+            ("https://a.example/@s/b@2.0.0/b.bin", "b2"),
+            ("https://a.example/site@2/a.wasm", "a"),
+            ("src/a/x.bin", "a"),
+            ("a/w/a.bin", "a"),
             ("https://cdn.jsdelivr.net/npm/@s/b@v2.0.0/b.bin", "b2"),
         ] {
             assert_eq!(text(address).as_deref(), Some(expected), "{address}");
@@ -237,6 +262,8 @@ mod tests {
             root.join("secret.txt").to_str().unwrap(),
             "node_modules/a/../../secret.txt",
             "node_modules/a/.env",
+            "a/out",
+            "https://a.example/@s/b/b.bin",
             "node_modules/.cache/secret.txt",
             "node_modules/linked/secret.txt",
             "https://unpkg.com/a@1/../../secret.txt",
