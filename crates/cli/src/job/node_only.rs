@@ -4,6 +4,20 @@
 const GLOBALS: [&str; 5] = ["process", "Buffer", "require", "__dirname", "__filename"];
 /// The text after the name of a built-in module's member, in the errors of `project/node_builtin.js`.
 const BUILTIN: &str = " is part of Node.js";
+/// Built-in modules, and what to install so that a browser version takes their place.
+const POLYFILLS: [(&str, &str); 11] = [
+    ("assert", "assert"),
+    ("buffer", "buffer"),
+    ("crypto", "crypto@npm:crypto-browserify"),
+    ("events", "events"),
+    ("os", "os@npm:os-browserify"),
+    ("path", "path@npm:path-browserify"),
+    ("querystring", "querystring@npm:querystring-es3"),
+    ("stream", "stream@npm:stream-browserify"),
+    ("string_decoder", "string_decoder"),
+    ("url", "url"),
+    ("util", "util"),
+];
 const NODE_MODULES: &str = "node_modules/";
 
 /// Returns the explanation if the error with this `message` and `stack` comes from a package's use of Node.js.
@@ -12,16 +26,23 @@ pub(crate) fn explained(message: &str, stack: Option<&str>) -> Option<String> {
     // The stand-ins for built-in modules are frames of their own, and a bundle's helpers are between those of packages.
     let is_generated = |frame: &&str| frame.contains("node:") || frame.contains(".cluster/");
     let frames = stack?.lines().filter(|line| !line.contains(message));
-    let packages = frames.filter(|it| !is_generated(it)).map_while(package_of);
-    let packages = Vec::from_iter(packages);
-    let (inner, outer) = (packages.first()?, packages.last()?);
+    let frames = Vec::from_iter(frames.filter(|it| !is_generated(it)));
+    let packages = Vec::from_iter(frames.iter().copied().map_while(package_of));
+    let (inner, last) = (packages.first()?, packages.last()?);
+    // A stack that is cut off may end in a helper that only calls back. While modules load, each frame is an importer.
+    let is_outermost = packages.len() < frames.len() || stack?.contains("__require");
+    let outer = if is_outermost { last } else { inner };
     let subject = match inner == outer {
         true => "it".to_owned(),
         false => format!("its dependency {inner}"),
     };
+    let module = used.split('.').next();
+    let advice = match POLYFILLS.iter().find(|(name, _)| module == Some(name)) {
+        Some((name, package)) => format!("`npm install {package}` provides {name} for browsers"),
+        None => "Use a package that supports browsers, or a WASI build of the program".to_owned(),
+    };
     Some(format!(
-        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`. Use a package that \
-         supports browsers, or a WASI build of the program"
+        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`. {advice}"
     ))
 }
 
@@ -76,6 +97,15 @@ mod tests {
         let stack = "unavailable@node:cluster-builtin.js\nread@node_modules/a/a.js";
         let text = explained(message, Some(stack)).unwrap();
         assert!(text.contains("it uses `fs.readFileSync`"), "{text}");
+    }
+
+    #[test]
+    fn helper_at_the_end_of_a_short_stack_is_not_blamed() {
+        let message = "events.once is part of Node.js, and jobs run in browsers";
+        let stack = "at load (node_modules/a/a.js)\nat each (node_modules/async/async.js)";
+        let text = explained(message, Some(stack)).unwrap();
+        assert!(text.starts_with("The package a needs"), "{text}");
+        assert!(text.contains("`npm install events`"), "{text}");
     }
 
     #[test]

@@ -6,11 +6,57 @@
 const unavailable = (name) => function () {
   throw new Error(
     `${name} is part of Node.js, and jobs run in browsers. Read job files with files or fetch; ` +
-      'for buffer, events, path and the like, install the npm package of that name',
+      'for buffer, events, util and the like, install the npm package of that name',
   );
 };
 
 const same = (/** @type {unknown} */ value) => value;
+
+/** @param {string} path */
+function normalize(path) {
+  const isAbsolute = path.startsWith('/');
+  /** @type {string[]} */
+  const parts = [];
+  for (const part of path.split('/')) {
+    if (part === '' || part === '.') continue;
+    if (part !== '..') parts.push(part);
+    else if (parts.length > 0 && parts.at(-1) !== '..') parts.pop();
+    else if (!isAbsolute) parts.push(part);
+  }
+  if (parts.length === 0 && isAbsolute) return '/';
+  return (isAbsolute ? '/' : '') + (parts.join('/') || '.') + (path.endsWith('/') ? '/' : '');
+}
+
+// The POSIX flavour. The working directory is the root of the job's files.
+function pathModule() {
+  const trimmed = (/** @type {string} */ path) => path.replace(/(?<=[^/])\/+$/, '');
+  const resolve = (/** @type {string[]} */ ...paths) =>
+    trimmed(normalize(paths.reduce((base, path) => (path.startsWith('/') ? path : `${base}/${path}`), '/')));
+  /** @type {(path: string, suffix?: string) => string} */
+  const basename = (path, suffix = '') => {
+    const name = trimmed(path).replace(/^[^]*\//, '');
+    return suffix !== '' && name.endsWith(suffix) && (name !== suffix || path === suffix) ? name.slice(0, -suffix.length) : name;
+  };
+  const path = {
+    sep: '/',
+    delimiter: ':',
+    normalize,
+    resolve,
+    basename,
+    join: (/** @type {string[]} */ ...paths) => normalize(paths.filter(Boolean).join('/')),
+    isAbsolute: (/** @type {string} */ name) => name.startsWith('/'),
+    dirname: (/** @type {string} */ name) => trimmed(name).replace(/\/?[^/]*$/, '') || (name.startsWith('/') ? '/' : '.'),
+    extname: (/** @type {string} */ name) => /^(?!\.\.$)[^]+(\.[^.]*)$/.exec(basename(name))?.[1] ?? '',
+    /** @type {(from: string, to: string) => string} */
+    relative(from, to) {
+      const [up, down] = [from, to].map((it) => resolve(it).split('/').filter(Boolean));
+      let common = 0;
+      while (common < up.length && up[common] === down[common]) common += 1;
+      return [...up.slice(common).fill('..'), ...down.slice(common)].join('/');
+    },
+  };
+  return Object.assign(path, { posix: path });
+}
 
 /** @type {Record<string, () => object>} */
 const WORKING = {
@@ -21,6 +67,8 @@ const WORKING = {
     randomUUID: crypto.randomUUID?.bind(crypto),
   }),
   module: () => ({ createRequire: () => unavailable('require') }),
+  path: pathModule,
+  'path/posix': pathModule,
   perf_hooks: () => ({ performance }),
   process: () => ({ env: {}, argv: [], versions: {}, browser: true }),
   url: () => ({ URL, URLSearchParams, fileURLToPath: (/** @type {string} */ url) => new URL(url).pathname }),
