@@ -143,7 +143,7 @@ impl Directory {
                     continue;
                 }
                 self.download(hash, &path, downloads)?;
-            } else {
+            } else if stamp::is_foreign(&path) || !has_content(&path, pieces) {
                 downloads.write(pieces, &mut File::create(&self.temporary)?)?;
                 fs::rename(&self.temporary, &path)?;
             }
@@ -205,13 +205,19 @@ impl Drop for Directory {
 }
 
 fn has_content(path: &Path, pieces: &[Piece]) -> bool {
-    let hash = match pieces {
-        [Piece::File(hash)] => *hash,
-        [Piece::Bytes(bytes)] => Digest32::of(bytes),
-        _ => return false,
-    };
-    let digest = || File::open(path).and_then(FileDigest::of);
-    path.is_file() && digest().is_ok_and(|found| found.hash == hash)
+    if let [Piece::File(hash)] = pieces {
+        let digest = || File::open(path).and_then(FileDigest::of);
+        return path.is_file() && digest().is_ok_and(|found| found.hash == *hash);
+    }
+    let parts = pieces.iter().map(|piece| match piece {
+        Piece::Bytes(bytes) => Some(&bytes[..]),
+        Piece::File(_) | Piece::Base64(_) => None,
+    });
+    parts.collect::<Option<Vec<_>>>().is_some_and(|parts| {
+        let content = parts.concat();
+        let has_size = |it: fs::Metadata| it.is_file() && it.len() == content.len() as u64;
+        fs::metadata(path).is_ok_and(has_size) && fs::read(path).is_ok_and(|it| it == content)
+    })
 }
 
 /// Returns false for names that Windows treats specially: devices, alternate data streams, paths, and names with a

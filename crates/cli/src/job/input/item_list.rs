@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
 use sdk::{Client, FileDigest};
+use shared::api::FileList;
 use shared::ids::Digest32;
+use ureq::http::Method;
 
 use crate::connection::upload::{FileError, Pieces, Uploader};
 use crate::job::delivery::Destination;
@@ -16,6 +18,8 @@ use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
 const PARALLEL_UPLOADS: usize = 8;
+/// A page of the key's stored files is read for each so many input files, since it costs less than their uploads.
+const FILES_PER_PAGE: usize = 200;
 
 /// Items that are uploaded as NDJSON.
 pub(super) struct ItemList<'a> {
@@ -69,11 +73,53 @@ impl<'a> ItemList<'a> {
     }
 }
 
-/// Uploads files in parallel. Returns the hash or error of each, in order.
+/// Uploads the files that the server lacks. Returns the hash or error of each, in order.
 pub(super) fn upload_files(
     client: &Client,
     progress: &Progress,
     files: &[PathBuf],
+) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
+    let pages = files.len() / FILES_PER_PAGE;
+    let stored = stored_files(client, pages);
+    let mut hashes = upload_others(client, progress, files, &stored)?;
+    let is_in = |set: &BTreeSet<Digest32>, hash: &Result<Digest32, FileError>| {
+        hash.as_ref().is_ok_and(|it| set.contains(it))
+    };
+    let skipped = hashes.iter().filter(|it| is_in(&stored, it)).count();
+    if 0 < skipped && skipped < files.len() {
+        // A listing does not count as a use, so skipped files may have expired or made room for the others meanwhile.
+        let gone = &stored - &stored_files(client, pages);
+        let indices = Vec::from_iter((0..files.len()).filter(|at| is_in(&gone, &hashes[*at])));
+        let paths = Vec::from_iter(indices.iter().map(|at| files[*at].clone()));
+        let again = upload_others(client, progress, &paths, &BTreeSet::new())?;
+        for (at, hash) in indices.into_iter().zip(again) {
+            hashes[at] = hash;
+        }
+    }
+    Ok(hashes)
+}
+
+/// The hashes on the first `pages` of the key's files. An error only shortens the list.
+fn stored_files(client: &Client, pages: usize) -> BTreeSet<Digest32> {
+    let (mut hashes, mut after) = (BTreeSet::new(), String::new());
+    for _ in 0..pages {
+        let page = client.ask(Method::GET, &format!("/api/files?limit=1000{after}"), None);
+        let Some(page): Option<FileList> = page.ok().and_then(|it| it.json()) else {
+            break;
+        };
+        hashes.extend(page.files.iter().map(|file| file.hash));
+        let Some(next) = page.next else { break };
+        after = format!("&after={next}");
+    }
+    hashes
+}
+
+/// Hashes files in parallel, and uploads those that are not `stored`.
+fn upload_others(
+    client: &Client,
+    progress: &Progress,
+    files: &[PathBuf],
+    stored: &BTreeSet<Digest32>,
 ) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
     let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
     let upload_some = || {
@@ -85,6 +131,7 @@ pub(super) fn upload_files(
                 return Ok(results);
             };
             let result = match File::open(path).and_then(FileDigest::of) {
+                Ok(digest) if stored.contains(&digest.hash) => Ok(digest.hash),
                 Ok(digest) => {
                     // A failure that is not about this file stops the other threads too.
                     let sent = uploader
