@@ -11,6 +11,7 @@ mod job_status;
 pub(crate) mod json_arg;
 pub(crate) mod late_files;
 pub(crate) mod live_output;
+mod logged_notes;
 mod node_only;
 pub(crate) mod outcome;
 pub(crate) mod program;

@@ -1082,3 +1082,82 @@ fn too_many_job_files_are_rejected_before_any_request() {
     assert!(stderr(&output).contains(problem), "{output:?}");
     assert!(server.requests("").is_empty());
 }
+
+#[test]
+fn note_on_any_result_is_shown_with_a_table_and_with_a_reducer() {
+    const ITEMS: u64 = 300;
+    let server = |reducer: Value, result: Value| {
+        Routes::new(move |request| match request.line.as_str() {
+            line if line.ends_with("/results?format=csv") => Reply::Json(200, "n\n".into()),
+            line if line.ends_with("/results?follow=1&from=0") => {
+                let plain = (0..ITEMS - 1).map(|index| json!({"index": index, "value": 1}));
+                let last =
+                    json!({"index": ITEMS - 1, "value": 1, "notes": ["The job lacks a.bin"]});
+                let end = json!({"end": {"status": "done", "items": ITEMS, "failed": 0}});
+                let lines = plain.chain([last, end]).map(|line| line.to_string() + "\n");
+                Reply::Json(200, lines.collect())
+            }
+            line if line.contains("/logs?") => {
+                let line =
+                    json!({"seq": 1, "shard": ITEMS - 1, "line": "[note] The job lacks a.bin"});
+                Reply::Json(200, format!("{line}\n"))
+            }
+            line if line == format!("get /api/jobs/{JOB}") => {
+                let shards = json!({"total": ITEMS, "completed": ITEMS, "failed": 0});
+                job("done", shards, &reducer, result.clone())
+            }
+            _ => common_routes(request),
+        })
+    };
+    let directory = tempfile::tempdir().unwrap();
+    for (reducer, file) in [("collect", "out.csv"), ("count", "out.json")] {
+        let server = server(json!({"type": reducer}), json!({"items": ITEMS}));
+        let output = cluster(
+            &server,
+            directory.path(),
+            &["results", JOB, "--output", file],
+        );
+        assert!(output.status.success(), "{output:?}");
+        let notes = stderr(&output)
+            .matches("Note: item 299: The job lacks a.bin")
+            .count();
+        assert_eq!(notes, 1, "{output:?}");
+    }
+}
+
+#[test]
+fn files_that_the_server_lists_are_not_uploaded_unless_they_vanish() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("p.js"), "return 1").unwrap();
+    fs::create_dir(directory.path().join("in")).unwrap();
+    for number in 0..200 {
+        fs::write(
+            directory.path().join(format!("in/{number}")),
+            number.to_string(),
+        )
+        .unwrap();
+    }
+    let was_listed = AtomicBool::new(false);
+    let server = Routes::new(move |request| {
+        if !request.line.starts_with("get /api/files?") {
+            return mapping(request);
+        }
+        // File 0 is new, and file 1 expires after the first listing.
+        let first = 1 + u32::from(was_listed.swap(true, Ordering::Relaxed));
+        let files = (first..200).map(|number| {
+            json!({
+                "hash": hash(&number.to_string()), "bytes": 1, "createdAt": "2026-01-01T00:00:00.000Z",
+                "expiresAt": null, "jobs": 0,
+            })
+        });
+        Reply::Json(
+            200,
+            json!({"files": Vec::from_iter(files), "next": null}).to_string(),
+        )
+    });
+    let output = cluster(&server, directory.path(), &["map", "p.js", "--input", "in"]);
+    let sent = server.requests("put /api/files/");
+    assert_eq!(sent.len(), 3, "{output:?}");
+    assert_eq!([&sent[0].body[..], &sent[1].body[..]], [b"0", b"1"]);
+    assert_eq!(String::from_utf8_lossy(&sent[2].body).lines().count(), 200);
+}

@@ -157,7 +157,7 @@ impl Dispatcher {
             }
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
             Message::TakeLogs(reply) => {
-                let logs = self.logs.take();
+                let logs = self.logs.take(|job| self.effects.submitted(job).is_some());
                 self.effects.count_logs(&logs);
                 let _ = reply.send(logs);
             }
@@ -204,7 +204,14 @@ impl Dispatcher {
                     if let Report::Slots(slots) = &report {
                         self.effects.note_slots(session, *slots);
                     }
-                    self.logs.add_report(&self.scheduler, session, &report);
+                    let logs_notes = |job| {
+                        self.effects.submitted(job).is_some_and(|(spec, _)| {
+                            let is_reduced = spec.reducer().is_some_and(|it| !it.keeps_rows());
+                            is_reduced && spec.program().is_some()
+                        })
+                    };
+                    self.logs
+                        .add_report(&self.scheduler, session, &report, logs_notes);
                     self.step(report.into_event(session)).await;
                 }
             }

@@ -18,30 +18,49 @@ const MAX_PENDING_LINES: usize = 10 * MAX_JOB_LOG_LINES;
 const MIN_CHECKPOINT_GAP_MS: u64 = 1_000;
 /// Time for which an upload that has begun counts as a checkpoint, in milliseconds.
 const UPLOAD_MS: u64 = 60_000;
+/// The start of a log line that holds a result's note. `crates/cli/src/job/logged_notes.rs` reads these.
+const NOTE_PREFIX: &str = "[note] ";
+/// Limits on a job's distinct notes: in all, and of those that start with the same two words.
+const MAX_NOTES: usize = 50;
+const MAX_NOTES_OF_A_KIND: usize = 10;
 
 /// Lines that wait to be stored.
 #[derive(Debug, Default)]
 pub(super) struct PendingLogs {
     jobs: BTreeMap<JobId, NewLines>,
     lines: usize,
+    notes: BTreeMap<JobId, Notes>,
+}
+
+/// The notes of a running job whose reducer keeps no results, and so no notes either.
+#[derive(Debug, Default)]
+struct Notes {
+    /// Pairs of shard index and log line.
+    lines: Vec<(u64, String)>,
+    /// The number of printed lines since all notes were last queued.
+    printed: u64,
 }
 
 impl PendingLogs {
-    /// Queues the new log lines of a report. Must be called before the scheduler sees the report, because the scheduler
-    /// then counts them as known.
+    /// Queues the new log lines of a report, and the new notes of jobs for which `logs_notes` holds. Must be called
+    /// before the scheduler sees the report, because the scheduler then counts the lines as known.
     pub(super) fn add_report(
         &mut self,
         scheduler: &Scheduler,
         session: SessionId,
         report: &Report,
+        logs_notes: impl Fn(JobId) -> bool,
     ) {
-        let mut add = |attempt, printed: u64, lines: &[String]| {
+        let mut add = |attempt, printed: u64, lines: &[String], notes: &[String]| {
             if let Some((job, shard, known)) = scheduler.printed(session, attempt) {
                 self.add(job, shard, printed.saturating_sub(known.into()), lines);
+                for note in notes.iter().filter(|_| logs_notes(job)) {
+                    self.add_note(job, shard, note);
+                }
             }
         };
         if let Report::Update(update) = report {
-            add(update.attempt, update.printed.into(), &update.lines);
+            add(update.attempt, update.printed.into(), &update.lines, &[]);
         } else if let Report::Results(batches) = report {
             for batch in batches {
                 for row in &batch.rows {
@@ -51,10 +70,27 @@ impl PendingLogs {
                             index: row.index,
                         };
                         let printed = u64::from(details.dropped_logs) + details.logs.len() as u64;
-                        add(attempt, printed, &details.logs);
+                        // The value of a failed attempt does not count, so its notes do not matter.
+                        let notes = match row.result.has_returned() {
+                            true => &details.notes[..],
+                            false => &[],
+                        };
+                        add(attempt, printed, &details.logs, notes);
                     }
                 }
             }
+        }
+    }
+
+    fn add_note(&mut self, job: JobId, shard: u64, note: &str) {
+        let known = &mut self.notes.entry(job).or_default().lines;
+        let texts = known.iter().map(|(_, line)| &line[NOTE_PREFIX.len()..]);
+        let mut of_kind = texts.filter(|it| it.split(' ').take(2).eq(note.split(' ').take(2)));
+        let has_room = known.len() < MAX_NOTES && of_kind.clone().count() < MAX_NOTES_OF_A_KIND;
+        if has_room && !of_kind.any(|it| it == note) {
+            let line = format!("{NOTE_PREFIX}{note}");
+            known.push((shard, line.clone()));
+            self.queue(job, shard, line);
         }
     }
 
@@ -64,21 +100,38 @@ impl PendingLogs {
         if new.is_empty() {
             return;
         }
-        let pending = self.jobs.entry(job).or_default();
-        pending.dropped += count - new.len() as u64;
+        self.jobs.entry(job).or_default().dropped += count - new.len() as u64;
         for line in new {
-            pending.lines.push_back((shard, line.clone()));
-            if pending.lines.len() > MAX_JOB_LOG_LINES || self.lines == MAX_PENDING_LINES {
-                pending.lines.pop_front();
-                pending.dropped += 1;
-            } else {
-                self.lines += 1;
+            self.queue(job, shard, line.clone());
+        }
+        // The log keeps only its newest lines, so notes are repeated before they would drop out.
+        if let Some(notes) = self.notes.get_mut(&job) {
+            notes.printed = notes.printed.saturating_add(count);
+            if notes.printed >= MAX_JOB_LOG_LINES as u64 / 2 {
+                notes.printed = 0;
+                for (shard, line) in notes.lines.clone() {
+                    self.queue(job, shard, line);
+                }
             }
         }
     }
 
-    pub(super) fn take(&mut self) -> BTreeMap<JobId, NewLines> {
-        std::mem::take(self).jobs
+    fn queue(&mut self, job: JobId, shard: u64, line: String) {
+        let pending = self.jobs.entry(job).or_default();
+        pending.lines.push_back((shard, line));
+        if pending.lines.len() > MAX_JOB_LOG_LINES || self.lines == MAX_PENDING_LINES {
+            pending.lines.pop_front();
+            pending.dropped += 1;
+        } else {
+            self.lines += 1;
+        }
+    }
+
+    /// Returns the queued lines, and forgets the notes of jobs that have ended.
+    pub(super) fn take(&mut self, is_running: impl Fn(JobId) -> bool) -> BTreeMap<JobId, NewLines> {
+        self.notes.retain(|job, _| is_running(*job));
+        self.lines = 0;
+        std::mem::take(&mut self.jobs)
     }
 }
 
@@ -180,7 +233,7 @@ mod tests {
         logs.add(job, 3, 1, &lines(&["known", "new"]));
         logs.add(job, 3, 0, &lines(&["known"]));
         logs.add(job, 4, 1_000, &lines(&["after a gap"]));
-        let taken = &logs.take()[&job];
+        let taken = &logs.take(|_| true)[&job];
         assert_eq!(taken.lines, [(3, "new".into()), (4, "after a gap".into())]);
         assert_eq!(taken.dropped, 999);
 
@@ -193,11 +246,31 @@ mod tests {
                 &flood,
             );
         }
-        let taken = logs.take();
+        let taken = logs.take(|_| true);
         assert_eq!(taken[&job].lines.len(), MAX_JOB_LOG_LINES);
         assert_eq!(
             taken.values().map(|it| it.lines.len()).sum::<usize>(),
             MAX_PENDING_LINES
         );
+    }
+
+    #[test]
+    fn notes_are_bounded_by_kind_and_outlast_a_flood() {
+        let (mut logs, job) = (PendingLogs::default(), JobId::from_bytes([1; 16]));
+        for shard in 0..100 {
+            logs.add_note(job, shard, &format!("nothing collected {}", shard / 2));
+        }
+        logs.add_note(job, 100, "The job lacks a.bin");
+        let notes = Vec::from(logs.take(|_| true).remove(&job).unwrap().lines);
+        assert_eq!(notes.len(), MAX_NOTES_OF_A_KIND + 1);
+        assert_eq!(notes[1], (2, "[note] nothing collected 1".into()));
+        assert_eq!(notes[10], (100, "[note] The job lacks a.bin".into()));
+
+        for _ in 0..3 * MAX_JOB_LOG_LINES {
+            logs.add(job, 0, 1, &lines(&["printed"]));
+        }
+        let newest = &logs.take(|_| false)[&job].lines;
+        assert!(notes.iter().all(|note| newest.contains(note)));
+        assert!(logs.notes.is_empty());
     }
 }

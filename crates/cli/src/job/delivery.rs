@@ -50,6 +50,17 @@ pub(crate) struct Screening<'s> {
     pub(crate) printed: u64,
 }
 
+impl Screening<'_> {
+    pub(crate) fn check(&mut self, result: &ResultLine) -> Result<(), Failure> {
+        if let Some(is_superseded) = &mut self.is_superseded
+            && is_superseded(result)?
+        {
+            return Err(Failure::Superseded(result.index.unwrap_or_default()));
+        }
+        Ok(())
+    }
+}
+
 /// The state of reading one job's results.
 struct Reading<'s> {
     summary: Summary,
@@ -110,9 +121,9 @@ pub(crate) fn deliver(
         return job_status::check_status(&client.job(job)?);
     }
     reading.screening = Screening::default();
-    sample_results(client, job, &mut reading, &end);
+    read_bypassed(client, job, &mut reading, &end);
     let summary = reading.summary;
-    for warning in summary.warnings() {
+    for warning in summary.warnings("item") {
         output::err(&format!("Note: {warning}"));
     }
     let name = summary.first_failed().and_then(|index| {
@@ -129,21 +140,34 @@ pub(crate) fn deliver(
     summary.check_status(job, name.as_deref(), &server, &end)
 }
 
-/// Reads some results into the summary if the download bypassed it: up to the first failure, or a sample if none failed.
-fn sample_results(client: &Client, job: &str, reading: &mut Reading<'_>, end: &ResultsEnd) {
-    const SOME: u64 = 100;
-    let summary = &reading.summary;
-    if summary.first_failed().is_some() || (end.failed == 0 && summary.seen() > 0) {
+/// Reads the results that the summary has not seen: all those of a table or an archive, and those that a superseded job
+/// has printed. Any of them may have a note.
+fn read_bypassed(client: &Client, job: &str, reading: &mut Reading<'_>, end: &ResultsEnd) {
+    let Some(last) = reading
+        .summary
+        .first_seen()
+        .unwrap_or(end.items)
+        .checked_sub(1)
+    else {
         return;
-    }
-    let mut seen = 0;
+    };
     let _ = follow(client, job, 0, reading, stdout_error, |line| {
-        seen += 1;
-        match line.result.error.is_some() || (end.failed == 0 && seen == SOME) {
+        match line.result.index >= Some(last) {
             true => Err(Failure::Reported.into()),
             false => Ok(()),
         }
     });
+}
+
+/// Prints the first note of each kind, with the index of its `unit`.
+pub(crate) fn print_notes(results: &[ResultLine], unit: &str) {
+    let mut summary = Summary::default();
+    for result in results {
+        summary.count(result);
+    }
+    for warning in summary.warnings(unit) {
+        output::err(&format!("Note: {warning}"));
+    }
 }
 
 /// Keeps an earlier output from passing for that of a job which has ended without a result.
@@ -243,11 +267,7 @@ fn follow(
         let Some(line) = outage.observe(client, &progress, line) else {
             return Ok(());
         };
-        if let Some(is_superseded) = &mut screening.is_superseded
-            && is_superseded(&line.result)?
-        {
-            return Err(Failure::Superseded(line.result.index.unwrap_or_default()));
-        }
+        screening.check(&line.result)?;
         summary.count(&line.result);
         match take(&line) {
             Ok(()) => {}
@@ -292,11 +312,14 @@ fn follow_into(
     let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let mut next = 0;
     let kept = part.keep(|line| match serde_json::from_slice(line) {
-        Ok(ResultLine {
-            index: Some(index),
-            error: None,
-            ..
-        }) if format == Format::Ndjson => {
+        Ok(
+            result @ ResultLine {
+                index: Some(index),
+                error: None,
+                ..
+            },
+        ) if format == Format::Ndjson => {
+            reading.summary.count(&result);
             next = index + 1;
             true
         }

@@ -2,16 +2,18 @@
 //!
 //! A result that lacked a file is not written. Its item runs again in the local browser, and only that run's requests
 //! are looked up, so a device chooses no path. If it finds a file, a second job takes over the unaffected results.
+//! With a reducer there are none to take over, and it computes all items.
 
 use std::collections::BTreeSet;
 
 use sdk::Client;
-use shared::api::ResultLine;
+use shared::api::{JobState, ResultLine};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings::ServerArgs;
 use crate::job::delivery::Screening;
 use crate::job::discovery::Library;
+use crate::job::logged_notes::{LoggedNotes, MISSING_NOTE};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, Ranges};
 use crate::job::resume::Bookmark;
@@ -19,8 +21,7 @@ use crate::job::{job_status, trial};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
-/// How the sandbox reports a missing file: the start of a result's note, and a part of an error's message.
-const NOTE_START: &str = "The job lacks ";
+/// How the sandbox reports a missing file in an error's message.
 const ERROR_PART: &str = " (404, not among the job's files: ";
 /// Each item may lack another of the user's own files, which no local run can find.
 const MAX_FRUITLESS_RUNS: usize = 10;
@@ -34,7 +35,7 @@ fn missing_in(result: &ResultLine) -> Option<&str> {
         None => result
             .notes
             .iter()
-            .find_map(|it| it.strip_prefix(NOTE_START)),
+            .find_map(|it| it.strip_prefix(MISSING_NOTE)),
     }
 }
 
@@ -102,7 +103,7 @@ impl LateFiles<'_> {
         let (state, _) = job_status::until_ended(self.client, job, "items")?;
         // A job with `--on-shard-error fail` may have failed for the file, and keeps no results.
         let ranges = match job_status::check_status(&state) {
-            Ok(()) => self.unaffected(job, first)?,
+            Ok(()) => self.unaffected(&state, first)?,
             Err(Failure::WithReason(Reason::JobFailed, _)) => Ranges::default(),
             Err(cancelled) => return Err(cancelled),
         };
@@ -113,26 +114,35 @@ impl LateFiles<'_> {
     }
 
     /// Returns the results that stay. Repeats an item for each other report, so that one more job usually suffices.
-    fn unaffected(&mut self, job: &str, first: u64) -> Result<Ranges, Failure> {
+    fn unaffected(&mut self, state: &JobState, first: u64) -> Result<Ranges, Failure> {
         let (mut ranges, mut reports, mut examples) =
             (Ranges::default(), BTreeSet::new(), Vec::new());
-        self.client.follow_results(job, 0, POLL_FOREVER, |line| {
-            let Ok(line) = line else {
-                return Ok::<_, Failure>(());
-            };
-            let index = line.result.index.unwrap_or_default();
-            match missing_in(&line.result) {
-                Some(missing) if index >= first => {
-                    let is_new =
-                        !self.fruitless.contains(missing) && reports.insert(missing.to_owned());
-                    if is_new && examples.len() < MAX_RUNS_AHEAD {
-                        examples.push(index);
-                    }
-                }
-                Some(_) | None => ranges.push(index, index),
+        let mut add_example = |missing: &str, index| {
+            let is_new = !self.fruitless.contains(missing) && reports.insert(missing.to_owned());
+            if is_new && examples.len() < MAX_RUNS_AHEAD {
+                examples.push(index);
             }
-            Ok(())
-        })?;
+        };
+        if self.program.keeps_results() {
+            let job = state.job_id.to_string();
+            self.client.follow_results(&job, 0, POLL_FOREVER, |line| {
+                let Ok(line) = line else {
+                    return Ok::<_, Failure>(());
+                };
+                let index = line.result.index.unwrap_or_default();
+                match missing_in(&line.result) {
+                    Some(missing) if index >= first => add_example(missing, index),
+                    Some(_) | None => ranges.push(index, index),
+                }
+                Ok(())
+            })?;
+        } else {
+            for result in LoggedNotes::read(self.client, state).all() {
+                if let Some((missing, index)) = missing_in(result).zip(result.index) {
+                    add_example(missing, index);
+                }
+            }
+        }
         let mut fruitless = 0;
         for index in examples.into_iter().filter(|it| *it != first) {
             if fruitless < MAX_FRUITLESS_RUNS && !self.repeat(index)? {

@@ -10,6 +10,7 @@ use shared::api::{JobState, LogLine};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;
+use crate::job::logged_notes::NOTE_PREFIX;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -132,7 +133,8 @@ impl LiveOutput {
         let Phase::Following(since) = printed.phase else {
             return Err(Failure::Reported);
         };
-        if line.seq <= printed.seq {
+        // Notes are printed with the result.
+        if line.seq <= printed.seq || line.line.starts_with(NOTE_PREFIX) {
             return Ok(());
         }
         let text = if !printed.admit(line, since.elapsed()) {

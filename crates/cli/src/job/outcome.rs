@@ -3,10 +3,11 @@
 use sdk::Client;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use shared::api::{JobState, RunEnvelope, TaskView, is_preview, long_integer};
+use shared::api::{ControlState, JobState, RunEnvelope, TaskView, is_preview, long_integer};
 
 use crate::connection::settings;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
+use crate::job::logged_notes::LoggedNotes;
 use crate::job::resume::Bookmark;
 use crate::job::{advice, job_status, node_only, verification};
 use crate::terminal::failure::{Failure, Reason};
@@ -69,7 +70,7 @@ fn fetch_results(
     job: &str,
     state: &JobState,
     options: &OutputOptions,
-    screening: Screening<'_>,
+    mut screening: Screening<'_>,
 ) -> Result<(), Failure> {
     let destination = &options.destination;
     if keeps_results(state) {
@@ -94,6 +95,15 @@ fn fetch_results(
         destination.check_single_result()?;
     }
     let (state, live) = job_status::until_ended(client, job, "shards")?;
+    if state.control_state != ControlState::Cancelled {
+        let logged = LoggedNotes::read(client, &state);
+        logged.all().try_for_each(|it| screening.check(it))?;
+        let unit = match &state.task {
+            TaskView::RunJs(task) if task.items.is_some() => "item",
+            TaskView::RunJs(_) | TaskView::Add { .. } => "shard",
+        };
+        delivery::print_notes(&logged.notes, unit);
+    }
     verification::report(&state);
     let mut run = state.envelope();
     if let Some(run) = &mut run {

@@ -15,6 +15,8 @@ const MAX_NOTES: usize = 5;
 pub(super) struct Summary {
     first: Option<(u64, ItemError)>,
     seen: u64,
+    /// The index of the result that was counted first.
+    first_seen: Option<u64>,
     nulls: u64,
     /// The number of errors, including unreadable lines, which the server counts as results.
     errors: u64,
@@ -37,6 +39,7 @@ impl Summary {
         self.nulls += u64::from(is_null);
         self.errors += u64::from(result.error.is_some());
         let index = result.index.unwrap_or_default();
+        self.first_seen.get_or_insert(index);
         if self.first.is_none()
             && let Some(error) = &result.error
         {
@@ -72,12 +75,12 @@ impl Summary {
         self.first.as_ref().map(|(index, _)| *index)
     }
 
-    pub(super) fn seen(&self) -> u64 {
-        self.seen
+    pub(super) fn first_seen(&self) -> Option<u64> {
+        self.first_seen
     }
 
     /// Returns the results' notes, or else a warning if every result is null.
-    pub(super) fn warnings(&self) -> Vec<String> {
+    pub(super) fn warnings(&self, unit: &str) -> Vec<String> {
         if self.notes.is_empty() && self.seen > 0 && self.nulls == self.seen {
             return vec![
                 "every result is null: does the program return something? JavaScript wants a `return`, or a function \
@@ -86,7 +89,7 @@ impl Summary {
             ];
         }
         let line =
-            |(index, note): &(u64, String)| output::one_line(&format!("item {index}: {note}"));
+            |(index, note): &(u64, String)| output::one_line(&format!("{unit} {index}: {note}"));
         self.notes.iter().map(line).collect()
     }
 
