@@ -1,5 +1,7 @@
 //! `cluster map`: runs a program on each item of a dataset.
 
+use std::path::Path;
+
 use crate::connection::settings::ServerArgs;
 use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::discovery::{self, Library};
@@ -27,24 +29,26 @@ pub(crate) struct MapArgs {
     server: ServerArgs,
 }
 
-pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
-    let ends_with_wasm = args
-        .input
-        .input
-        .iter()
-        .skip(1)
-        .next_back()
-        .is_some_and(|last| {
-            let extension = std::path::Path::new(last).extension();
+impl MapArgs {
+    /// Takes the program from the end of `--input` or from the command's arguments, which may have swallowed it.
+    fn find_program(&mut self) {
+        let (program, inputs) = (&mut self.program, &mut self.input.input);
+        let ends_with_wasm = inputs.iter().skip(1).next_back().is_some_and(|last| {
+            let extension = Path::new(last).extension();
             extension.is_some_and(|it| it.eq_ignore_ascii_case("wasm"))
         });
-    if args.program.program.is_none() && !ends_with_wasm {
-        args.program.program = args.program.command.take_program();
+        if program.program.is_none() && !ends_with_wasm {
+            program.program = program.command.take_program();
+        }
+        // In `map --input data.csv score.js`, --input has taken the program too.
+        if program.program.is_none() && inputs.len() > 1 {
+            program.program = inputs.pop();
+        }
     }
-    // In `map --input data.csv score.js`, --input has taken the program too.
-    if args.program.program.is_none() && args.input.input.len() > 1 {
-        args.program.program = args.input.input.pop();
-    }
+}
+
+pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
+    args.find_program();
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
     let input = Input::read(&args.input, args.program.command.needs_file())?;
     let destination = Destination::read(&args.output, None, input.has_files())?;
@@ -118,7 +122,11 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         incremental.record(&client, &job, hashes(&library));
     }
     fetched?;
-    match uploaded.failed_files {
+    check_inputs(uploaded.failed_files)
+}
+
+fn check_inputs(failed_files: u64) -> Result<(), Failure> {
+    match failed_files {
         0 => Ok(()),
         failed => Err(Failure::WithReason(
             Reason::ItemsFailed,
