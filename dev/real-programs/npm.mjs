@@ -7,8 +7,8 @@ import { gzipSync } from 'node:zlib';
 
 import { ROOT } from './harness.mjs';
 
-/** @type {(packages: string, expected: unknown, source: string, files?: Record<string, string | Uint8Array>, ...flags: string[]) => import('./run.mjs').RealProgram} */
-function library(packages, expected, source, files = {}, ...flags) {
+/** @type {(packages: string, expected: unknown, source: string, files?: Record<string, string | Uint8Array>) => import('./run.mjs').RealProgram} */
+function library(packages, expected, source, files = {}) {
   const npm = packages.split(' ');
   const name = packages.replace(/(.)@.*/, '$1');
   return {
@@ -17,7 +17,7 @@ function library(packages, expected, source, files = {}, ...flags) {
     async check({ cluster, write }) {
       const program = write(`${name.replace(/\W/g, '')}.js`, source);
       const options = Object.entries(files).map(([file, content]) => `--file=${write(file, content)}`);
-      assert.deepEqual(JSON.parse((await cluster('run', program, '--timeout-ms', '120000', ...options, ...flags)).stdout), [expected]);
+      assert.deepEqual(JSON.parse((await cluster('run', program, '--timeout-ms', '120000', ...options)).stdout), [expected]);
     },
   };
 }
@@ -155,7 +155,21 @@ export default [
       const engine = new Worker('node_modules/stockfish/bin/stockfish-19-lite-single.js');
       engine.onmessage = ({ data }) => data.startsWith('bestmove') && resolve([data]);
       for (const command of ['uci', 'position fen 6k1/5ppp/8/8/8/8/8/R3K3 w - - 0 1', 'go depth 5']) engine.postMessage(command);
-    });`, {}, ...['js', 'wasm'].map((extension) => `--file=node_modules/stockfish/bin/stockfish-19-lite-single.${extension}`)),
+    });`),
+  library('@imagemagick/magick-wasm@0.0.43', 4, `
+    import { ImageMagick, MagickColors, initializeImageMagick } from '@imagemagick/magick-wasm';
+    await initializeImageMagick(new URL('@imagemagick/magick-wasm/magick.wasm', import.meta.url));
+    export default () => ImageMagick.read(MagickColors.Red, 16, 8, (image) => {
+      image.resize(8, 8);
+      return [image.height];
+    });`),
+  library('zxing-wasm@3.1.8', 'Hello', `
+    import { readBarcodes, writeBarcode } from 'zxing-wasm';
+    export default async () => (await readBarcodes((await writeBarcode('Hello', { scale: 3 })).image)).map(({ text }) => text);`),
+  library('kuromoji@0.1.2', ['猫', 'が', '好き'], `
+    import kuromoji from 'kuromoji';
+    export default () => new Promise((resolve, reject) => kuromoji.builder({ dicPath: 'node_modules/kuromoji/dict/' })
+      .build((error, tokenizer) => (error ? reject(error) : resolve([tokenizer.tokenize('猫が好き').map((it) => it.surface_form)]))));`),
   library('gdal3.js@2.8.1', 111319, `
     import initGdalJs from 'gdal3.js';
     const Gdal = await initGdalJs({ path: 'https://cdn.jsdelivr.net/npm/gdal3.js@2.8.1/dist/package' });

@@ -202,6 +202,37 @@ test('a missing file is reported although the shard succeeds, and a BigInt shows
   assert.match(await failureOf('run', write('big.js', 'return { n: 2n ** 64n }')), /result\.n is of type bigint.*String\(value\)/);
 });
 
+test('a checked job with a reducer gets the library file of a later item, and reports other missing files', async () => {
+  write('sum/node_modules/tables/package.json', '{"exports":{"./late.json":"./dist/7.json"}}');
+  write('sum/node_modules/tables/dist/7.json', '100');
+  write('sum/names.txt', 'none\nnone\nlate\nown\n');
+  write('sum/sum.js', `const addresses = { late: 'tables/late.json', own: 'own.json' }; // See node_modules.
+    const response = item in addresses ? await fetch(addresses[item]) : null;
+    return { n: response?.ok ? await response.json() : 1 };`);
+  const checked = ['map', 'sum/sum.js', '--input', 'sum/names.txt', '--redundancy', 'quorum'];
+  const { stdout, stderr } = await cluster(...checked, '--reducer', 'sum:n');
+  assert.equal(JSON.parse(stdout).n, 103);
+  assert.match(stderr, /Note: item 3: The job lacks own\.json/);
+  assert.match((await cluster(...checked)).stderr, /Note: item 3: The job lacks own\.json/);
+});
+
+test("the stand-in for path gives Node's results", async () => {
+  const source = fs.readFileSync(path.join(ROOT, 'crates/cli/src/job/project/node_builtin.js'));
+  const standIn = (await import(write('builtin.mjs', source))).builtin('path');
+  const names = ['', '.', '..', '/', 'a', 'a/', '/a', './a/../..', '/../a.b/c.tar.gz', '.a', 'a.', 'a//b/./', 'a/.gz', 'https://a.b/c'];
+  for (const one of names) {
+    for (const call of ['normalize', 'basename', 'dirname', 'extname', 'isAbsolute']) {
+      assert.equal(standIn[call](one), path.posix[call](one), `${call} ${one}`);
+    }
+    assert.equal(standIn.basename(one, '.gz'), path.posix.basename(one, '.gz'), one);
+    for (const other of names) {
+      assert.equal(standIn.join(one, other), path.posix.join(one, other));
+      assert.equal(standIn.resolve(one, other), path.posix.resolve('/', one, other));
+      assert.equal(standIn.relative(one, other), path.posix.relative(`/${one}`, `/${other}`));
+    }
+  }
+});
+
 test('after a trap or an out-of-memory error, later items get a fresh executor', async () => {
   // A module whose function `f` is `unreachable`.
   write('t/trap.js', `const bytes = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 4, 1, 96, 0, 0, 3, 2, 1, 0, 7, 5, 1, 1, 102, 0, 0, 10, 5, 1, 3, 0, 0, 11);
