@@ -11,9 +11,9 @@ mod long_shards;
 mod status;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use indexmap::IndexMap;
 use js_sys::ArrayBuffer;
 use shared::ids::{AttemptId, JobId};
 use shared::job::FeatureSet;
@@ -89,7 +89,7 @@ struct Runtime {
     contention: Contention,
     traffic: Traffic,
     /// Buffers of the results that the pool is about to pass on.
-    to_upload: BTreeMap<AttemptId, Parts>,
+    to_upload: IndexMap<AttemptId, Parts>,
     uploads: Uploads,
     live: Vec<LiveShard>,
     resuming: Option<Resuming>,
@@ -139,7 +139,7 @@ impl Runtime {
             governor: Governor::new(),
             contention: Contention::default(),
             traffic: Traffic::default(),
-            to_upload: BTreeMap::new(),
+            to_upload: IndexMap::new(),
             uploads: Uploads::default(),
             live: Vec::new(),
             resuming: None,

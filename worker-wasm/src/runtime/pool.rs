@@ -14,7 +14,7 @@ mod placement;
 mod recent;
 mod warm;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ const START_TIMEOUT_MS: u64 = 15_000;
 const MAX_FAILED_STARTS: u32 = 3;
 
 /// An executor's id in messages to the frame. Ids are never reused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ExecutorId(pub(crate) u32);
 
 /// An effect that the driver must carry out.
@@ -82,7 +82,8 @@ pub(crate) struct Pool {
     /// Memory for all executors, in MB.
     memory_mb: u32,
     frame: Frame,
-    executors: BTreeMap<ExecutorId, Executor>,
+    /// Oldest first. Each `BTreeMap` type would add about 2 KB to the compressed page.
+    executors: IndexMap<ExecutorId, Executor>,
     next_id: u32,
     /// For each terminated executor, the time until which it may still use a CPU core.
     spinning: Vec<Millis>,
@@ -108,7 +109,7 @@ impl Pool {
             slots: usize::from(slots),
             memory_mb: u32::MAX,
             frame: Frame::Closed,
-            executors: BTreeMap::default(),
+            executors: IndexMap::default(),
             next_id: 1,
             spinning: Vec::new(),
             ended_in_wasm: 0,
@@ -581,7 +582,7 @@ impl Pool {
     }
 
     fn remove(&mut self, id: ExecutorId) -> Option<Executor> {
-        let executor = self.executors.remove(&id)?;
+        let executor = self.executors.shift_remove(&id)?;
         self.commands.push_back(Command::Kill(id));
         Some(executor)
     }

@@ -2,9 +2,9 @@
 //!
 //! Only strings and buffers are accepted from an executor; `report` parses the strings.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use indexmap::IndexMap;
 use js_sys::{Array, ArrayBuffer, Float64Array, Object, Reflect};
 use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
@@ -114,10 +114,10 @@ fn set_onclose(port: &MessagePort, listener: &JsValue) {
 pub(super) struct Sandbox {
     emit: Emit,
     control: Option<(PortListener, CloseListener)>,
-    executors: BTreeMap<ExecutorId, PortListener>,
+    executors: IndexMap<ExecutorId, PortListener>,
     /// Buffers that no report has claimed yet.
-    buffers: BTreeMap<ExecutorId, Vec<ArrayBuffer>>,
-    files: BTreeMap<Digest32, File>,
+    buffers: IndexMap<ExecutorId, Vec<ArrayBuffer>>,
+    files: IndexMap<Digest32, File>,
 }
 
 impl Sandbox {
@@ -125,9 +125,9 @@ impl Sandbox {
         Self {
             emit: Rc::clone(emit),
             control: None,
-            executors: BTreeMap::default(),
-            buffers: BTreeMap::default(),
-            files: BTreeMap::default(),
+            executors: IndexMap::default(),
+            buffers: IndexMap::default(),
+            files: IndexMap::default(),
         }
     }
 
@@ -185,8 +185,8 @@ impl Sandbox {
 
     /// Asks the frame to terminate an executor, and stops receiving its messages.
     pub(super) fn kill(&mut self, id: ExecutorId) {
-        self.executors.remove(&id);
-        self.buffers.remove(&id);
+        self.executors.swap_remove(&id);
+        self.buffers.swap_remove(&id);
         self.command(&BrokerCommand::Kill { id: id.0 }, &[]);
     }
 
@@ -268,7 +268,7 @@ impl Sandbox {
     }
 
     pub(super) fn forget_file(&mut self, hash: Digest32) {
-        self.files.remove(&hash);
+        self.files.swap_remove(&hash);
     }
 
     /// Returns the files that `items` refer to, as a flat array of alternating hashes and contents.

@@ -1,8 +1,8 @@
 //! Results whose large parts are being uploaded as files (`pages/transfers.js`). Their attempts count as running.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use indexmap::IndexMap;
 use js_sys::{Array, ArrayBuffer, Error, Promise};
 use shared::ids::{AttemptId, JobId};
 use shared::limits::MAX_STATUS_ENTRIES;
@@ -56,7 +56,7 @@ struct Upload {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Uploads(BTreeMap<AttemptId, Upload>);
+pub(super) struct Uploads(IndexMap<AttemptId, Upload>);
 
 impl Uploads {
     /// Starts an upload, which ends with [`Event::Uploaded`]. Returns its size in bytes.
@@ -112,7 +112,7 @@ impl Uploads {
         attempt: AttemptId,
         json: Result<String, String>,
     ) -> Option<ShardResult> {
-        let result = self.0.remove(&attempt)?.result;
+        let result = self.0.swap_remove(&attempt)?.result;
         Some(match json {
             Ok(json) => ShardResult {
                 value: Some(json),
@@ -127,7 +127,10 @@ impl Uploads {
     }
 
     pub(super) fn cancel(&mut self, attempts: &[AttemptId]) {
-        for upload in attempts.iter().filter_map(|attempt| self.0.remove(attempt)) {
+        for upload in attempts
+            .iter()
+            .filter_map(|attempt| self.0.swap_remove(attempt))
+        {
             upload.abort.abort();
         }
     }

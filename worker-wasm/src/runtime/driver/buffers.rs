@@ -90,7 +90,7 @@ impl Runtime {
         let (mut complete, mut over_limit) = (Vec::new(), Vec::new());
         for result in results {
             self.update_allowance(now);
-            match self.to_upload.remove(&result.0) {
+            match self.to_upload.swap_remove(&result.0) {
                 Some(parts) if !self.allowance.covers(total_bytes(&parts.buffers)) => {
                     over_limit.push(result.0)
                 }
