@@ -6,7 +6,7 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use devenv::artifacts::WINDOWS_TARGET;
+use devenv::artifacts::{WINDOWS_TARGET, program};
 
 use crate::{build, tools};
 
@@ -34,11 +34,20 @@ pub(crate) fn check() -> Result<()> {
                 format!("-target {zig_target} {CFLAGS}"),
             );
     }
+    // Cargo locks a target directory while it builds, which would hold up the tests beside this check.
+    cargo.env("CARGO_TARGET_DIR", tools::target_dir()?.join("cross"));
     // The `cc` crate names targets as LLVM does, which Zig rejects, so it must not add its own flags.
     cargo
         .env("CRATE_CC_NO_DEFAULTS", "1")
         .env("ZIG_GLOBAL_CACHE_DIR", venv.join("cache"));
     tools::step("macOS and Windows", || tools::run(&mut cargo))
+}
+
+/// Runs [`check`] at the lowest priority, so that it uses the CPU time in which tests wait.
+pub(crate) fn check_when_idle() -> Result<()> {
+    let mut nice = Command::new("nice");
+    nice.arg("-n19").arg(program("xtask")?).arg("cross");
+    tools::run(nice.env("CARGO_TERM_QUIET", "true"))
 }
 
 /// Builds the programs that the tests run under Wine, and installs Wine.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 
-use crate::{cross, lint, tools, wasm};
+use crate::{clients, cross, lint, tools, wasm};
 use listing::Test;
 use prerequisites::Need;
 use tiers::Tier;
@@ -63,9 +63,6 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if args.all {
         lint::run()?;
     }
-    if args.all || args.tier == Tier::Extended {
-        cross::check()?;
-    }
     let is_full = args.all || args.tier == Tier::Full;
     let targets = ALL_TARGETS
         .into_iter()
@@ -80,14 +77,19 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         },
         has_short_models: !is_full,
     };
-    let tests = wasm::build_beside(plan.pages, || plan.build())?;
+    // Every tier has tests of the clients, whose tools are mostly downloads.
+    let build = || wasm::build_beside(plan.pages, || plan.build());
+    let tests = tools::beside(clients::ensure, build)?;
     let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
     let stale = tiers::stale_modules(&paths);
     ensure!(
         stale.is_empty(),
         "there are no tests in {stale:?}: update dev/xtask/src/test/tiers.rs"
     );
-    let outcome = plan.run(&tests);
+    let outcome = match args.all || args.tier == Tier::Extended {
+        true => tools::beside(cross::check_when_idle, || plan.run(&tests)),
+        false => plan.run(&tests),
+    };
     report_left_out(&tests, plan.includes);
     outcome
 }

@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::thread;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -54,6 +55,19 @@ pub(crate) fn step<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T>
     let value = work().with_context(|| format!("step failed: {name}"))?;
     println!("== {name}: {:.1} s", start.elapsed().as_secs_f64());
     Ok(value)
+}
+
+/// Runs two tasks at once, and returns the value of `main`. Its error comes first if both fail.
+pub(crate) fn beside<T>(
+    background: impl FnOnce() -> Result<()> + Send,
+    main: impl FnOnce() -> Result<T>,
+) -> Result<T> {
+    thread::scope(|scope| {
+        let background = scope.spawn(background);
+        let value = main()?;
+        background.join().expect("the task does not panic")?;
+        Ok(value)
+    })
 }
 
 /// Whether a program is installed and accepts `--version`.

@@ -3,8 +3,6 @@
 //! A development build of the server reads them from there, and any other build does with `--assets-dir
 //! dist`. Release binaries embed their own; see `server/build.rs`.
 
-use std::thread;
-
 use anyhow::Result;
 use build_pages::{BuildRequest, Mode};
 use devenv::artifacts::wasm_check_directory;
@@ -40,12 +38,7 @@ pub(crate) fn build(mode: Mode) -> Result<()> {
 
 /// Builds `dist/` while another build runs. Each has long steps that use only one core.
 pub(crate) fn build_beside<T>(mode: Mode, other: impl FnOnce() -> Result<T>) -> Result<T> {
-    thread::scope(|scope| {
-        let pages = scope.spawn(|| build(mode));
-        let built = other()?;
-        pages.join().expect("the page build does not panic")?;
-        Ok(built)
-    })
+    tools::beside(|| build(mode), other)
 }
 
 /// Builds the programs of `shared/wasm-check`. They enable features of `shared` that the pages must not contain, so
