@@ -65,21 +65,31 @@ const MAIN_PATHS: [&str; 11] = [
     "e2e::wasi_commands",
 ];
 
-/// Browser tests that need nothing special, but do not fit into the 45 minutes of `.ci/run`.
+/// Browser tests that do not fit into the 45 minutes of `.ci/run`.
 const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::abuse",
+    "e2e::accessibility",
     "e2e::asleep",
+    "e2e::bad_frames",
     "e2e::bench",
+    "e2e::client_file",
+    "e2e::client_page",
+    "e2e::contract_client",
     "e2e::controls",
     "e2e::crash",
     "e2e::editor",
     "e2e::error_pages",
     "e2e::examples",
+    "e2e::first_use",
     "e2e::gallery",
     "e2e::gpu",
+    "e2e::nodes::outages",
+    "e2e::nodes::rotation",
+    "e2e::odd_devices",
     "e2e::plain_pages",
     "e2e::politeness",
     "e2e::projects",
+    "e2e::restart::slow",
     "e2e::translated",
     "e2e::views",
 ];
