@@ -24,7 +24,8 @@ static ORIGINALS: [[Global<[Function; 4]>; 2]; SOURCES] =
 pub(crate) trait Source: Copy {
     const NUMBER: c_int;
 
-    /// Not zero if the value is outside the range of `T`. NaN has no integer on any machine, and does not count.
+    /// Not zero if the value is outside the range of `T`. NaN and floats beyond 64 bits have no integer on any
+    /// machine, and do not count.
     fn excess<T: Integer>(self) -> i64;
 }
 
@@ -56,7 +57,8 @@ source!(f64, DOUBLE, |value| {
     } else {
         (-1.0, 4_294_967_296.0)
     };
-    -i64::from((value <= below) | (value >= above))
+    let limit = above * 4_294_967_296.0;
+    -i64::from(((value <= below) | (value >= above)) & (value < limit) & (value >= -limit))
 });
 
 fn originals<S: Source, T: Integer>() -> &'static Global<[Function; 4]> {
