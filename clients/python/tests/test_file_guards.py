@@ -84,6 +84,16 @@ def test_device_writes_only_plain_files_inside_outputs(state, root):
         pool.submit(abs, 1).result()
 
 
+def test_device_does_not_write_to_the_cache_of_joblib(state, root):
+    before = tree(root)
+    with ClusterExecutor(outputs="out") as pool:
+        for name in "func_code.py", f"{'0a' * 16}/output.pkl":
+            state.forged = writing(f"{on_device(root)}/out/joblib/module/function/{name}")
+            with pytest.raises(CannotTravel, match=r"joblib\.Memory would unpickle"):
+                pool.submit(int).result()
+    assert tree(root) == before
+
+
 def test_outputs_are_bounded_and_well_formed(state, root, monkeypatch):
     path, before = on_device(root / "out/a"), tree(root)
     monkeypatch.setattr(_report, "MAX_BYTES", 100)

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from .._errors import ClusterError
+from .._errors import CannotTravel, ClusterError
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
 from ._snapshot import Snapshot
 
@@ -39,6 +39,8 @@ _CODE = frozenset(
     )
 )
 # fmt: on
+#: The files of `joblib.Memory`, which unpickles them at the next call.
+_JOBLIB_CACHE = re.compile(r"/(func_code\.py|[0-9a-f]{32}/output\.pkl)$", re.I)
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u200b-\u200f\u202a-\u202e\u2066-\u206f\ufeff\ud800-\udfff\\]")
 #: Streams, drives, devices, short names, and endings that Windows drops.
 _OF_WINDOWS = re.compile(
@@ -164,7 +166,12 @@ class Outputs:
 
         Returns the number of files and new directories, which may be at most `limit`.
         """
-        path = ""
+        path = next((it.path for it in outputs if "/joblib/" in it.path and _JOBLIB_CACHE.search(it.path)), "")
+        if path:
+            raise CannotTravel(
+                f"Cannot write {shown(path)}, an output of {name}: joblib.Memory would unpickle a device's file. "
+                "Cache the function that submits the calls instead"
+            )
         try:
             with self._lock:
                 accepted = []
