@@ -26,6 +26,7 @@ from pathlib import Path
 import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
+from cluster_client._device import _fonts, _notices
 from cluster_client._dispatch._notices import KINDS, Notices, Origin
 
 
@@ -215,3 +216,35 @@ def test_floating_point_errors_that_devices_miss_are_announced(real_pool, scienc
         science.submit(strict).result()
     with np.errstate(invalid="raise"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
         science.submit(np.zeros, 1).result()
+
+
+def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, science, monkeypatch):
+    import numpy as np
+
+    def request(way):
+        with np.errstate(all="ignore"), warnings.catch_warnings():
+            ways = {
+                "mode": lambda: np.seterr(divide="warn"),
+                "error": lambda: warnings.simplefilter("error"),
+                "message": lambda: warnings.filterwarnings("error", "divide by zero", RuntimeWarning),
+                "defaults": lambda: np.seterr(divide="warn", over="warn", under="ignore", invalid="warn"),
+                "other": lambda: warnings.simplefilter("error", FutureWarning),
+            }
+            ways[way]()
+        raise LookupError
+
+    errors = [science.submit(request, it).exception() for it in ("mode", "error", "message", "defaults", "other")]
+    assert ["np.isfinite" in str(vars(it).get("__notes__")) for it in errors] == [True] * 3 + [False] * 2
+    monkeypatch.setattr(science, "_warned", set())
+    with np.errstate(all="warn"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
+        science.submit(np.zeros, 1).result()
+
+
+def test_text_drawn_with_another_freetype_is_reported(monkeypatch):
+    image, draw, font = (pytest.importorskip(f"PIL.{it}") for it in ("Image", "ImageDraw", "ImageFont"))
+    monkeypatch.setattr(font.FreeTypeFont, "getmask2", font.FreeTypeFont.getmask2)
+    _fonts._hook("Pillow", "FreeTypeFont", "getmask2", font)
+    draw.Draw(image.new("L", (9, 9))).text((0, 0), "a")
+    [(kind, text)] = _notices.taken()
+    assert (kind, KINDS[kind](text), KINDS[kind]("os 1")) == ("font", None, None)
+    assert "drew text with FreeType 1.0, and your Pillow has FreeType 2." in KINDS[kind]("Pillow 1.0")

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import functools
 import sys
+import warnings
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import _notices
+from . import _notices, _remote
 from ._concern import is_own
 
 EXPLANATION = (
@@ -15,24 +16,47 @@ EXPLANATION = (
     "or an invalid operation gives inf, nan or 0, without an exception or a warning. "
     "Check the divisors, or the results with np.isfinite()"
 )
+#: Packages whose users compute with numpy.
+PACKAGES = ("numpy", "pandas", "scipy")
+_DEFAULTS = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
 
 
-def is_acting(modes: Iterable[object]) -> bool:
-    """Whether one of these modes of `numpy.errstate` can change the course of a call."""
-    return any(isinstance(it, str) and it in ("raise", "call", "log") for it in modes)
+def _reports(*modes: object, **named: object) -> bool:
+    """Whether the arguments of `numpy.errstate` or `numpy.seterr` ask to hear of an error. The defaults do not."""
+    return named != _DEFAULTS and any(isinstance(it, str) and it != "ignore" for it in (*modes, *named.values()))
 
 
-def _watched(function: Callable[..., Any]) -> Callable[..., Any]:
+def is_changed(modes: Iterable[tuple[str, object]]) -> bool:
+    """Whether one of these modes of `numpy.geterr` asks for more than numpy's default does."""
+    return any(_reports(mode) and mode != _DEFAULTS.get(error) for error, mode in modes)
+
+
+def _shows(action: str = "", category: Any = Warning, *_: object, **__: object) -> bool:
+    """Whether the arguments of `warnings.simplefilter` ask for numpy's warnings."""
+    is_used = not _remote.active_packages().isdisjoint(PACKAGES)
+    return is_used and action in ("error", "always") and issubclass(RuntimeWarning, category)
+
+
+def _filter_shows(action: str = "", message: str = "", category: Any = Warning, *_: object, **__: object) -> bool:
+    """The same for `warnings.filterwarnings`."""
+    is_about_them = not message or any(it in message for it in ("divide", "invalid", "flow", "encountered"))
+    return is_about_them and _shows(action, category)
+
+
+def _watched(function: Callable[..., Any], asks: Callable[..., bool]) -> Callable[..., Any]:
     @functools.wraps(function)
     def watched(*arguments: Any, **named: Any) -> Any:
-        if is_acting((*arguments, *named.values())) and is_own(sys._getframe(1)):
+        result = function(*arguments, **named)
+        if is_own(sys._getframe(1)) and asks(*arguments, **named):
             _notices.add("sandbox", "errstate")
-        return function(*arguments, **named)
+        return result
 
     return watched
 
 
 def watch(numpy: Any) -> None:
-    """Covers the modes that a call sets. The client warns of the caller's own."""
-    numpy.seterr = _watched(numpy.seterr)
-    numpy.errstate.__init__ = _watched(numpy.errstate.__init__)
+    """Covers the modes and filters that a call sets. The client warns of the caller's own."""
+    numpy.seterr = _watched(numpy.seterr, _reports)
+    numpy.errstate.__init__ = _watched(numpy.errstate.__init__, _reports)
+    warnings.simplefilter = _watched(warnings.simplefilter, _shows)
+    warnings.filterwarnings = _watched(warnings.filterwarnings, _filter_shows)

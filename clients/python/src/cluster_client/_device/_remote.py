@@ -157,6 +157,11 @@ def note_packages(names: Sequence[str]) -> None:
     _active.packages.update(names)
 
 
+def active_packages() -> set[str]:
+    """The packages that the running definitions and their initializer use."""
+    return _active.packages | _active.configured
+
+
 def restore(target: object, package_and_state: tuple[str, _exports.State]) -> None:
     """Gives a library's global object the caller's state. What the initializer sets takes precedence."""
     global _exporting

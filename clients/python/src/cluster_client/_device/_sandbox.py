@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from . import _floating_point, _notices
+from . import _floating_point, _fonts, _notices
 from ._concern import Concern, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
@@ -120,6 +120,7 @@ class Sandbox(Concern):
             self._is_installed = True
             sys.stdin = io.TextIOWrapper(io.BytesIO(), "utf-8")  # Empty, as in a worker process. Pyodide's fails.
             when_imported("numpy", _floating_point.watch)
+            _fonts.watch()
             for limit in _LIMITS:
                 for name in limit.modules.split():
                     when_imported(name, functools.partial(self._install, limit))

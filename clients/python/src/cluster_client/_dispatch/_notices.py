@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from .._codec._exceptions import printable
+from .._device import _fonts
 from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
 from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
 from .._device._sandbox import ADVICE
@@ -19,6 +20,7 @@ Explain = Callable[[str], str | None]
 
 #: The kinds that need nothing but their text. `ClusterExecutor._tasks` adds those that depend on the submission.
 KINDS: Mapping[str, Explain] = {
+    "font": _fonts.explain,
     "logs": lambda _: (
         f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
         "Raise the logging level, or lower chunksize"

@@ -47,7 +47,7 @@ class Snapshot:
                 else:
                     settings[name] = dict(self._portable(name, values)) if name in _WITH_OBJECTS else values
         if _relies_on_floating_point_errors(settings):
-            self.problems += [(name, _floating_point.EXPLANATION) for name in ("numpy", "pandas", "scipy")]
+            self.problems += [(name, _floating_point.EXPLANATION) for name in _floating_point.PACKAGES]
         file = io.BytesIO()
         pickler = pickle.Pickler(file, 5)
         pickler.fast = True  # Without references to earlier objects, equal settings give equal bytes.
@@ -68,9 +68,9 @@ class Snapshot:
 
 
 def _relies_on_floating_point_errors(settings: dict[str, Values]) -> bool:
-    modes = settings.get("numpy", {}).values()
+    modes = settings.get("numpy", {})
     is_raised = any(it[:3] == ("error", None, (("builtins", "RuntimeWarning"),)) for it in settings.get("warnings", ()))
-    return _floating_point.is_acting(modes) or (is_raised and "warn" in modes)
+    return _floating_point.is_changed(modes.items()) or (is_raised and "warn" in modes.values())
 
 
 def _is_plain(value: Any) -> bool:
