@@ -1,5 +1,6 @@
 """Pure-Python packages reach devices as they are installed, and each other difference is reported."""
 
+import contextlib
 import importlib
 import os
 import subprocess
@@ -10,10 +11,15 @@ import zipfile
 import pytest
 from environment import COMPILED, Site
 
-from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers, PackageUpload
+from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers, PackageUpload
 from cluster_client.__main__ import main
+from cluster_client._device import _forks, _notices
+from cluster_client._device._concern import Item
+from cluster_client._device._imports import Imports
+from cluster_client._dispatch._sending import RunAgain
 from cluster_client._packages import _index, _wheels
 from cluster_client._packages._finder import Finder
+from cluster_client._packages._missing import Requests, import_kinds
 from cluster_client._pickling._modules import Needs
 
 FORK = '{"url": "https://user:secret@example.org/fork.git", "vcs_info": {}}'
@@ -258,7 +264,7 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
     site.install("acme", {"acme/__init__.py": LIBRARY, "acme/rate.txt": "19"}, "acme-fast", url=FORK)
     site.install("acme_fast", {"acme_fast/__init__.py": "", f"acme_fast/{COMPILED}": ""})
     for name in ("acme_speedup", "acme_plugin", "acme_plots"):
-        site.install(name, {f"{name}.py": ""})
+        site.install(name, {f"{name}.py": ""}, url=FORK)  # So devices cannot ask for them.
     acme = importlib.import_module("acme")
     with ClusterExecutor(**account, progress=False) as pool:
         with pytest.warns(PackageUpload), pytest.warns(DeviceDiffers, match=r'packages=\["acme-speedup"\]'):
@@ -269,7 +275,123 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
         notes = [" ".join(getattr(it, "__notes__", ())) for it in errors]
         assert "There is no wheel of acme-fast that runs in browsers" in notes[0]
         assert 'packages=["acme-plugin"]' in notes[1] and 'packages=["acme-plots"]' in notes[2] and not notes[3]
-        assert list(pool.map(acme.load, ["acme_plugin"], packages=["acme-plugin"])) == ["acme_plugin"]
+        with pytest.warns(PackageUpload):
+            assert list(pool.map(acme.load, ["acme_plugin"], packages=["acme-plugin"])) == ["acme_plugin"]
+
+
+OPTIONAL = """
+try:
+    import acme_early
+except ImportError:
+    acme_early = None
+
+def features(_):
+    print("once")
+    try:
+        from acme_late import NAME
+    except ImportError:
+        NAME = None
+    return acme_early and acme_early.NAME, NAME
+
+def unused():
+    import acme_unused, acme_nowhere
+    import acme_private
+    import acme_fast, acme_slow
+"""
+
+
+@pytest.fixture
+def optional(site):
+    site.install("acme", {"acme.py": OPTIONAL})
+    for name in ("early", "late", "unused", "private", "unrelated"):
+        site.install(f"acme_{name}", {f"acme_{name}.py": f"NAME = {name!r}"}, url=FORK if name == "private" else None)
+    site.install("acme_fast", {"acme_fast/__init__.py": "", f"acme_fast/{COMPILED}": ""})
+    site.install("acme_slow", {"acme_slow.py": ""}, "acme-fast")
+    return importlib.import_module("acme")
+
+
+@pytest.mark.slow
+def test_optional_modules_are_provided_when_a_call_imports_them(optional, real_pool, account, capsys):
+    with ClusterExecutor(**account, progress=False) as pool, warnings.catch_warnings():
+        warnings.simplefilter("error", DeviceDiffers)
+        assert pool.submit(optional.features, 0).result() == ("early", "late")
+        assert capsys.readouterr().out == "once\n"
+        assert list(pool.map(optional.features, range(3))) == [("early", "late")] * 3
+        assert list(pool._finder._latest(()).sources) == ["acme", "acme-early", "acme-late"]
+
+
+def test_device_gets_only_offered_modules_and_each_once(optional, searches):
+    session = Session()
+    session.find("acme")
+    assert session.finder.for_devices((), Needs())[1]["offered"] == ["acme_early", "acme_late", "acme_unused"]
+    request = Requests(session.finder, ())
+    with pytest.raises(RunAgain):
+        request("acme_late")
+    for section in "acme_late", "acme_private", "acme_unrelated", "acme_early acme_fast", "", ["acme_early"]:
+        with pytest.raises(ClusterError, match="not offered"):
+            request(section)
+    assert (list(session.find()[1]), searches) == (["acme", "acme_late"], [])
+
+
+@pytest.fixture
+def attempt(monkeypatch):
+    """Runs an item with one call, in which a library tries some imports. Returns its `again` and its notices."""
+    monkeypatch.setattr(sys, "meta_path", list(sys.meta_path))
+    imports = Imports()
+
+    def attempt(*modules, offered=(), is_checked=False, again=None):
+        item = Item({"isCaptured": not is_checked}, b"", {"offered": offered})
+        imports.begin_item(item)
+        if not item.again:
+            imports.begin_call()
+            for name in modules:
+                with contextlib.suppress(BaseException):
+                    exec(f"import {name}", {"__name__": "acme", "__file__": "/lib/site-packages/acme.py"})
+            imports.end_call(None)
+        item.again.update(again or {})
+        imports.end_item(item)
+        return item.again, _notices.taken()
+
+    return attempt
+
+
+def test_missed_optional_import_is_reported_after_a_repeated_attempt(attempt):
+    attempt("acme_once", again={"needed": b""})
+    attempt(again={"needed": b""})
+    assert attempt() == ({}, [("optional import", "acme_once")])
+    assert attempt() == ({}, [])
+
+
+@pytest.mark.parametrize("is_checked", [False, True])
+def test_earlier_request_for_a_module_stops_only_unchecked_items(attempt, is_checked):
+    options = {"offered": ["acme_late"], "is_checked": is_checked}
+    assert attempt("acme_late", **options)[0] == {"imports": "acme_late"}
+    assert attempt(**options)[0] == ({} if is_checked else {"imports": "acme_late"})
+
+
+def test_fork_with_the_servers_version_is_reported(site, tmp_path, monkeypatch):
+    """A private index leaves no trace in the metadata, so the device compares the hashes of the modules."""
+    site.install("acme", {"acme/__init__.py": "RATE = 19", "acme/tests/test_rate.py": ""})
+    session = Session(acme="1")
+    assert session.find("acme") == (["acme"], {})
+    digest = session.finder.for_devices((), Needs())[1]["digests"]["acme"]
+    for rate, is_fork in (19, False), (16, True):
+        Site(tmp_path / str(rate)).install("acme", {"acme/__init__.py": f"RATE = {rate}"})
+        monkeypatch.setattr(_forks.site, "getsitepackages", lambda rate=rate: [tmp_path / str(rate)])
+        assert _forks.differs.__wrapped__("acme", digest) == is_fork
+    explain = import_kinds(session.finder, ())["fork"]
+    assert "the server's acme, which has the version of yours but other modules" in explain("acme")
+    assert explain("pytest") is None
+
+
+@pytest.mark.parametrize(("user", "version", "count"), [("built", "1.2", 0), ("built", "2", 1), ("sent", "1.2", 1)])
+def test_minor_version_that_only_the_servers_builds_need_is_not_reported(site, user, version, count):
+    site.install("acme_built", {"acme_built/__init__.py": "", f"acme_built/{COMPILED}": ""}, "acme-core")
+    site.install("acme_sent", {"acme_sent.py": ""}, "acme-core")
+    site.install("acme_core", {"acme_core/__init__.py": "", f"acme_core/{COMPILED}": ""}, version="1.1")
+    session = Session(acme_built="1", acme_core=version)
+    session.find(f"acme_{user}")
+    assert ["acme-core is 1.1" in it for it in session.warnings] == [True] * count
 
 
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):

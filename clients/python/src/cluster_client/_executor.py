@@ -21,7 +21,7 @@ from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
 from ._options import ExecutorOptions, MapOptions
-from ._packages._missing import import_kinds
+from ._packages._missing import Requests, import_kinds
 from ._pickling._program import Packed, packed_initializer
 from ._pickling._statements import Statements
 from ._session import NewTask, Session
@@ -177,13 +177,14 @@ class ClusterExecutor(Session):
             readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, explained)}
             files = ItemFiles(submission, origin, parts, places.values())
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
+            checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
             read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
             task = Task(
                 sending,
                 name,
                 definitions,
                 parts,
-                partial(read, shown=self._shown, readers=readers, checks=files.checks),
+                partial(read, shown=self._shown, readers=readers, checks=checks),
             )
             task.state = state
             files.attach(task)

@@ -18,11 +18,14 @@ _RUNTIME_PACKAGES = ("_pyodide", "pyodide")
 class Item:
     """The item that is running."""
 
-    def __init__(self, args: Mapping[str, Any], state: bytes) -> None:
+    def __init__(self, args: Mapping[str, Any], state: bytes, packages: Mapping[str, Any]) -> None:
         #: The job's arguments, from `_sending.Batch.job`.
         self.args = args
         #: The caller's settings, for `_settings`.
         self.state = state
+        #: The optional modules that the caller offers, and the `_forks.digest` of each replaced package.
+        self.offered: Sequence[str] = packages.get("offered", ())
+        self.digests: Mapping[str, str] = packages.get("digests", {})
         #: Whether the result is compared byte for byte with that of another device, which has run other items before.
         self.is_checked: bool = not args["isCaptured"]
         #: Further parts of the result, by the names under which `exact_outcomes` has readers for them.

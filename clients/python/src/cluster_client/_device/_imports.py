@@ -1,23 +1,34 @@
-"""Notices of imports that fail on a device. `_packages/_missing.py` compares them with the modules of the caller."""
+"""Imports that fail on a device, for `_packages/_missing.py`.
+
+If the caller has offered the module, the item stops, and asks to run again with the section `imports`. Other modules
+give notices.
+"""
 
 from __future__ import annotations
 
+import re
 import sys
 import traceback
+from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any
 
-from . import _notices
+from . import _forks, _notices
 from ._concern import Concern, Item, is_own, module_of
 
 #: These import on behalf of other code.
 _IMPORT_SYSTEM = frozenset(("importlib", "_frozen_importlib", "pkgutil", "lazy_loader"))
 #: Their optional imports concern speed, or objects of the other package, which a call would then import itself.
-_PROBING = frozenset(("PIL", "joblib", "matplotlib", "numpy", "pandas", "scipy", "sklearn", "threadpoolctl"))
+PROBING = frozenset(("PIL", "joblib", "matplotlib", "numpy", "pandas", "scipy", "sklearn", "threadpoolctl"))
 #: Libraries look for these to work with the machine, a terminal or a developer, and devices offer none of that.
-_TOOLS = frozenset(
+TOOLS = frozenset(
     ("Cython", "IPython", "colorama", "ipykernel", "ipywidgets", "pkg_resources", "psutil", "pytest", "setuptools")
 )
+_CATCHES_ALL = re.compile(rb"except\s*(:|\(?BaseException)")
+
+
+class _Stop(BaseException):
+    """Ends a call without letting its library remember that the module is missing."""
 
 
 class Imports(Concern):
@@ -29,10 +40,8 @@ class Imports(Concern):
         self._at_loading: set[str] = set()
         self._in_call: set[str] = set()
         self._latest: str | None = None
-        #: A library may try only once, so the reports of an item whose result is discarded move on to the next item.
-        self._reported: set[str] = set()
-        self._discarded: set[str] = set()
-        self._again: dict[str, Any] = {}
+        #: Reported since the last item whose result was not void. A library may try only once, so they are repeated.
+        self._undelivered: set[str] = set()
         sys.meta_path.append(self)
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
@@ -42,20 +51,26 @@ class Imports(Concern):
         self._latest = name
         frame = _importer()
         importer = module_of(frame).partition(".")[0]
-        if importer in sys.stdlib_module_names or importer in _PROBING or importer == "cluster_client":
+        if importer in sys.stdlib_module_names or importer in PROBING or importer == "cluster_client":
             return
+        item = self._item
+        if item and name in item.offered and not (item.is_checked and _may_go_on(frame)):
+            self._at_loading.update(() if item.is_checked else [name])  # The following items then stop at once.
+            item.again["imports"] = name
+            raise _Stop
         if is_own(frame):
             # While the program loads, this is its own attempt to import ahead of the calls.
-            self._in_call.update([name] if self._item else ())
-        elif name not in _TOOLS and not self._item:
+            self._in_call.update([name] if item else ())
+        elif name not in TOOLS and not item:
             self._at_loading.add(name)
-        elif name not in _TOOLS and self._item and not self._item.is_checked:
+        elif name not in TOOLS and item and not item.is_checked:
             # A library may try only once, so devices that check each other would disagree.
             self._in_call.add(name)
 
     def begin_item(self, item: Item) -> None:
-        self._item, self._discarded = item, self._reported if self._again else set()
-        self._reported, self._again = set(), item.again
+        self._item, self._in_call = item, set() if item.is_checked else set(self._undelivered)
+        if lacking := self._at_loading.intersection(item.offered):
+            item.again["imports"] = " ".join(sorted(lacking))
 
     def begin_call(self) -> None:
         self._latest = None
@@ -70,15 +85,17 @@ class Imports(Concern):
                     _notices.add("broken import", module_of(frame).partition(".")[0])
         self._in_call.discard(failed or "")
         _report(self._in_call)
-        self._reported |= self._in_call
+        self._undelivered |= self._in_call
         self._in_call.clear()
 
     def end_item(self, item: Item) -> None:
         _report(self._at_loading)
-        if not item.is_checked:
-            _report(self._discarded)
-            self._reported |= self._at_loading | self._discarded
+        for name, digest in item.digests.items():
+            if _forks.differs(name, digest):
+                _notices.add("fork", name)
+        if not (item.is_checked or item.again):
             self._at_loading.clear()
+            self._undelivered.clear()
         self._item = None
 
     def _cause_of(self, error: BaseException | None) -> str | None:
@@ -98,6 +115,12 @@ def _importer() -> FrameType:
     ):
         frame = frame.f_back
     return frame
+
+
+def _may_go_on(frame: FrameType) -> bool:
+    """Whether a library might catch `_Stop` and never try again, so that devices that check each other disagree."""
+    file = Path(frame.f_code.co_filename)
+    return not is_own(frame) and file.is_file() and bool(_CATCHES_ALL.search(file.read_bytes()))
 
 
 def _report(modules: set[str]) -> None:

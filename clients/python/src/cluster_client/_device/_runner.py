@@ -55,8 +55,8 @@ _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
 
 
-def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
-    """The result of an item. `job` is the runtime's object for progress and checkpoints."""
+def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
+    """The result of an item. `packages` is for `Item`. `job` is the runtime's object for progress and checkpoints."""
     number, callee, *calls = item
     attached = calls.pop() if isinstance(calls[-1], dict) else None
     if len(calls) > 1:  # They would read each other's checkpoints.
@@ -65,7 +65,7 @@ def run(item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
         scope = _scope(args["definitions"][number], None)
         with _running(job, scope.classes):
             return _run_json(scope.definitions[0], calls)
-    exact, entry = Item(args, _payload(args["state"])), args["definitions"][number]
+    exact, entry = Item(args, _payload(args["state"]), packages), args["definitions"][number]
     entries = filter(None, (args.get("initializer"), entry))
     exact.attached = attached
     exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
@@ -138,7 +138,8 @@ def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[An
         for concern in _CONCERNS:
             concern.begin_item(item)
             ends.callback(concern.end_item, item)
-        encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
+        if not item.again:
+            encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
     notices[-1] += _notices.taken()
     if item.drops_definitions:
         _scopes.clear()
@@ -174,6 +175,8 @@ def _run_calls(
     encoder = Encoder(classes)
     failures: dict[int, Any] = {}
     for position, call in enumerate(calls):
+        if item.again:
+            break
         try:
             stage, item.position = "call", position
             with _Call(notices[position]):

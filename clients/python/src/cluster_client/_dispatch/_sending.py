@@ -238,13 +238,14 @@ class Batch:
     def job(self) -> tuple[str, list[Blob]]:
         """The JSON of the submission, and all files that it names."""
         sending, options = self.sending, self.sending.options
-        found = sending.finder.find(options.packages, self._needs)
+        found, packages = sending.finder.for_devices(options.packages, self._needs)
         wheels = [sending.uploads.blob(path) for path in found.wheels]
         files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
         variables = self._variables if self._needs.modules else ()
-        code = _program_blob(
-            frozenset(self._needs.imports), self._needs.uses_job, variables, watches_files=bool(self._state)
-        )
+        for task in self.tasks if packages.get("offered") else ():
+            task.may_run_again = True
+        imports, uses_job = frozenset(self._needs.imports), self._needs.uses_job
+        code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
         names = list(dict.fromkeys(task.name for task in self.tasks))
         calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
         job = {
@@ -263,9 +264,14 @@ class Batch:
 
 @lru_cache(maxsize=32)
 def _program_blob(
-    imports: frozenset[str], uses_job: bool, variables: tuple[tuple[str, str], ...], *, watches_files: bool
+    imports: frozenset[str],
+    uses_job: bool,
+    variables: tuple[tuple[str, str], ...],
+    packages: str,
+    *,
+    watches_files: bool,
 ) -> Blob:
-    text = program(frozenset() if variables else imports, uses_job=uses_job)
+    text = program(frozenset() if variables else imports, uses_job=uses_job, packages=packages)
     if watches_files:
         overlay = resources.files(PACKAGE).joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
         text += f"\n\nfrom cluster_client._device import _files\n\n_files.install({overlay!r})\n"

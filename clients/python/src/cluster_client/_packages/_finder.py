@@ -5,13 +5,15 @@ from __future__ import annotations
 import re
 import sys
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from .._device import _forks
+from .._device._imports import PROBING, TOOLS
 from .._errors import CannotTravel, Refused
-from .._pickling._modules import Needs, is_own
+from .._pickling._modules import PACKAGE, Needs, is_own
 from .._transport._calls import Calls
 from ._environment import Environment
 from ._index import Index, temporary_directory
@@ -38,9 +40,11 @@ class _Found(NamedTuple):
     resolution: Resolution
     #: The packages that functions import themselves, each with the name that it has on this machine.
     used: Mapping[str, str]
+    #: The input of `_concern.Item`.
+    for_devices: Mapping[str, Any]
 
 
-_NOTHING = _Found(Packages([], []), Resolution({}, {}), {})
+_NOTHING = _Found(Packages([], []), Resolution({}, {}), {}, {})
 
 
 def offer_of(calls: Calls) -> Offer:
@@ -73,6 +77,8 @@ class Finder:
         #: For each list of requested packages, the modules used so far. Devices start a new interpreter for each set
         #: of packages, so the set only grows.
         self._used: dict[tuple[str, ...], Needs] = {}
+        #: The optional modules that jobs have offered. Only these can be added at a device's request.
+        self._offered: set[str] = set()
         self._index = Index()
         self._built: dict[Installed | Path, Path] = {}
         self._snapshot: Environment | None = None
@@ -85,6 +91,25 @@ class Finder:
         Raises `CannotTravel` for one that devices cannot have.
         """
         return self._with_earlier(wanted, needs).packages
+
+    def for_devices(self, wanted: Sequence[str | Path], needs: Needs) -> tuple[Packages, Mapping[str, Any]]:
+        """The same, with the optional modules that devices may ask for, and the digests that they should compare."""
+        found = self._with_earlier(wanted, needs)
+        return found.packages, found.for_devices
+
+    def provide(self, wanted: Sequence[str | Path], modules: Collection[str]) -> bool:
+        """Adds optional modules to all later jobs. False if one of them was never offered."""
+        with self._lock:
+            if is_offered := self._offered.issuperset(modules):
+                needs = Needs()
+                needs.optional.update(modules)
+                self.check(wanted, needs)
+            return is_offered
+
+    def is_replaced(self, wanted: Sequence[str | Path], name: str) -> bool:
+        """Whether the server's copy stands in for an installed package."""
+        with self._lock:
+            return name in self._environment.packages and isinstance(self._latest(wanted).sources.get(name), str)
 
     def check(self, wanted: Sequence[str | Path], needs: Needs) -> None:
         """The same before anything is sent. Warns of packages that differ on devices, and of private ones."""
@@ -185,7 +210,31 @@ class Finder:
                 )
         sources = resolution.sources
         wheels = [self._file_of(it, resolution) for it in sources.values() if not isinstance(it, str)]
-        return _Found(Packages([name for name, it in sources.items() if isinstance(it, str)], wheels), resolution, used)
+        packages = Packages([name for name, it in sources.items() if isinstance(it, str)], wheels)
+        return _Found(packages, resolution, used, self._for_devices(resolver, resolution, needs))
+
+    def _for_devices(self, resolver: Resolver, resolution: Resolution, needs: Needs) -> dict[str, Any]:
+        if not self._sends_installed:
+            return {}
+        installed = (self._environment.packages.get(name) for name in resolution.sources)
+        pure = [it for it in installed if it and not it.is_compiled]
+        mentioned = {name for it in pure if PROBING.isdisjoint(it.modules) for name in it.mentions}
+        offered = list(self._providable(mentioned - needs.optional, resolver, resolution))
+        self._offered.update(offered)
+        replaced = (
+            it for it in pure if resolution.sources[it.name] == it.version and it.record and not it.is_of_system
+        )
+        digests = {it.name: _forks.digest((name, row[0]) for name, row in it.record.items()) for it in replaced}
+        return {"offered": offered, "digests": digests}
+
+    def _providable(self, modules: set[str], resolver: Resolver, resolution: Resolution) -> Iterator[str]:
+        """Those that this machine has, and that devices lack but can have."""
+        for module in sorted(modules - sys.stdlib_module_names - TOOLS - {PACKAGE}):
+            owners = self._environment.owners(module) if self._environment.providers(module) else []
+            if len(owners) == 1 and not is_own(module) and resolver.can_add(owners[0]):
+                name = resolver.name_of(owners[0])
+                if name not in resolution.sources and name not in resolution.absent:
+                    yield module
 
     def _meant_by(self, text: str) -> list[str]:
         """`packages=` may also name a top-level module of this machine, including one of the caller's own."""

@@ -27,6 +27,8 @@ _EXTENSION_MODULE = re.compile(r"\.((cpython-|abi3|pypy)[\w-]*\.so|pyd)$")
 _OF_INSTALLATION = re.compile(r"(direct_url\.json|uv_\w+\.json|INSTALLER|REQUESTED|RECORD(\.\w+)?|METADATA|WHEEL)$")
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: cluster-client\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 _UNCONDITIONAL_IMPORT = re.compile(rb"^(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
+_ANY_IMPORT = re.compile(rb"^[ \t]*(?:try: *)?(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
+_IMPORT_CALL = re.compile(rb"""(?:import_module|find_spec|__import__)\(["'](\w+)""")
 
 
 class Installed:
@@ -148,9 +150,21 @@ class Installed:
         names = self.record if self.record and not self.is_editable else self.files
         return any(pattern.search(it) for it in names)
 
+    @property
+    def is_from_index(self) -> bool:
+        """Whether its metadata says so. Unlike `peculiarity`, this reads none of its modules."""
+        return self._other_origin is None
+
     @cached_property
     def peculiarity(self) -> str | None:
         """Why it may differ from the package that an index has under its name and version, if it may."""
+        if self._other_origin or self.is_of_system or not self.record:
+            return self._other_origin
+        changed = next((name for name, path in self.files.items() if self._is_changed(name, path)), None)
+        return changed and f"has changed since it was installed ({changed})"
+
+    @cached_property
+    def _other_origin(self) -> str | None:
         installer = self._text("INSTALLER").strip()
         if self.info is None:
             return "belongs to no installed distribution"
@@ -160,10 +174,7 @@ class Installed:
             return None
         if self._text("direct_url.json") and installer != "conda":  # conda's packages name their build directory.
             return "was installed from a directory, a file or a URL"
-        if not (installer and self.record):
-            return "has no record of its installation"
-        changed = next((name for name, path in self.files.items() if self._is_changed(name, path)), None)
-        return changed and f"has changed since it was installed ({changed})"
+        return None if installer and self.record else "has no record of its installation"
 
     def _is_changed(self, name: str, path: Path) -> bool:
         if name.startswith(f"{self._stem}.") or (self.is_compiled and not name.endswith(".py")):
@@ -193,6 +204,19 @@ class Installed:
                     for origin, modules in _UNCONDITIONAL_IMPORT.findall(path.read_bytes()):
                         names.update(re.findall(r"(?:^|,) *([\w.]+)", (origin or modules).decode()))
         return frozenset(it for it in names if it in sys.modules)
+
+    @cached_property
+    def mentions(self) -> frozenset[str]:
+        """The top-level modules that its code may import by a literal name, at any time."""
+        names: set[bytes] = set()
+        for name, path in self.files.items():
+            if name.endswith(".py") and {"test", "tests"}.isdisjoint(name.split("/")):
+                with contextlib.suppress(OSError):
+                    source = path.read_bytes()
+                    for origin, modules in _ANY_IMPORT.findall(source):
+                        names.update(re.findall(rb"(?:^|,) *(\w+)", origin or modules))
+                    names.update(_IMPORT_CALL.findall(source))
+        return frozenset(it.decode() for it in names)
 
     @cached_property
     def _stem(self) -> str:

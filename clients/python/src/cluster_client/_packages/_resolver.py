@@ -114,6 +114,17 @@ class Resolver:
         names = (self._offer.providers.get(it) for it in sorted(package.modules) if records_module(package, it))
         return next(filter(None, names), package.name)
 
+    def can_add(self, package: Installed) -> bool:
+        """Whether devices can have it and its dependencies, with no search and no package from outside an index."""
+        pending, seen = [package], {package}
+        for it in pending:
+            if not (self.name_of(it) in self._offered if it.is_compiled else it.is_from_index):
+                return False
+            needed = () if it.is_compiled else self._declared(it, [""])
+            pending += (new := {here for wanted in needed if (here := self._installed(wanted.name))} - seen)
+            seen |= new
+        return True
+
     def _installed(self, name: str) -> Installed | None:
         return self._environment.packages.get(name)
 

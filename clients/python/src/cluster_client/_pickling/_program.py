@@ -62,9 +62,11 @@ for name in {imports!r}:
     except Exception:
         pass
 
+PACKAGES = {packages}
+
 
 def run({parameters}):
-    return _runner.run({parameters})
+    return _runner.run(PACKAGES, {parameters})
 '''
 
 
@@ -130,11 +132,15 @@ def check_callable(function: object) -> None:
         raise CannotTravel(f"{function!r} is not a function")
 
 
-def program(imports: frozenset[str], *, uses_job: bool = False) -> str:
-    """The text of the program for functions that import these modules. Asking for `job` makes it slower to load."""
+def program(imports: frozenset[str], *, uses_job: bool = False, packages: str = "{}") -> str:
+    """The text of the program for functions that import these modules. Asking for `job` makes it slower to load.
+
+    `packages` is the JSON of `Finder.for_devices`.
+    """
     return _PROGRAM.format(
         sources="".join(f"    {it!r}: {text!r},\n" for it, text in _device_sources()),
         imports=sorted(imports),
+        packages=packages,
         parameters="item, calls, job" if uses_job else "item, calls",
     )
 
