@@ -25,6 +25,7 @@ def printed(cell):
     return "".join(it.text for it in cell.outputs if it.get("name") == "stdout")
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("science")
 @pytest.mark.parametrize("name", ["bootstrap", "grid_search", "optimiser"])
 def test_an_example_gives_the_local_result(name, account, tmp_path, monkeypatch):

@@ -153,7 +153,7 @@ def repacked_yaml(folder):
     return path
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_dask_takes_the_executor_as_its_scheduler(account, tmp_path):
     pytest.importorskip("dask")
     import dask.bag

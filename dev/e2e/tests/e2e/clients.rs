@@ -26,7 +26,7 @@ fn worker_script_unit_tests_pass() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn python_client_suite_passes() -> Result<()> {
-    let tests = pytest("not (scientific or slow or faults or interpreters)")?;
+    let tests = pytest("not (scientific or slow or full or faults or interpreters)")?;
     pass_with_workers(tests, None, SKIPPED).await
 }
 
@@ -35,8 +35,17 @@ mod scientific {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn python_client_suite_passes() -> Result<()> {
-        let tests = pytest("(scientific or slow) and not (faults or interpreters)")?;
+        let tests = pytest("(scientific or slow) and not (full or faults or interpreters)")?;
         pass_with_workers(tests, Some(PackageMirror::scientific()?), SKIPPED).await
+    }
+
+    mod side_paths {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn python_client_suite_passes() -> Result<()> {
+            pass_with_workers(pytest("full")?, Some(PackageMirror::scientific()?), SKIPPED).await
+        }
     }
 }
 

@@ -74,6 +74,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::bench",
     "e2e::client_file",
     "e2e::client_page",
+    "e2e::clients::scientific::side_paths",
     "e2e::contract_client",
     "e2e::controls",
     "e2e::crash",
