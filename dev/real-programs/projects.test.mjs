@@ -213,7 +213,7 @@ test('a checked job with a reducer gets the library file of a later item, and re
   const { stdout, stderr } = await cluster(...checked, '--reducer', 'sum:n');
   assert.equal(JSON.parse(stdout).n, 103);
   assert.match(stderr, /Note: item 3: The job lacks own\.json/);
-  assert.match((await cluster(...checked)).stderr, /Note: item 3: The job lacks own\.json/);
+  assert.match((await cluster(...checked)).stderr, /Note: item 3: The job lacks own\.json.* --file own\.json=PATH/);
 });
 
 test("the stand-in for path gives Node's results", async () => {

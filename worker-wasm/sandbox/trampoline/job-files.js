@@ -171,5 +171,6 @@ function reportMissingFiles() {
     if (match(PACKAGE_FILE, missing[i]) !== null) missedPackageFile = excerpt(missing[i], 160);
   }
   const others = missing.length > 1 ? ' and ' + (missing.length - 1) + ' more' : '';
-  return 'The job lacks ' + excerpt(missing[0], 160) + others + ', which the program asked for; if it is needed, send it with --file';
+  const name = excerpt(missing[0], 160);
+  return 'The job lacks ' + name + others + ', which the program asked for; if it is needed, send it with --file ' + name + '=PATH';
 }
