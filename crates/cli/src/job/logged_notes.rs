@@ -10,7 +10,7 @@ pub(crate) const NOTE_PREFIX: &str = "[note] ";
 pub(crate) const MISSING_NOTE: &str = "The job lacks ";
 const MISSING_LINE: &str = "[warn] Missing file: ";
 
-/// What the log of a job that has ended says about its shards, as results without a value.
+/// The notes and missing files in an ended job's log, each as a result with its shard index and no value.
 #[derive(Debug, Default)]
 pub(crate) struct LoggedNotes {
     pub(crate) notes: Vec<ResultLine>,

@@ -87,7 +87,7 @@ pub(super) fn upload_files(
     };
     let skipped = hashes.iter().filter(|it| is_in(&stored, it)).count();
     if 0 < skipped && skipped < files.len() {
-        // A listing does not count as a use, so skipped files may have expired or made room for the others meanwhile.
+        // A listing does not count as a use, so skipped files may have expired or been evicted meanwhile.
         let gone = &stored - &stored_files(client, pages);
         let indices = Vec::from_iter((0..files.len()).filter(|at| is_in(&gone, &hashes[*at])));
         let paths = Vec::from_iter(indices.iter().map(|at| files[*at].clone()));
