@@ -55,6 +55,11 @@ def integer_cases(random):
         for a in values, values[::-3], unaligned, values.astype(values.dtype.newbyteorder()):
             yield a.astype, target
         yield lambda: values.astype(target, casting='same_value'),
+        fitting = random.uniform(0, 2**31 - 200, 99).astype(source)
+        for a in fitting, fitting[::-2], -fitting / 3, np.floor(fitting), np.append(fitting, [np.nan, -0.9]):
+            yield a.astype, target
+            yield lambda: a.astype(target, casting='same_value'),
+        yield lambda a: (np.copyto(a.view(target)[1:99], a[:98], 'unsafe'), a.view('u1'))[1], fitting.copy()
 
 
 def product_cases(random):
