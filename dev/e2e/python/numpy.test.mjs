@@ -45,3 +45,42 @@ int(importlib.import_module('numpy').arange(100_000).sum())`;
   assert.equal(warnings.length, 1);
   assert.match(warnings[0], /overflow of 32-bit integers goes unreported, because numpy 2\.\S+ is an unknown build/);
 });
+
+test('without SIMD, BLAS gives the results that browsers give with it', async (t) => {
+  t.mock.method(WebAssembly, 'validate', () => false);
+  const { call } = await startExecutor(cache);
+  assert.deepEqual(await call(job(program('blas.py'), { files: wheels('numpy', 'scipy') })), JSON.parse(program('blas.json')));
+});
+
+/** Solves a system in a new executor, and counts the calls that were taken over and the probes that failed. */
+async function solveWith(installed) {
+  const code = `import sys
+import numpy as np
+count = sys.modules['_cluster.numpy_hooks']._library().blas_count
+a = np.sin(np.arange(10_000.0) ** 2).reshape(100, 100)
+{'isRight': np.allclose(np.linalg.solve(a, a), np.eye(100)), 'isTakenOver': count(0) > 0, 'failedProbes': count(2)}`;
+  return (await startExecutor(cache)).call(job(code, { files: installed }));
+}
+
+/** NumPy, and a wheel that replaces its LAPACK with one whose error texts are changed by a Python expression of `text`. */
+async function withErrorTexts(change) {
+  const code = `import io, re, zipfile
+original, changed = zipfile.ZipFile('/data/numpy.zip'), io.BytesIO()
+[name] = [it for it in original.namelist() if re.search(r'_umath_linalg.*so$', it)]
+with zipfile.ZipFile(changed, 'w') as wheel:
+    wheel.writestr(name, re.sub(rb'[DZ][A-Z0-9 ]{5}(?=\\0)', lambda match: (lambda text: ${change})(match[0]), original.read(name)))
+changed.getvalue()`;
+  await first.call(job(code, { files: { 'numpy.zip': files[':wheels/numpy.whl'] } }));
+  return { ...files, ':wheels/other-lapack.whl': first.buffers[0] };
+}
+
+test('a routine that is not what its name says keeps its own code', async () => {
+  const swapped = await withErrorTexts("{b'DTRSM ': b'DTRMM ', b'DTRMM ': b'DTRSM '}.get(text, text)");
+  assert.deepEqual(await solveWith(swapped), { isRight: true, isTakenOver: true, failedProbes: 2 });
+});
+
+test('an unknown BLAS and an uploaded one are left alone', async () => {
+  const unchanged = { isRight: true, isTakenOver: false, failedProbes: 0 };
+  assert.deepEqual(await solveWith(await withErrorTexts('text.lower()')), unchanged);
+  assert.deepEqual(await solveWith({ [`:wheels/${'0'.repeat(64)}.whl`]: files[':wheels/numpy.whl'] }), unchanged);
+});

@@ -81,6 +81,8 @@ def product_cases(random):
             yield np.dot, a, b.sum(axis=1)
             yield np.dot, a.sum(axis=0), b
         yield lambda: np.matmul(left, right, out=np.ones((n, 2 * m), dtype).T[::2]),
+        for a in layouts(left):
+            yield np.matmul, a, a.T
         yield lambda: np.einsum('ij,jk', left, right, optimize=True),
     for first, second in itertools.product('?hlqefdFD', 'fdFD'):
         a, b = matrix(first, 20, 20), matrix(second, 20, 20)
@@ -88,6 +90,9 @@ def product_cases(random):
     a, stack = matrix('d', 20, 20), matrix('d', 3, 2, 20, 20)
     for product, other in itertools.product((np.matmul, np.dot, np.inner), (stack, stack.swapaxes(0, 1), a[1:], a[0])):
         yield from ((product, other, a), (product, a, other), (product, other, a.astype('>f8')))
+    yield np.matmul, stack, stack.mT
+    wide = matrix('d', 530, 9)
+    yield np.dot, wide, wide.T
     yield np.dot, np.matrix(a), a
     yield np.dot, a, a, np.empty_like(a)
     yield lambda a: a.__imatmul__(a), a.copy()

@@ -12,7 +12,7 @@ const DIRECTORY_MODE = 0o40777;
  * @param {Pyodide} python
  * @param {FileNode} root
  * @param {string} path relative to `root`
- * @param {number} size
+ * @param {number} size reported until then
  * @param {() => Uint8Array} read
  */
 function addLazyFile({ FS }, root, path, size, read) {
@@ -31,7 +31,7 @@ function addLazyFile({ FS }, root, path, size, read) {
     /** @param {{ stream_ops: unknown }} stream */
     open(stream) {
       // Opening for writing has already truncated it.
-      if (node.usedBytes > 0) node.contents = read();
+      if (node.usedBytes > 0) node.usedBytes = (node.contents = read()).length;
       stream.stream_ops = node.stream_ops = operations;
     },
   };

@@ -89,13 +89,15 @@ class Wheels {
     if (this.bytecode.has(name)) return;
     const { python, site } = this;
     const archive = file.bytes();
-    const bytecode = decodeBytecode(UPLOADED_WHEEL.test(name) ? undefined : this.cached(name));
+    const isUploaded = UPLOADED_WHEEL.test(name);
+    const bytecode = decodeBytecode(isUploaded ? undefined : this.cached(name));
     for (const member of zipMembers(python, archive)) {
       const scheme = WHEEL_SCHEME.exec(member.path)?.[1] ?? 'purelib';
       const path = member.path.replace(WHEEL_SCHEME, '');
       if (scheme === 'data') addLazyFile(python, python.FS.root, path, member.size, member.read);
       if (scheme !== 'purelib' && scheme !== 'platlib') continue;
-      addLazyFile(python, site, path, member.size, member.read);
+      const read = isUploaded ? member.read : () => withFastBlas(python, this.sitePath, path, member.read());
+      addLazyFile(python, site, path, member.size, read);
       // Only canonical paths, so that one wheel's source cannot end up in another wheel's cache entry.
       if (!/^(\w+\/)*\w+\.py$/.test(path)) continue;
       if (this.owners.has(path)) removeTree(python, `${this.sitePath}/${bytecodePath(path)}`);

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use testkit::{BrowserKind, PackageMirror, artifacts};
 
 use crate::cluster::Cluster;
@@ -59,6 +60,13 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
         ran.stdout,
         ran.stderr
     );
+
+    // Both browsers must give the recorded digest, and so must Node without SIMD.
+    fs::write(&main, include_str!("../../python/blas.py"))?;
+    let ran = cluster(&net.server, &run).await?;
+    let expected: Value = serde_json::from_str(include_str!("../../python/blas.json"))?;
+    let result = serde_json::from_str::<Value>(&ran.stdout).ok();
+    assert_eq!(result, Some(expected), "{}{}", ran.stdout, ran.stderr);
 
     fs::write(&main, PROGRAM[0].1.replace(">=2", "<2"))?;
     let ran = cluster(&net.server, &run).await?;

@@ -154,4 +154,5 @@ unsafe extern "C" {
     pub(crate) fn PyUnicode_FromString(text: *const c_char) -> *mut Object;
     pub(crate) fn free(memory: *mut c_void);
     pub(crate) fn malloc(bytes: usize) -> *mut c_void;
+    pub(crate) safe fn sqrt(value: f64) -> f64;
 }

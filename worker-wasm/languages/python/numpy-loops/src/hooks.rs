@@ -14,7 +14,7 @@ use crate::integers::{
     self, Absolute, Add, Lcm, LeftShift, Multiply, Negative, Power, Square, Subtract, binary,
     indexed, unary,
 };
-use crate::matrix::Complex;
+use crate::number::Complex;
 use crate::overflow::{self, Integer};
 use crate::{casts, product, scalars};
 

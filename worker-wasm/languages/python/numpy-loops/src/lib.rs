@@ -1,7 +1,10 @@
-//! Inner loops for Pyodide's NumPy: 32-bit integers that report overflow, and fast matrix products.
+//! Inner loops for Pyodide's NumPy and SciPy: 32-bit integers that report overflow, and faster arithmetic.
 //!
-//! The crate is a shared library that works on the interpreter's memory; `numpy_hooks.py` loads it. Every loop gives
-//! the bits of the one that it replaces, whether it is compiled with SIMD or without.
+//! The crate is a shared library that works on the interpreter's memory. It computes the same bits whether it is
+//! compiled with SIMD or without, and has two interfaces:
+//!
+//! - `hooks`, for `numpy_hooks.py`. Each loop gives the bits of the one that it replaces.
+//! - `blas`, for `blas.js`. These routines round differently from the originals.
 //!
 //! # Safety
 //!
@@ -14,14 +17,22 @@
 )]
 
 mod abi;
+mod blas;
+mod blocked;
 mod casts;
 mod dot;
+mod factorization;
+mod fortran;
 mod hooks;
 mod integers;
 mod matrix;
+mod number;
 mod overflow;
+mod probe;
 mod product;
 mod scalars;
+mod triangular;
+mod updates;
 
 #[cfg(target_family = "wasm")]
 #[panic_handler]

@@ -1,138 +1,35 @@
-//! Strided views of NumPy's matrices, and their element types.
+//! Strided views of matrices.
 
-use core::array::from_fn;
-use core::ops::{Add, Mul, Sub};
+use core::ops::Range;
 
-pub(crate) trait Real:
-    Copy + Default + Add<Output = Self> + Sub<Output = Self> + Mul<Output = Self>
-{
-}
-
-impl Real for f32 {}
-impl Real for f64 {}
-
-/// A number of a matrix product. Each multiplication and addition is rounded on its own, as in NumPy's loops.
-pub(crate) trait Element: Copy + Default {
-    /// Neighbours in a row, in the layout that suits vector instructions. It fills two 128-bit vectors.
-    type Run: Copy;
-    const RUN_LENGTH: usize;
-
-    /// `self + a * b`.
-    fn add_product(self, a: Self, b: Self) -> Self;
-    fn run(element: impl Fn(usize) -> Self) -> Self::Run;
-    fn element(run: &Self::Run, index: usize) -> Self;
-
-    #[inline(always)]
-    fn add_products(sums: Self::Run, a: Self, b: Self::Run) -> Self::Run {
-        Self::run(|index| Self::element(&sums, index).add_product(a, Self::element(&b, index)))
-    }
-}
-
-#[derive(Clone, Copy, Default)]
-#[repr(C)]
-pub(crate) struct Complex<R> {
-    re: R,
-    im: R,
-}
-
-impl<R: Real> Complex<R> {
-    #[inline(always)]
-    fn plus_product(self, a: Self, b: Self) -> Self {
-        Self {
-            re: self.re + (a.re * b.re - a.im * b.im),
-            im: self.im + (a.re * b.im + a.im * b.re),
-        }
-    }
-}
-
-macro_rules! elements {
-    ($real:ty, $lanes:literal $(, $complex_method:item)?) => {
-        impl Element for $real {
-            type Run = [Self; 2 * $lanes];
-            const RUN_LENGTH: usize = 2 * $lanes;
-
-            #[inline(always)]
-            fn add_product(self, a: Self, b: Self) -> Self {
-                self + a * b
-            }
-
-            #[inline(always)]
-            fn run(element: impl Fn(usize) -> Self) -> Self::Run {
-                from_fn(element)
-            }
-
-            #[inline(always)]
-            fn element(run: &Self::Run, index: usize) -> Self {
-                run[index]
-            }
-        }
-
-        impl Element for Complex<$real> {
-            type Run = Complex<[$real; $lanes]>;
-            const RUN_LENGTH: usize = $lanes;
-
-            #[inline(always)]
-            fn add_product(self, a: Self, b: Self) -> Self {
-                self.plus_product(a, b)
-            }
-
-            #[inline(always)]
-            fn run(element: impl Fn(usize) -> Self) -> Self::Run {
-                Complex {
-                    re: from_fn(|index| element(index).re),
-                    im: from_fn(|index| element(index).im),
-                }
-            }
-
-            #[inline(always)]
-            fn element(run: &Self::Run, index: usize) -> Self {
-                Self {
-                    re: run.re[index],
-                    im: run.im[index],
-                }
-            }
-
-            $($complex_method)?
-        }
-    };
-}
-
-elements!(f32, 4);
-elements!(
-    f64,
-    2,
-    /// The compiler vectorises the other three types by itself.
-    #[cfg(target_feature = "simd128")]
-    #[inline(always)]
-    fn add_products(sums: Self::Run, a: Self, b: Self::Run) -> Self::Run {
-        use core::arch::wasm32::{
-            f64x2, f64x2_add, f64x2_extract_lane, f64x2_mul, f64x2_splat, f64x2_sub,
-        };
-
-        let vector = |[first, second]: [f64; 2]| f64x2(first, second);
-        let times = |factor, run| f64x2_mul(f64x2_splat(factor), vector(run));
-        let plus = |sums, terms| {
-            let sums = f64x2_add(vector(sums), terms);
-            [f64x2_extract_lane::<0>(sums), f64x2_extract_lane::<1>(sums)]
-        };
-        Complex {
-            re: plus(sums.re, f64x2_sub(times(a.re, b.re), times(a.im, b.im))),
-            im: plus(sums.im, f64x2_add(times(a.re, b.im), times(a.im, b.re))),
-        }
-    }
-);
+use crate::number::Number;
 
 /// A view whose steps are in bytes. They may be negative or zero.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Matrix<T> {
     pub(crate) data: *mut T,
     pub(crate) rows: usize,
     pub(crate) columns: usize,
     pub(crate) row_step: isize,
     pub(crate) column_step: isize,
+    /// Whether the view stands for the complex conjugates of the stored elements. Results never do.
+    pub(crate) is_conjugate: bool,
 }
 
 impl<T> Matrix<T> {
+    /// Fortran's layout. `leading` is the distance between columns, in elements.
+    pub(crate) fn column_major(data: *mut T, rows: usize, columns: usize, leading: usize) -> Self {
+        Self {
+            data,
+            rows,
+            columns,
+            row_step: size_of::<T>() as isize,
+            // It can wrap only where there is no second column.
+            column_step: leading.wrapping_mul(size_of::<T>()) as isize,
+            is_conjugate: false,
+        }
+    }
+
     #[inline(always)]
     pub(crate) fn at(&self, row: usize, column: usize) -> *mut T {
         self.data
@@ -164,7 +61,78 @@ impl<T> Matrix<T> {
         }
     }
 
+    pub(crate) fn slice(self, rows: Range<usize>, columns: Range<usize>) -> Self {
+        self.block((rows.start, columns.start), (rows.len(), columns.len()))
+    }
+
     pub(crate) fn has_contiguous_rows(&self) -> bool {
         self.column_step == size_of::<T>() as isize
+    }
+}
+
+impl<T: Number> Matrix<T> {
+    #[inline(always)]
+    pub(crate) unsafe fn get(&self, row: usize, column: usize) -> T {
+        (*self.at(row, column)).conjugate_if(self.is_conjugate)
+    }
+
+    pub(crate) fn conjugated(self) -> Self {
+        Self {
+            is_conjugate: !self.is_conjugate,
+            ..self
+        }
+    }
+
+    /// The conjugate transpose.
+    pub(crate) fn adjoint(self) -> Self {
+        self.transposed().conjugated()
+    }
+
+    /// Reads up to one run of a row. The last element fills the rest, whose results are never stored.
+    #[inline(always)]
+    pub(crate) unsafe fn read_run(&self, row: usize) -> T::Run {
+        if self.columns == T::RUN_LENGTH && self.has_contiguous_rows() {
+            T::run(|index| *self.at(row, 0).add(index))
+        } else {
+            T::run(|index| *self.at(row, index.min(self.columns - 1)))
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn write_run(&self, row: usize, run: &T::Run) {
+        if self.columns == T::RUN_LENGTH && self.has_contiguous_rows() {
+            (0..T::RUN_LENGTH)
+                .for_each(|index| *self.at(row, 0).add(index) = T::element(run, index));
+        } else {
+            (0..self.columns.min(T::RUN_LENGTH))
+                .for_each(|index| *self.at(row, index) = T::element(run, index));
+        }
+    }
+}
+
+/// The elements of a matrix that an operation uses. Both triangles include the diagonal.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Part {
+    Whole,
+    Lower,
+    Upper,
+}
+
+impl Part {
+    pub(crate) fn transposed(self) -> Self {
+        match self {
+            Self::Whole => Self::Whole,
+            Self::Lower => Self::Upper,
+            Self::Upper => Self::Lower,
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn contains(self, row: usize, column: usize) -> bool {
+        match self {
+            Self::Whole => true,
+            Self::Lower => row >= column,
+            Self::Upper => row <= column,
+        }
     }
 }
