@@ -12,8 +12,8 @@ const cache = await first.runtime.preload(job('import numpy.random', { files }))
 async function assertSameBits({ call, lines }) {
   const result = await call(job(program('same_bits.py'), { files }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
-  assert.equal(result.hooks, 2);
-  assert.ok(result.cases > 5000);
+  assert.equal(result.hooks, 5);
+  assert.ok(result.cases > 15000);
   assert.equal(await call(job(OVERFLOWS, { files })), 704982704);
   assert.match(lines[0], /^warn: job\.py:2: RuntimeWarning: overflow encountered in add: .* 32 bits .*np\.int64$/);
 }

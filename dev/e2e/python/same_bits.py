@@ -98,6 +98,42 @@ def product_cases(random):
     yield lambda a: a.__imatmul__(a), a.copy()
 
 
+def vectors(random, dtype):
+    """Ordinary numbers, and those for which the order of comparisons could matter."""
+    for length in 15, 16, 33, 301:
+        if np.dtype(dtype).kind in 'iu':
+            limits = np.iinfo(dtype)
+            yield np.append(random.integers(limits.min, limits.max, length - 2, dtype), np.array([limits.max, limits.min], dtype))
+            continue
+        plain = random.normal(size=length).astype(dtype)
+        yield plain
+        for base, extra in (plain, SPECIAL), (plain, [-np.nan, -np.inf]), (abs(plain), [0.0]), (abs(plain), [0.0, -0.0]):
+            mixed = np.where(random.random(length) < 0.3, random.choice(extra, length), base).astype(dtype)
+            yield from (mixed, -mixed)
+        yield from (np.insert(plain, at, np.nan) for at in (0, 9, length))
+
+
+def elementwise_cases(random):
+    arithmetic = np.add, np.subtract, np.multiply, np.divide, np.less, np.less_equal, np.greater, np.greater_equal
+    for dtype in 'iIlLqQfd':
+        for a in vectors(random, dtype):
+            b = random.permutation(a)
+            yield from ((np.sort, it) for it in (a, a[::-2], a[:1], a.astype(a.dtype.newbyteorder())))
+            yield np.sort, np.stack([a, b]), 0
+            for ufunc in (np.maximum, np.minimum, *arithmetic) if dtype in 'fd' else (np.maximum, np.minimum):
+                yield from ((ufunc, *it) for it in [(a, b), (a, b[0]), (a[-1], b), (a[::-1], b)])
+                if ufunc not in arithmetic[4:]:
+                    yield ufunc.reduce, a
+                    yield ufunc.reduce, np.stack([a, b, a])
+                    yield ufunc.accumulate, a
+                    yield lambda a: ufunc(a, b, out=a), a.copy()
+                    yield lambda a: ufunc(a[1:], a[0], out=a[:-1]), a.copy()
+            yield lambda: a.max(initial=b[0], where=a != b),
+            for ufunc in (np.absolute, np.negative, np.square, np.sqrt) if dtype in 'fd' else ():
+                yield from ((ufunc, it) for it in (a, a[::2], np.broadcast_to(a[0], 40)))
+                yield lambda a: ufunc(a, out=a), a.copy()
+
+
 def digest(function, *arguments):
     try:
         result = function(*arguments)
@@ -115,7 +151,7 @@ def digest(function, *arguments):
 def digests():
     random = np.random.default_rng(1)
     with warnings.catch_warnings(action='ignore'):
-        cases = itertools.chain(integer_cases(random), product_cases(random))
+        cases = itertools.chain(integer_cases(random), product_cases(random), elementwise_cases(random))
         return [(getattr(case[0], '__name__', ''), digest(*case)) for case in cases]
 
 

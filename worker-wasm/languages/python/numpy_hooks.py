@@ -16,6 +16,10 @@ _INTEGER_UFUNCS = (
     *('add', 'subtract', 'multiply', 'power', 'left_shift', 'lcm', 'square', 'negative', 'absolute'),
     *('matmul', 'vecdot', 'matvec', 'vecmat'),
 )
+_FLOAT_UFUNCS = (
+    *('add', 'subtract', 'multiply', 'divide', 'absolute', 'negative', 'square', 'sqrt'),
+    *('less', 'less_equal', 'greater', 'greater_equal'),
+)
 _CASTS = ('Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
 
 #: The name of a function of the library, and its arguments but the last.
@@ -43,7 +47,8 @@ def install(numpy: Any) -> None:
     if _apply(_overflow_hooks, numpy):
         einsum = numpy._core.einsumfunc
         einsum.c_einsum = _checked_einsum(numpy, einsum.c_einsum)
-        _apply(_product_hooks, numpy)
+        for group in _product_hooks, _elementwise_hooks, _extreme_hooks, _sort_hooks:
+            _apply(group, numpy)
     else:
         version = getattr(numpy, '__version__', 'without a version')
         warnings.warn(
@@ -74,15 +79,20 @@ def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
     return all(call(hook, changes=True) for hook in hooks)
 
 
-def _overflow_hooks(numpy: Any) -> list[Hook]:
+def _c_api(numpy: Any) -> Any:
     import ctypes
 
-    core, dtype = numpy._core._multiarray_umath, numpy.dtype
+    core = numpy._core._multiarray_umath
     pointer_in = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_char_p)
     api = ctypes.c_void_p(pointer_in(('PyCapsule_GetPointer', ctypes.pythonapi))(core._ARRAY_API, None))
     abi_version = ctypes.PYFUNCTYPE(ctypes.c_uint)(ctypes.cast(api, ctypes.POINTER(ctypes.c_void_p))[0])
     if abi_version() != _ABI_VERSION:
         raise ValueError('another ABI')
+    return api
+
+
+def _overflow_hooks(numpy: Any) -> list[Hook]:
+    core, dtype, api = numpy._core._multiarray_umath, numpy.dtype, _c_api(numpy)
     hooks: list[Hook] = [('hook_integer_type', api, dtype(code)) for code in _INTEGERS]
     hooks += [('hook_ufunc', getattr(core, name), dtype(code)) for name in _INTEGER_UFUNCS for code in _INTEGERS]
     for source, target in (map(dtype, codes) for codes in _CASTS):
@@ -96,6 +106,19 @@ def _product_hooks(numpy: Any) -> list[Hook]:
     core = numpy._core._multiarray_umath
     hooks: list[Hook] = [('hook_ufunc', core.matmul, numpy.dtype(code)) for code in 'fdFD']
     return [*hooks, ('hook_dot', core.dot, numpy.ndarray.dot, core.inner)]
+
+
+def _elementwise_hooks(numpy: Any) -> list[Hook]:
+    return [('hook_elementwise', getattr(numpy, name), numpy.dtype(code)) for name in _FLOAT_UFUNCS for code in 'fd']
+
+
+def _extreme_hooks(numpy: Any) -> list[Hook]:
+    return [('hook_elementwise', it, numpy.dtype(code)) for it in (numpy.maximum, numpy.minimum) for code in 'ilqfd']
+
+
+def _sort_hooks(numpy: Any) -> list[Hook]:
+    api = _c_api(numpy)
+    return [('hook_sort', api, numpy.dtype(code)) for code in 'iIlLqQfd']
 
 
 def _checked_einsum(numpy: Any, c_einsum: Callable[..., Any]) -> Callable[..., Any]:

@@ -10,6 +10,7 @@ pub(crate) type Function = *const ();
 pub(crate) mod number {
     use core::ffi::c_int;
 
+    pub(crate) const BOOL: c_int = 0;
     pub(crate) const INT: c_int = 5;
     pub(crate) const UINT: c_int = 6;
     pub(crate) const LONG: c_int = 7;
@@ -79,7 +80,8 @@ pub(crate) struct Ufunc {
     pub(crate) operands: c_int,
     _identity: c_int,
     pub(crate) loops: *mut Function,
-    _data: usize,
+    /// The last argument of each loop.
+    pub(crate) data: *mut Function,
     pub(crate) loop_count: c_int,
     _reserved: c_int,
     pub(crate) name: *const c_char,

@@ -7,7 +7,7 @@ use core::ffi::{CStr, c_int};
 use core::slice;
 
 use crate::abi::number::{
-    CDOUBLE, CFLOAT, DOUBLE, FLOAT, INT, LONG, LONGLONG, UINT, ULONG, ULONGLONG,
+    BOOL, CDOUBLE, CFLOAT, DOUBLE, FLOAT, INT, LONG, LONGLONG, UINT, ULONG, ULONGLONG,
 };
 use crate::abi::{self, ArrayMethod, BoundArrayMethod, Dtype, Function, Object, Ufunc};
 use crate::integers::{
@@ -16,13 +16,14 @@ use crate::integers::{
 };
 use crate::number::Complex;
 use crate::overflow::{self, Integer};
-use crate::{casts, product, scalars};
+use crate::{casts, elementwise, product, scalars, sort};
 
 /// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
 const MAY_RAISE: c_int = 1;
-/// The positions of `_PyDataType_GetArrFuncs` in NumPy's C API, and of `dotfunc` in what it returns.
+/// The positions of `_PyDataType_GetArrFuncs` in NumPy's C API, and of `dotfunc` and `sort` in what it returns.
 const GET_DTYPE_FUNCTIONS: usize = 365;
 const DOT_FUNCTION: usize = 27;
+const SORT_FUNCTION: usize = 33;
 
 /// Whether `object` has the type `name`, and its instances are as large as `T`.
 unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
@@ -73,12 +74,9 @@ fn integer_loops<T: Integer>(name: &[u8]) -> Option<(Function, Option<Function>)
 /// Replaces the loop whose operands all have `dtype`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bool {
-    if !is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
-        || ufunc.outputs != 1
-        || ufunc.operands != ufunc.inputs + 1
-    {
+    let Some((position, _)) = loop_of(ufunc, dtype).filter(|it| it.1 == dtype.number) else {
         return false;
-    }
+    };
     let replacement = match (CStr::from_ptr(ufunc.name).to_bytes(), dtype.number) {
         (name, INT | LONG) => integer_loops::<i32>(name),
         (name, UINT | ULONG) => integer_loops::<u32>(name),
@@ -88,14 +86,7 @@ unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bo
         (b"matmul", CDOUBLE) => Some((product::matmul::<Complex<f64>> as _, None)),
         _ => None,
     };
-    let operands = ufunc.operands as usize;
-    let position = (0..ufunc.loop_count as usize).find(|index| {
-        let types = slice::from_raw_parts(ufunc.types.add(index * operands), operands);
-        types.iter().all(|&it| c_int::from(it) == dtype.number)
-    });
-    let (Some((main, at)), Some(position), Some(method)) =
-        (replacement, position, method_of(ufunc, dtype))
-    else {
+    let (Some((main, at)), Some(method)) = (replacement, method_of(ufunc, dtype)) else {
         return false;
     };
     let method = &mut *method;
@@ -108,6 +99,60 @@ unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bo
         method.flags |= MAY_RAISE;
     }
     true
+}
+
+/// Puts a vectorised front before the loop whose inputs have `dtype`, if both give the same bits.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_elementwise(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bool {
+    let Some((position, output)) = loop_of(ufunc, dtype) else {
+        return false;
+    };
+    let Some(front) = elementwise::front(CStr::from_ptr(ufunc.name).to_bytes(), dtype.number)
+    else {
+        return false;
+    };
+    if ufunc.data.is_null()
+        || !(*ufunc.data.add(position)).is_null()
+        || ![BOOL, dtype.number].contains(&output)
+    {
+        return false;
+    }
+    let original = *ufunc.loops.add(position);
+    if apply {
+        *ufunc.data.add(position) = original;
+        *ufunc.loops.add(position) = front;
+        return true;
+    }
+    let size = |number| match number {
+        BOOL => 1,
+        LONGLONG | DOUBLE => 8,
+        _ => 4,
+    };
+    let sizes = [dtype.number, dtype.number, output].map(size);
+    elementwise::agrees(
+        front,
+        original,
+        dtype.number,
+        &sizes[2 - ufunc.inputs as usize..],
+    )
+}
+
+/// The position and the output type of the first loop whose inputs all have `dtype`.
+unsafe fn loop_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<(usize, c_int)> {
+    let is_known = is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
+        && matches!(
+            (ufunc.inputs, ufunc.outputs, ufunc.operands),
+            (1, 1, 2) | (2, 1, 3)
+        );
+    let operands = is_known.then_some(ufunc.operands as usize)?;
+    (0..ufunc.loop_count as usize).find_map(|index| {
+        let (&output, inputs) =
+            slice::from_raw_parts(ufunc.types.add(index * operands), operands).split_last()?;
+        inputs
+            .iter()
+            .all(|&it| c_int::from(it) == dtype.number)
+            .then_some((index, output.into()))
+    })
 }
 
 unsafe fn method_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<*mut ArrayMethod> {
@@ -149,13 +194,22 @@ unsafe extern "C" fn hook_cast(
     is_known
 }
 
-/// Hooks the dot product and the scalars of an integer type. `api` is the table of NumPy 2's C API.
+/// The table of NumPy 2's C API, as far as this crate calls it.
+type Api = *const unsafe extern "C" fn(&Dtype) -> *mut Function;
+
 #[unsafe(no_mangle)]
-unsafe extern "C" fn hook_integer_type(
-    api: *const unsafe extern "C" fn(&Dtype) -> *mut Function,
-    dtype: &Dtype,
-    apply: bool,
-) -> bool {
+unsafe extern "C" fn hook_sort(api: Api, dtype: &Dtype, apply: bool) -> bool {
+    let slot = &mut *(*api.add(GET_DTYPE_FUNCTIONS))(dtype).add(SORT_FUNCTION);
+    let front = sort::front(dtype.number).filter(|_| !slot.is_null());
+    if let (Some(front), true) = (front, apply) {
+        sort::wrap(dtype.number, slot, front);
+    }
+    front.is_some()
+}
+
+/// Hooks the dot product and the scalars of an integer type.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_integer_type(api: Api, dtype: &Dtype, apply: bool) -> bool {
     let (dot, wrap_scalar): (Function, unsafe fn(_)) = match dtype.number {
         INT => (integers::dot::<i32> as _, scalars::wrap::<i32, INT>),
         LONG => (integers::dot::<i32> as _, scalars::wrap::<i32, LONG>),

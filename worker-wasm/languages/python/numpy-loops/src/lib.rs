@@ -21,6 +21,7 @@ mod blas;
 mod blocked;
 mod casts;
 mod dot;
+mod elementwise;
 mod factorization;
 mod fortran;
 mod hooks;
@@ -31,6 +32,7 @@ mod overflow;
 mod probe;
 mod product;
 mod scalars;
+mod sort;
 mod triangular;
 mod updates;
 
