@@ -5,12 +5,13 @@ import json
 import pickle
 import subprocess
 import sys
+import tempfile
 from contextlib import closing
 from pathlib import Path
 
 from cluster_client._errors import raised
 from cluster_client._pickling._libraries import Mode
-from cluster_client._pickling._program import packed, program
+from cluster_client._pickling._program import SOURCES_FILE, packed, program, sources
 
 _LOOP = """
 import base64, json, pickle, runpy, sys
@@ -41,18 +42,27 @@ class Device:
 
     def __init__(self, folder):
         self._folder = folder
+        # Devices share the folder, and each deletes this file.
+        self._private = tempfile.TemporaryDirectory()
+        self._sources = Path(self._private.name, SOURCES_FILE)
+        self._sources.write_text(self._relocated(sources().decode()))
         command = [sys.executable, "-I", "-c", _LOOP, Path(__file__).with_name("runtime.py")]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=folder)
 
     def run(self, text, args, item):
         """A line with `value` or `error`."""
-        pickle.dump((text.replace('"/data/', f'"{self._folder.as_posix()}/'), args, item), self._process.stdin)
+        text = self._relocated(text.replace(f"/data/{SOURCES_FILE}", self._sources.as_posix()))
+        pickle.dump((text, args, item), self._process.stdin)
         self._process.stdin.flush()
         return json.loads(self._process.stdout.readline())
+
+    def _relocated(self, text):
+        return text.replace('"/data/', f'"{self._folder.as_posix()}/')
 
     def close(self):
         self._process.kill()
         self._process.communicate()
+        self._private.cleanup()
 
 
 def call(folder, function, *arguments, **named):

@@ -113,7 +113,7 @@ def test_large_arguments_and_constants_travel_as_files(state: server.State) -> N
     assert [len(str(item)) < 200 for item in state.jobs[0].items] == [True] * 5
     table = list(range(1000, 60_000))
     assert cluster.submit(lambda: sum(table)).result() == sum(table)
-    assert len(state.jobs[-1].fields["files"]) == 1
+    assert len(state.jobs[-1].fields["files"]) == 2  # With the client's modules.
 
 
 def test_each_kind_of_conversion_is_reported_once(state: server.State) -> None:

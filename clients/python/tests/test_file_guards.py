@@ -161,7 +161,7 @@ def test_nothing_about_files_is_sent_without_the_options(state, root):
     with ClusterExecutor() as pool:
         state.forged = needing(on_device(root / "data/a"))
         pool.submit(abs, 1).result()
-    assert len(state.jobs) == 1 and root.name not in json.dumps(state.jobs[0].fields) and len(state.files) == 1
+    assert len(state.jobs) == 1 and root.name not in json.dumps(state.jobs[0].fields) and len(state.files) == 2
 
 
 def test_reported_paths_are_not_looked_up(state, root, monkeypatch):
@@ -222,7 +222,7 @@ def test_unchanged_files_are_uploaded_once_and_only_if_needed(state, root):
     for _ in range(2):
         with ClusterExecutor(share="data") as pool:
             list(pool.map(len, ["data/a"] * 3))
-    assert sum(it.startswith("PUT") for it in state.asked) == 3  # The program, the manifest and the file.
+    assert sum(it.startswith("PUT") for it in state.asked) == 4  # The program, its modules, the manifest and the file.
     assert len(state.answers) == len(state.jobs)  # The server keeps no response for an upload.
 
 

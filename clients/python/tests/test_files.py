@@ -372,6 +372,7 @@ def test_files_takes_directories(sharing):
     pool = sharing(files={"m": "model"}, session="test-files-plain")
     with warned() as texts:
         found = pool.submit(lambda: (sorted(os.listdir("/data/m")), read("/data/m/deep/b.txt"))).result()
+        assert pool.submit(os.listdir, "/data").result() == ["m"]
     assert (found, texts) == ((["a.txt", "deep"], "b"), [])
 
 

@@ -40,12 +40,14 @@ def test_a_call_is_one_request_and_the_program_stays_the_same(state):
     with ClusterExecutor() as pool:
         assert pool.submit(square, 2).result() == 4
         state.asked.clear()
+        state.connections = 0
         for k in range(20):
             until(lambda: not pool._dispatcher._streams._followers)
             assert pool.submit(lambda n, k=k: n + k, 1).result() == k + 1
         assert state.asked == ["POST /api/calls"] * 20
-        assert state.connections == 1
+        assert state.connections == 0
     assert len({(job.fields["program"], job.fields["session"]) for job in state.jobs}) == 1
+    assert len(state.files[state.jobs[0].fields["program"]]) < 2000  # It is copied and hashed for every job.
     assert all(job.is_released for job in state.jobs)
     ClusterExecutor().submit(square, 1).result()
     assert state.jobs[0].fields["session"] != state.jobs[-1].fields["session"]

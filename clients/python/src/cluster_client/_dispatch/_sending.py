@@ -11,15 +11,14 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
-from functools import lru_cache
-from importlib import resources
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
 
 from .._files._directories import expanded
 from .._packages._finder import Finder
-from .._pickling._modules import PACKAGE, Needs
-from .._pickling._program import Packed, program
+from .._pickling._modules import Needs
+from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._state._environment import Variables
 from .._state._snapshot import Snapshot
 from .._storage import Blob, Uploads
@@ -241,6 +240,7 @@ class Batch:
         found, packages = sending.finder.for_devices(options.packages, self._needs)
         wheels = [sending.uploads.blob(path) for path in found.wheels]
         files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
+        files[SOURCES_FILE] = _sources_blob()
         variables = self._variables if self._needs.modules else ()
         for task in self.tasks if packages.get("offered") else ():
             task.may_run_again = True
@@ -253,7 +253,7 @@ class Batch:
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
             "program": code.hash,
             "args": {"calls": calls | ({"state": self._state} if self._state else {})},
-            **({"files": {name: blob.hash for name, blob in files.items()}} if files else {}),
+            "files": {name: blob.hash for name, blob in files.items()},
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **options.fields,
             **({"session": self._session} if self._session else {}),
@@ -273,10 +273,18 @@ def _program_blob(
 ) -> Blob:
     text = program(frozenset() if variables else imports, uses_job=uses_job, packages=packages)
     if watches_files:
-        overlay = resources.files(PACKAGE).joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
-        text += f"\n\nfrom cluster_client._device import _files\n\n_files.install({overlay!r})\n"
+        text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
+        text += "_files.install(_overlay.SCRIPT)\n"
     if variables:
         text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
         text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
-    content = text.encode()
+    return _blob(text.encode())
+
+
+@cache
+def _sources_blob() -> Blob:
+    return _blob(sources())
+
+
+def _blob(content: bytes) -> Blob:
     return Blob(hashlib.sha256(content).hexdigest(), content)

@@ -1,12 +1,14 @@
 """The program that devices run for calls, and the definitions that travel beside it.
 
-The program is the same for all functions that import the same modules, so devices keep it loaded. Definitions travel as
+The program is the same for all functions that import the same modules, so devices keep it loaded. It is short, because
+server and device copy and hash it for every job: this package's modules are in a file of the job. Definitions travel as
 source, which any version of Python can run, with their current state pickled.
 """
 
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
@@ -25,16 +27,18 @@ from ._stamp import Stamp
 #: The parts of this package that also run on devices.
 _DEVICE_MODULES = ("_current", "_errors")
 _DEVICE_PACKAGES = ("_codec", "_device")
+#: The name of `sources()` among the files of a job.
+SOURCES_FILE = ".cluster-client.json"
 
 _PROGRAM = '''\
 """Runs calls of Python functions for cluster_client. The functions are in the job's arguments and files."""
 
 import importlib.machinery
+import json
+import pathlib
 import sys
 
-SOURCES = {{
-    "cluster_client": "from ._current import CurrentJob, current_job",
-{sources}}}
+FILE = pathlib.Path("/data/{file}")
 
 
 class Importer:
@@ -51,9 +55,12 @@ class Importer:
 
 
 if "cluster_client" not in sys.modules:
+    SOURCES = json.loads(FILE.read_bytes())
     sys.meta_path.insert(0, Importer())
 
 from cluster_client._device import _runner
+
+FILE.unlink(missing_ok=True)  # Functions that list the directory expect the caller's files.
 
 # Imports at the top level do not count towards the time limit. A call reports those that fail.
 for name in {imports!r}:
@@ -138,16 +145,24 @@ def program(imports: frozenset[str], *, uses_job: bool = False, packages: str = 
     `packages` is the JSON of `Finder.for_devices`.
     """
     return _PROGRAM.format(
-        sources="".join(f"    {it!r}: {text!r},\n" for it, text in _device_sources()),
+        file=SOURCES_FILE,
         imports=sorted(imports),
         packages=packages,
         parameters="item, calls, job" if uses_job else "item, calls",
     )
 
 
+def sources() -> bytes:
+    """The JSON of the modules that the program imports, by their full names."""
+    return json.dumps(dict(_device_sources())).encode()
+
+
 def _device_sources() -> Iterator[tuple[str, str]]:
     """Full module names with their text, in a fixed order."""
     root = resources.files(PACKAGE)
+    yield "cluster_client", "from ._current import CurrentJob, current_job"
+    overlay = root.joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
+    yield "cluster_client._overlay", f"SCRIPT = {overlay!r}"
     for name in _DEVICE_MODULES:
         yield f"cluster_client.{name}", root.joinpath(f"{name}.py").read_text("utf-8")
     for package in _DEVICE_PACKAGES:
