@@ -155,18 +155,16 @@ class ClusterExecutor(Session):
         kinds |= import_kinds(self._finder, sending.options.packages)
         submission = Submission(self._sharing, self._uploads, notices, has_data=bool(sending.options.files))
         sending.shared_bytes = submission.shared_bytes
+        checked: Packed | None = None
 
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            places, classes, imports = definitions.places, definitions.classes, definitions.needs.imports
+            nonlocal checked
+            places, classes = definitions.places, definitions.classes
             if initializer := self._options.initializer:
                 places, classes = {**initializer.places, **places}, [*classes, *initializer.classes]
-            for module, problem in state.problems:
-                if any(it.partition(".")[0] == module for it in imports):
-                    self._warn_once(problem)
-            if "logging" in imports and not sending.options.is_captured:
-                self._warn_once(_CHECKED_LOGS)
-            if text := self._statements.warning(definitions, initializer):
-                self._warn_once(text)
+            if definitions is not checked:  # The tasks of a batch have the same.
+                checked = definitions
+                self._warn_of_differences(definitions, state, sending)
             origin = submitter._replace(name=name)
             explained = {**kinds, "global": lookups_of(definitions, initializer)}
 
@@ -193,6 +191,16 @@ class ClusterExecutor(Session):
             return task
 
         return new_task
+
+    def _warn_of_differences(self, definitions: Packed, state: Snapshot, sending: Sending) -> None:
+        imports = definitions.needs.imports
+        for module, problem in state.problems:
+            if any(it.partition(".")[0] == module for it in imports):
+                self._warn_once(problem)
+        if "logging" in imports and not sending.options.is_captured:
+            self._warn_once(_CHECKED_LOGS)
+        if text := self._statements.warning(definitions, self._options.initializer):
+            self._warn_once(text)
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:
