@@ -20,6 +20,14 @@ pub trait BlobIndex {
     /// Marks a file of `owner` as used now, and returns its size.
     fn use_file(&self, file: Digest32, owner: String) -> StoreFuture<Option<u64>>;
 
+    /// Returns the size of a file of `owner` whose last use is at most `within_ms` ago. Writes nothing.
+    fn recent_file(
+        &self,
+        file: Digest32,
+        owner: String,
+        within_ms: u64,
+    ) -> StoreFuture<Option<u64>>;
+
     /// Records a file that a worker uploaded as part of a result. It is kept as long as the result of that
     /// shard, or without a shard as long as any result of the job.
     fn add_result_file(

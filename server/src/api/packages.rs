@@ -103,7 +103,7 @@ async fn uploaded_wheel(
 /// Stores one of the server's wheels as a file of the client, so that the job references it like any other file.
 async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<FileStored, ApiError> {
     if let Some(hash) = wheel.hash()
-        && let Some(bytes) = app.storage.use_file(hash, client.owner()).await?
+        && let Some(bytes) = app.storage.use_file_for_job(hash, client.owner()).await?
     {
         return Ok(FileStored { hash, bytes });
     }

@@ -1,6 +1,7 @@
 //! Upload, listing and removal of files.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use shared::api::{FileList, FileRow, FileStored, IsoTime};
 use shared::ids::{Digest32, JobId, ShardIndex};
@@ -10,6 +11,9 @@ use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use crate::blobs::directory::in_blocks;
 use crate::{IdempotencyRecord, NewFile, Page, Removal, StoreError, Stored};
+
+/// Far below the time for which a use protects a file from eviction.
+const RECENT: Duration = Duration::from_secs(60);
 
 impl BlobStore {
     /// Stores an uploaded file. The flag in the result says whether it is new to `owner`.
@@ -101,6 +105,26 @@ impl BlobStore {
         // A backup may have been restored without its files.
         let is_there = self.file_path(hash).exists();
         Ok(bytes.filter(|_| is_there))
+    }
+
+    /// Like [`Self::use_file`], but without a commit if the file was used so recently that it cannot be evicted before
+    /// the job is stored. From then on the job keeps it, and marks it as used when it ends.
+    pub async fn use_file_for_job(
+        self: &Arc<Self>,
+        hash: Digest32,
+        owner: String,
+    ) -> Result<Option<u64>, StoreError> {
+        let within = self
+            .settings
+            .retention
+            .map_or(RECENT, |it| RECENT.min(it / 2));
+        let recent = self
+            .store
+            .recent_file(hash, owner.clone(), within.as_millis() as u64);
+        match recent.await? {
+            Some(bytes) if self.file_path(hash).exists() => Ok(Some(bytes)),
+            _ => self.use_file(hash, owner).await,
+        }
     }
 
     pub async fn files(&self, owner: String, page: Page) -> Result<FileList, StoreError> {

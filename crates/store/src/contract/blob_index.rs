@@ -138,6 +138,11 @@ pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(
     store.add_dataset(third).await.unwrap();
     pause().await;
     assert_eq!(store.use_file(first, String::new()).await, Ok(Some(10)));
+    // Looking a file up is no use of it.
+    let recent = |owner: &str, within_ms| store.recent_file(second, owner.into(), within_ms);
+    assert_eq!(recent("", 3_600_000).await, Ok(Some(10)));
+    assert_eq!(recent("", 1).await, Ok(None));
+    assert_eq!(recent("eve", 3_600_000).await, Ok(None));
 
     assert_eq!(store.remove_unused(UnixMillis(0), 1).await, Ok(vec![]));
     let removed = store.remove_unused(LATER, 10).await;

@@ -25,6 +25,16 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| files::mark_used(tx, file, &owner))
     }
 
+    fn recent_file(
+        &self,
+        file: Digest32,
+        owner: String,
+        within_ms: u64,
+    ) -> StoreFuture<Option<u64>> {
+        let since = self.running().0.saturating_sub(within_ms);
+        self.query(move |db| files::size_if_used_since(db, file, &owner, since))
+    }
+
     fn add_result_file(
         &self,
         result: (JobId, Option<ShardIndex>),

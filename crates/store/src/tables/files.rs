@@ -82,6 +82,19 @@ pub(super) fn mark_used(tx: &mut Tx<'_>, file: Digest32, owner: &str) -> SqlResu
         })
 }
 
+pub(super) fn size_if_used_since(
+    db: &mut dyn Sql,
+    file: Digest32,
+    owner: &str,
+    since_ms: u64,
+) -> SqlResult<Option<u64>> {
+    let sql = "SELECT bytes FROM files WHERE hash = $1 AND used_ms >= $3 \
+               AND EXISTS (SELECT 1 FROM file_owners WHERE hash = $1 AND owner = $2)";
+    db.first(sql, &[file.as_bytes(), &owner, &since_ms], |row| {
+        row.get("bytes")
+    })
+}
+
 pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<StoredFile>> {
     let sql = "SELECT o.serial, f.hash, f.bytes, o.created_ms, f.used_ms, \
                (SELECT count(DISTINCT job) FROM job_needs WHERE file = f.hash \

@@ -119,7 +119,7 @@ async fn file_sizes(
     for hashes in hashes.chunks(LOOKUPS_AT_ONCE) {
         let lookups = hashes
             .iter()
-            .map(|hash| app.storage.use_file(*hash, client.owner()));
+            .map(|hash| app.storage.use_file_for_job(*hash, client.owner()));
         for (hash, bytes) in hashes.iter().zip(try_join_all(lookups).await?) {
             match bytes {
                 Some(bytes) => sizes.extend([(*hash, bytes)]),
