@@ -31,7 +31,7 @@ use crate::cluster::rpc::NodeClient;
 use crate::dispatch::Dispatch;
 use crate::gateway::Gateway;
 use crate::http::pages::Pages;
-use crate::limits::{Limits, Streams};
+use crate::limits::{DownloadQueue, Limits, Streams};
 use crate::net::hsts::Hsts;
 use crate::net::https_site::HttpsSite;
 use crate::net::proxy;
@@ -87,6 +87,7 @@ pub(crate) struct AppParts {
     pub storage: Arc<BlobStore>,
     /// Dataset items that workers have to download.
     pub slices: Arc<Slices>,
+    pub downloads: Arc<DownloadQueue>,
     /// Handle to the dispatcher, which owns the running jobs.
     pub dispatch: Dispatch,
     /// Limits on open streaming responses.

@@ -18,6 +18,7 @@ use store::blobs::slices::Slice;
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
+use crate::api::body::announced;
 use crate::api::extract::SessionWorker;
 use crate::api::response_budget::InMemory;
 use crate::app::App;
@@ -43,12 +44,13 @@ pub(crate) async fn show(
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
     if let Some(bundle) = app.pages.runtime(hash) {
-        return Ok((
+        let response = (
             [(header::CONTENT_TYPE, BUNDLE_TYPE), IMMUTABLE],
+            [(header::CONTENT_LENGTH, bundle.len())],
             Extension(InMemory),
             bundle,
-        )
-            .into_response());
+        );
+        return Ok(queued(&app, session, response.into_response()));
     }
     let content = match here(&app, session, hash).await? {
         Some(Content::Text(text)) => {
@@ -74,7 +76,13 @@ pub(crate) async fn show(
         }
         Content::File => {
             app.storage.bring_if_it_can(Stored::File(hash)).await;
-            serve(app.storage.file_path(hash), request).await
+            // Tabs bypass their HTTP cache for the files of items, which running shards wait for.
+            let is_of_item = request.headers().contains_key(header::PRAGMA);
+            let response = serve(app.storage.file_path(hash), request).await?;
+            Ok(match is_of_item {
+                true => response,
+                false => queued(&app, session, response),
+            })
         }
     }
 }
@@ -112,6 +120,12 @@ pub(crate) async fn here(
     let jobs = app.store.jobs_needing(hash).await?;
     let is_needed = !jobs.is_empty() && app.dispatch.works_on(session, jobs).await?;
     Ok(is_needed.then_some(Content::File))
+}
+
+/// Sends a response that has a `Content-Length` in the session's turn.
+fn queued(app: &App, session: SessionId, response: Response) -> Response {
+    let bytes = announced(response.headers()).unwrap_or(0);
+    response.map(|body| app.downloads.enqueue(session, bytes, body))
 }
 
 fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {

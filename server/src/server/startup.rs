@@ -209,6 +209,7 @@ impl Server {
                 &config.edge.base_path.to_ascii_lowercase(),
                 config.limits.api_rate(),
             ),
+            downloads: Arc::default(),
             hsts: config.edge.hsts,
             trust_proxy: config.edge.trust_proxy,
             max_body_bytes,
