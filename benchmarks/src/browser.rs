@@ -9,10 +9,12 @@ mod politeness;
 mod rate;
 mod verification;
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
+use testkit::artifacts::python_wheels;
 use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, WorkerTab};
 
 use crate::report::Figure;
@@ -39,22 +41,38 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(setting: &Setting) -> Result<Self> {
+        Self::start_with(setting, DEVICES, setting.wheels.clone()).await
+    }
+
+    /// Starts one device with one thread, and a server with the scientific wheels unless this is a smoke test.
+    pub(crate) async fn start_scientific(setting: &Setting) -> Result<Self> {
+        let wheels = match setting.wheels.clone() {
+            None if !setting.is_smoke => Some(python_wheels()?),
+            wheels => wheels,
+        };
+        let cluster = Self::start_with(setting, 1, wheels).await?;
+        cluster.show().await?;
+        cluster.use_one_thread_each().await?;
+        Ok(cluster)
+    }
+
+    async fn start_with(setting: &Setting, count: usize, wheels: Option<PathBuf>) -> Result<Self> {
         let data = setting.directory()?;
-        if let Some(wheels) = &setting.wheels {
+        if let Some(wheels) = wheels {
             let wheels = wheels
                 .canonicalize()
                 .with_context(|| wheels.display().to_string())?;
             std::os::unix::fs::symlink(wheels, data.path().join("wheels"))?;
         }
-        let server = setting.server(data.path(), DEVICES)?.start()?;
+        let server = setting.server(data.path(), count)?.start()?;
         let invite = server.api().invite_url()?;
         let mut devices = Vec::new();
-        for _ in 0..DEVICES {
+        for _ in 0..count {
             let browser = Browser::launch(BrowserKind::Chromium).await?;
             let tab = WorkerTab::join(&browser, &invite).await?;
             devices.push(Device { browser, tab });
         }
-        server.api().joined(DEVICES as u64, JOIN_LIMIT).await?;
+        server.api().joined(count as u64, JOIN_LIMIT).await?;
         Ok(Self {
             server,
             devices,

@@ -1,23 +1,23 @@
-//! Python calls on two one-thread tabs, against Dask and `ProcessPoolExecutor` with two processes. The
+//! `ClusterExecutor` on two one-thread tabs, against Dask and `ProcessPoolExecutor` with two processes. The
 //! workloads are in `clients/python/benchmarks/calls.py`.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
-use testkit::artifacts::{dask_directory, root, target_dir};
+use anyhow::{Context, Result};
+use testkit::artifacts::{dask_directory, target_dir};
 
 use crate::browser::Cluster;
+use crate::python_script;
 use crate::report::{Figure, median};
-use crate::setting::{KEY, Setting};
+use crate::setting::Setting;
 
 /// The script's name for each workload, its title, and the most that it may take as a multiple of Dask's time.
 const WORKLOADS: [(&str, &str, f64); 5] = [
-    ("tiny", "10,000 tiny calls in one map", 0.04),
-    ("sequential", "30 calls in sequence", 1.0),
-    ("generations", "20 generations of 40 calls of 1 ms", 1.0),
-    ("compute", "60 calls of 40 ms", 2.8),
-    ("buffers", "60 calls with 250 KB in and out", 2.0),
+    ("tiny", "10,000 tiny calls in one map", 0.03),
+    ("sequential", "30 calls in sequence", 0.6),
+    ("generations", "20 generations of 40 calls of 1 ms", 0.7),
+    ("compute", "60 calls of 40 ms", 2.2),
+    ("buffers", "60 calls with 250 KB in and out", 1.5),
 ];
 
 /// Seconds of each run, by workload and backend.
@@ -27,7 +27,9 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let cluster = Cluster::start(setting).await?;
     cluster.show().await?;
     cluster.use_one_thread_each().await?;
-    let mut times = tokio::task::block_in_place(|| measure(setting, cluster.server.base()))?;
+    let venv = dask_directory(&target_dir()?);
+    let backends: &[&str] = setting.pick(&["cluster", "pool", "dask"], &["cluster", "pool"]);
+    let mut times: Times = python_script::run(setting, &cluster, &venv, "calls.py", backends)?;
     cluster.close().await?;
     let mut figures = Vec::new();
     for (name, title, goal) in WORKLOADS {
@@ -48,29 +50,4 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         }
     }
     Ok(figures)
-}
-
-/// Runs `calls.py`. A smoke test omits Dask, which the tests do not install.
-fn measure(setting: &Setting, server: &str) -> Result<Times> {
-    let client = root().join("clients/python");
-    let python = setting.pick(
-        dask_directory(&target_dir()?).join("bin/python"),
-        "python3".into(),
-    );
-    let output = Command::new(&python)
-        .arg(client.join("benchmarks/calls.py"))
-        .args(["cluster", "pool", setting.pick("dask", "--brief")])
-        .env("PYTHONPATH", client.join("src"))
-        .env("CLUSTER_HOST", server)
-        .env("CLIENT_API_KEY", KEY)
-        .output()
-        .with_context(|| {
-            format!(
-                "cannot run {}; use `cargo xtask bench calls`",
-                python.display()
-            )
-        })?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "calls.py failed: {errors}");
-    Ok(serde_json::from_slice(&output.stdout)?)
 }

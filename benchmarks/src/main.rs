@@ -6,6 +6,7 @@ mod checks;
 mod classroom;
 mod clean_build;
 mod cluster;
+mod cold_start;
 mod compare;
 mod dashboard;
 mod data;
@@ -16,9 +17,11 @@ mod languages;
 mod latency;
 mod memory;
 mod micro;
+mod native;
 mod nodes;
 mod overload;
 mod physical;
+mod python_script;
 mod rates;
 mod report;
 mod restart;
@@ -69,7 +72,8 @@ struct Args {
     /// The server to measure, instead of the one built beside this program.
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
-    /// A directory with Pyodide's wheels of pandas and its dependencies. Without it, `sharing` omits pandas.
+    /// A directory with Pyodide's scientific wheels. Without it, `sharing` omits pandas, and `native` and `cold` use
+    /// the wheels of the tests.
     #[arg(long, value_name = "DIRECTORY")]
     wheels: Option<PathBuf>,
     /// GiB of the large data set.
@@ -132,8 +136,12 @@ enum Part {
     Data,
     /// Programs in Python and compiled ones, beside the same without a cluster.
     Languages,
-    /// Python calls on two tabs, against Dask and a process pool.
+    /// `ClusterExecutor` on two tabs, against Dask and a process pool.
     Calls,
+    /// NumPy, scikit-learn and pandas on one tab, against one native thread.
+    Native,
+    /// The first scikit-learn job of a device, and its second.
+    Cold,
     /// Three jobs at once against one, on two tabs.
     Sharing,
     /// Two users' jobs on 30 simulated devices, against the ideal time.
@@ -168,6 +176,8 @@ impl Part {
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
             Self::Calls => calls::run(setting).await,
+            Self::Native => native::run(setting).await,
+            Self::Cold => cold_start::run(setting).await,
             Self::Sharing => sharing::run(setting).await,
             Self::Classroom => classroom::run(setting),
             Self::Visits => Ok(classroom::long_shards(setting)),

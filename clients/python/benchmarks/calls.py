@@ -1,4 +1,4 @@
-"""Times of five typical workloads on a cluster, on Dask and on a process pool.
+"""Times of five typical workloads with `ClusterExecutor`, with Dask and with a process pool.
 
     python benchmarks/calls.py [--brief] cluster dask pool
 
@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from cluster_client import Cluster
+from cluster_client import ClusterExecutor
 
 PROCESSES = 2
 RUNS = 3
@@ -100,7 +100,7 @@ def open_backend(name: str) -> Iterator[Backend]:
                 lambda function, arguments: client.gather(client.map(function, list(arguments), pure=False)),
             )
         return
-    executor: Executor = Cluster(progress=False) if name == "cluster" else ProcessPoolExecutor(PROCESSES)
+    executor: Executor = ClusterExecutor(progress=False) if name == "cluster" else ProcessPoolExecutor(PROCESSES)
     with executor:
         yield Backend(
             lambda function, argument: executor.submit(function, argument).result(),

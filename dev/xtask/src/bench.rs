@@ -6,7 +6,7 @@ use anyhow::Result;
 use build_pages::Mode;
 use devenv::artifacts::dask_directory;
 
-use crate::{tools, wasm};
+use crate::{clients, python_wheels, tools, wasm};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -44,7 +44,12 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         tools::step("size of the database", measure_completed_shards)?;
     }
     let names_parts = args.harness.first().is_some_and(|it| !it.starts_with('-'));
-    if (has("calls") || !names_parts) && !has("--smoke") && !has("--help") {
+    let measures = |part| (has(part) || !names_parts) && !has("--smoke") && !has("--help");
+    if measures("native") || measures("cold") {
+        clients::ensure()?;
+        python_wheels::ensure()?;
+    }
+    if measures("calls") {
         let directory = dask_directory(&tools::target_dir()?);
         tools::ensure_python_program(&directory, "dask", &["dask[distributed]"], &tools::root())?;
     }

@@ -1,0 +1,173 @@
+"""Times of unchanged scientific code on a device and in one native thread.
+
+    python benchmarks/native.py [--brief]
+
+The cluster is the one in CLUSTER_HOST, and should have one slot. Each workload is timed where it runs, on both sides
+in turns. Prints JSON: a list with each workload's seconds. `cargo xtask bench native` runs this and prints the ratios.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import os
+import sys
+import time
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+from cluster_client import ClusterExecutor
+
+RUNS = 5
+
+Workload = Callable[[], Any]
+
+
+def normal(*shape: int, dtype: str = "float64") -> Any:
+    """Workloads import their packages themselves, so that `--brief` needs none."""
+    import numpy as np
+
+    return np.random.default_rng(1).standard_normal(shape).astype(dtype)
+
+
+def regression_data(samples: int, features: int) -> tuple[Any, Any]:
+    inputs = normal(samples, features)
+    return inputs, inputs[:, 0] * inputs[:, 1]
+
+
+def product_float64() -> Any:
+    matrix = normal(700, 700)
+    return abs(matrix @ matrix).sum()
+
+
+def product_float32() -> Any:
+    matrix = normal(700, 700, dtype="float32")
+    return abs(matrix @ matrix).sum(dtype="float64")
+
+
+def covariance() -> Any:
+    import numpy as np
+
+    return np.trace(np.cov(normal(200, 8000)))
+
+
+def linear_system() -> Any:
+    from numpy.linalg import solve
+
+    matrix = normal(700, 700)
+    return abs(solve(matrix, 1 + matrix[:, :50])).sum()
+
+
+def singular_values() -> Any:
+    from numpy.linalg import svd
+
+    return svd(normal(500, 300), full_matrices=False).S.sum()
+
+
+def eigenvalues() -> Any:
+    from numpy.linalg import eigh
+
+    matrix = normal(400, 400)
+    return abs(eigh(matrix + matrix.T).eigenvalues).sum()
+
+
+def principal_components() -> Any:
+    from sklearn.decomposition import PCA
+
+    model = PCA(n_components=20, svd_solver="covariance_eigh")
+    return model.fit(normal(6000, 250)).explained_variance_.sum()
+
+
+def ridge_regression() -> Any:
+    from sklearn.linear_model import Ridge
+
+    return abs(Ridge().fit(*regression_data(5000, 300)).coef_).sum()
+
+
+def perceptron() -> Any:
+    from sklearn.neural_network import MLPRegressor
+
+    model = MLPRegressor(hidden_layer_sizes=(200, 100), max_iter=4, random_state=1)
+    return model.fit(*regression_data(2000, 100)).loss_
+
+
+def k_means() -> Any:
+    from sklearn.cluster import KMeans
+
+    points = normal(8000, 64)
+    return KMeans(n_clusters=32, init=points[:32], n_init=1, max_iter=15).fit(points).inertia_
+
+
+def random_forest() -> Any:
+    from sklearn.ensemble import RandomForestRegressor
+
+    inputs, targets = regression_data(2000, 20)
+    return RandomForestRegressor(n_estimators=8, random_state=1).fit(inputs, targets).predict(inputs).std()
+
+
+def elementwise() -> Any:
+    import numpy as np
+
+    values, total = normal(1000, 500), 0.0
+    for factor in range(10):
+        total += np.sqrt(abs(values * factor + 1)).sum() + np.exp(-values * values).mean()
+    return total
+
+
+def group_by() -> Any:
+    import numpy as np
+    import pandas as pd  # type: ignore[import-untyped]
+
+    values = pd.Series(normal(600_000))
+    groups = values.groupby(np.arange(len(values), dtype="int64") % 997)
+    return abs(groups.agg(["mean", "std", "median"])).to_numpy().sum()
+
+
+def plain_python() -> Any:
+    return sum(number % 7 * math.gcd(number, 360) for number in range(600_000))
+
+
+LINEAR_ALGEBRA: list[Workload] = [
+    *(product_float64, product_float32, covariance, linear_system, singular_values, eigenvalues),
+    *(principal_components, ridge_regression, perceptron, k_means),
+]
+OTHERS: list[Workload] = [random_forest, elementwise, group_by, plain_python]
+
+
+def timed(workload: Workload) -> tuple[float, float]:
+    """The seconds and the result."""
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # The fits stop before they converge.
+        began = time.perf_counter()
+        result = float(workload())
+        return time.perf_counter() - began, result
+
+
+def measure(pool: ClusterExecutor, workload: Workload, runs: int) -> dict[str, Any]:
+    """Exits if the two sides disagree. The first run imports the packages, and does not count."""
+    # A forest's random splits depend on the width of integers.
+    tolerance = 1e-2 if workload is random_forest else 1e-5
+    native, device = [], []
+    for _ in range(1 + runs):
+        (native_seconds, expected), (device_seconds, result) = timed(workload), pool.submit(timed, workload).result()
+        if not math.isclose(result, expected, rel_tol=tolerance):
+            sys.exit(f"{workload.__name__} gives {result} on a device, and {expected} here")
+        native.append(native_seconds)
+        device.append(device_seconds)
+    name = workload.__name__.replace("_", " ")
+    return {"name": name, "isLinearAlgebra": workload in LINEAR_ALGEBRA, "native": native[1:], "device": device[1:]}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--brief", action="store_true", help="only check that plain Python runs")
+    workloads, runs = ([plain_python], 1) if parser.parse_args().brief else (LINEAR_ALGEBRA + OTHERS, RUNS)
+    os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
+    with ClusterExecutor(progress=False) as pool:
+        json.dump([measure(pool, workload, runs) for workload in workloads], sys.stdout)
+
+
+if __name__ == "__main__":
+    main()
