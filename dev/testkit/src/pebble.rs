@@ -80,6 +80,7 @@ impl Pebble {
             .args(["-config", "config.json", "-dnsserver", &self.dns_address])
             .current_dir(self.directory.path())
             // These turn off Pebble's random delays, nonce rejections and skipped validations.
+            // Even at 0, it reuses a valid authorization in 1 order of 100.
             .env("PEBBLE_VA_NOSLEEP", "1")
             .env("PEBBLE_WFE_NONCEREJECT", "0")
             .env("PEBBLE_AUTHZREUSE", "0");

@@ -60,15 +60,16 @@ fn acme_certificate_is_stored_privately_and_reused_offline() {
 
 #[test]
 fn a_failed_renewal_is_explained_and_keeps_the_certificate() {
-    let (pebble, data) = (
+    let (mut pebble, data) = (
         Pebble::start(LIFETIME).unwrap(),
         tempfile::tempdir().unwrap(),
     );
     let root = pebble.root().unwrap();
     let mut server = issued(&pebble, data.path(), DOMAIN);
     let first = presented(&server, &root);
-    let account = std::fs::read(stored(data.path(), "account.json")).unwrap();
     server.kill().unwrap();
+    // A CA that remembers the first validation may skip the second.
+    pebble.restart().unwrap();
 
     // 61 days later, another web server has the port that the CA validates.
     let other = tempfile::tempdir().unwrap();
@@ -95,10 +96,12 @@ fn a_failed_renewal_is_explained_and_keeps_the_certificate() {
         assert!(line.contains(part), "{line}");
     }
     assert_eq!(presented(&server, &root), first);
-    assert_eq!(
-        std::fs::read(stored(data.path(), "account.json")).unwrap(),
-        account
-    );
+
+    let account = || std::fs::read(stored(data.path(), "account.json")).unwrap();
+    let before = account();
+    server.restart().unwrap();
+    logged(&server, FAILED, 2);
+    assert_eq!(account(), before);
 }
 
 #[test]
