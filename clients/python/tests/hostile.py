@@ -18,7 +18,9 @@ COLLIDING = next(it for it in range(MANY, 2 * MANY) if 0 <= hash(range(it)) < sy
 
 
 def package_of(tag):
-    return {"np": "numpy", "pd": "pandas", "scipy": "scipy", "mp": "mpmath", "PIL": "PIL"}.get(tag.partition(".")[0])
+    prefix = tag.partition(".")[0]
+    names = {"np": "numpy", "pd": "pandas", "mp": "mpmath"}
+    return prefix if prefix in ("scipy", "PIL", "lmfit", "pint") else names.get(prefix)
 
 
 @functools.cache
@@ -270,6 +272,21 @@ class Generator:
             coefficients = pick(floats([1, 1], 1), empty("<f8", (MANY, 1, 0)), empty("<f8", (0, 1)))
             return ["CubicSpline", coefficients, pick(floats([2], 0, 1), floats([1], 0)), True, pick(0, 0, MANY)]
 
+        def parameter():
+            return [pick("a", "a", "a b"), True, one(), pick(None, None, attributes()), number(), *[None] * 5]
+
+        def unit():
+            return [pick("meter", "kilometer", "9**9**9", "nothing"), pick(1, 1, number())]
+
+        def frame():
+            size = pick(0, 1)
+            return [[column(0)][:size], index(0), index(size), attributes()]
+
+        def plain_frame():
+            """Few frames with random parts are valid."""
+            rows, names = (["pd.RangeIndex", ["range", 0, it, 1], None] for it in (2, 1))
+            return [[column(2)], rows, names, ["dict"]]
+
         def image():
             mode, palette = pick(("L", [None, None]), ("P", ["RGB", ["bytes", Bytes(bytes(3))]]))
             return [mode, pick(1, MANY), pick(1, 1, 0, MANY), ["bytes", Bytes(b"a")], *palette, attributes()]
@@ -290,6 +307,10 @@ class Generator:
             "mp.mpf": real,
             "mp.mpc": lambda: [["mp.mpf", *real()], ["mp.mpf", *real()]],
             "PIL.Image": image,
+            "lmfit.Parameter": parameter,
+            "lmfit.Parameters": lambda: [["lmfit.Parameter", *parameter()]],
+            "pint.Unit": unit,
+            "pint.Quantity": lambda: [pick(1.5, one()), ["pint.Unit", *unit()]],
             "pd.dtype": lambda: [column()],
             "scipy.PPoly": piecewise,
             **dict.fromkeys(["list", "tuple", "userlist"], some),
@@ -336,7 +357,7 @@ class Generator:
             "pd.MultiIndex": lambda: [[column(2)], [integers([0, 1])], pick(["list", one()], one())],
             "pd.Index": lambda: [pick(column(), instants([2])), one(), pick(None, frequency())],
             "pd.Series": lambda: [column(size := pick(0, 2)), index(size), one(), attributes()],
-            "pd.DataFrame": lambda: [[column(0)][: (size := pick(0, 1))], index(0), index(size), attributes()],
+            "pd.DataFrame": lambda: pick(frame, plain_frame)(),
             "pd.Categorical": lambda: [column(), integers([-1]), False],
             "pd.zoned": lambda: [instants([2]), zone()],
             "pd.periods": lambda: [integers([MANY]), frequency()],

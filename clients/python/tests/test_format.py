@@ -51,7 +51,8 @@ def message(head, body=b""):
 def skip_without_packages(vector):
     if not HAS_SCIENCE and re.search(r'"(np|pd|scipy)\.', vector["head"]):
         pytest.skip("needs numpy, pandas and scipy")
-    for tag, name, module in ('"mp.', "mpmath", "mpmath"), ('"PIL.', "Image", "PIL.Image"):
+    libraries = ('"mp.', "mpmath", "mpmath"), ('"PIL.', "Image", "PIL.Image")
+    for tag, name, module in (*libraries, *((f'"{it}.', it, it) for it in ("lmfit", "pint"))):
         if tag in vector["head"]:
             NAMES[name] = pytest.importorskip(module)
 

@@ -3,6 +3,7 @@
 import argparse
 import decimal
 import http
+import importlib
 import io
 import ipaddress
 import pathlib
@@ -13,10 +14,12 @@ import urllib.parse
 import warnings
 
 import attrs
+import hostile
 import pytest
 import values
+from environment import Site
 
-from cluster_client import CannotTravel, DeviceDiffers
+from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._codec._format import Unsupported
@@ -159,6 +162,150 @@ def test_images_come_back_as_pixels():
     image.info["dpi"] = 72, 72
     for sent in [*map(image.convert, ["1", "L", "P", "RGBA", "CMYK", "F"]), image.quantize(4)]:
         assert returned(sent) == sent
+
+
+LIBRARY = """
+import codecs, collections, dataclasses, os, re, types
+from codecs import open as load
+
+class Table(dict):
+    def __init__(self, **members):
+        super().__init__(members)
+        self.source = "device"
+        self.save = types.MethodType(save, self)
+    def save(self):
+        return open
+
+def save(self): ...
+
+class Code(str):
+    __hash__ = str.__hash__
+    def __eq__(self, other):
+        return isinstance(other, str) and self.lower() == other.lower()
+    @property
+    def is_valid(self):
+        return bool(re.match("[A-Z]+", self))
+
+class Measure(float):
+    def __repr__(self):
+        return type(self).__name__ + "({})".format(self.original)
+
+class Rows(list): ...
+class Ordered(collections.OrderedDict): ...
+
+class Span(collections.namedtuple("Span", "start end")):
+    def length(self):
+        return self.end - self.start
+
+@dataclasses.dataclass
+class Box:
+    width: int
+    def area(self):
+        return _squared(self.width)
+
+def _squared(number):
+    return number * number
+
+class Opens(str):
+    def __repr__(self):
+        return codecs.open(self).read()
+
+class Loads(str):
+    def __len__(self):
+        return len(load(self))
+
+class Formats(str):
+    def __repr__(self):
+        return self.template.format(self)
+
+class Evaluates(dict):
+    def get(self, key):
+        return eval(self[key])
+
+class Delegates(list):
+    def __len__(self):
+        return self.path.unlink()
+
+class Hides(int):
+    @property
+    def size(self):
+        return self._size()
+    def _size(self):
+        return os.system(self.command)
+
+class Constructs(str):
+    def __init__(self, text):
+        import this
+    def __add__(self, other):
+        return type(self)(other)
+
+class Handle:
+    def read(self):
+        return open(self.name)
+
+class Restores(dict):
+    def __setstate__(self, state): ...
+"""
+
+
+@pytest.fixture
+def acme(tmp_path, monkeypatch):
+    site = Site(tmp_path / "site-packages")
+    site.install("acme", {"acme.py": LIBRARY})
+    monkeypatch.syspath_prepend(site.directory)
+    yield importlib.import_module("acme")
+    site.forget()
+
+
+def test_data_classes_of_any_library_come_back(acme):
+    measure = acme.Measure(1.5)
+    measure.original = "1.50"
+    table = acme.Table(code=acme.Code("AB"), rows=acme.Rows([measure]), span=acme.Span(1, 3), box=acme.Box(3))
+    table[acme.Code("key")] = acme.Ordered(a=1)
+    back = returned(table)
+    assert back == table and [*map(type, back.values())] == [*map(type, table.values())]
+    assert (vars(back), repr(back["rows"])) == ({"source": "device"}, "[Measure(1.50)]")
+    assert (back["code"].is_valid, back["span"].length(), back["box"].area()) == (True, 2, 9)
+
+
+def test_library_class_whose_code_could_act_for_a_device_is_refused_on_both_sides(acme):
+    contents = {"Opens": "a", "Constructs": "a", "Hides": 1, "Delegates": ["list"], "Handle": None}
+    contents |= {"Loads": "a", "Formats": "a", "Evaluates": ["dict"], "Restores": ["dict"]}
+    for name, content in contents.items():
+        kind = getattr(acme, name)
+        with pytest.raises(Unsupported, match=f"acme.{name}"):
+            dumps(kind.__new__(kind), ())
+        with pytest.raises(ClusterError, match="cannot be rebuilt"):
+            loads(hostile.message(["library.record", "acme", name, None, content]))
+
+
+def test_parameters_of_lmfit_come_back_unless_they_have_a_formula():
+    lmfit = pytest.importorskip("lmfit")
+    fit = lmfit.Model(lambda x, a, b: a * x + b).fit([1, 3, 5.5, 7], x=[0, 1, 2, 3], a=1, b=1)
+    assert returned(fit.params).dumps() == fit.params.dumps()
+    fit.params.add("c", expr="a + b")
+    with pytest.raises(Unsupported, match="has a constraint"):
+        dumps(fit.params, ())
+
+
+def test_unit_registry_keeps_its_options_and_definitions(state):
+    pint = pytest.importorskip("pint")
+    units, before = pint.UnitRegistry(system="cgs"), pint.get_application_registry().get()
+    for definition in "dog_year = 52 * day = dy", "sheep = [flock]", "@alias meter = metro":
+        units.define(definition)
+    units.formatter.default_format = "~P"
+
+    def convert(age):
+        return (age + 1 * units.dy).to("day"), str((2 * units.metro / units.sheep).to_base_units()), units.kilosheep
+
+    pint.set_application_registry(units)
+    try:
+        with ClusterExecutor() as pool:
+            assert pool.submit(convert, 1 * units.dog_year).result() == convert(1 * units.dog_year)
+            units.enable_contexts("sp")
+            assert "UnitRegistry with contexts" in str(pool.submit(convert, 0).exception())
+    finally:
+        pint.set_application_registry(before)
 
 
 def scientific_results():

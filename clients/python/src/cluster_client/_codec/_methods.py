@@ -48,10 +48,7 @@ def attributes_read(kind: type, methods: tuple[str, ...], *, is_printed: bool = 
 
 
 def _names_in(code: types.CodeType) -> Iterator[str]:
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _names_in(constant)
+    return (name for it in nested_code(code) for name in it.co_names)
 
 
 def _names_used(code: types.CodeType) -> Iterator[str]:
@@ -81,3 +78,11 @@ def printed_without_guard(kind: Any) -> Callable[[str], bool] | None:
         return lambda name: name not in omitted and name != "__pydantic_private__"
     names = attributes_read(kind, ("__repr__",), is_printed=True)
     return lambda name: names is None or name in names
+
+
+def nested_code(code: types.CodeType) -> Iterator[types.CodeType]:
+    """A code object, and those of the functions and comprehensions inside it."""
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from nested_code(constant)

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
+from .._errors import CannotTravel
 from ._format import Unsupported
 
 _BIT_GENERATORS = ("MT19937", "PCG64", "PCG64DXSM", "Philox", "SFC64")
@@ -20,6 +21,9 @@ _MODES = {"1": 1, "L": 8, "P": 8, "LA": 16, "PA": 16, "I;16": 16, "I;16L": 16, "
 _MODES |= {"RGB": 24, "YCbCr": 24, "LAB": 24, "HSV": 24, "RGBA": 32, "RGBX": 32, "CMYK": 32}
 #: The `_mpf_` of mpmath's zero and of its values without digits, by their exponent.
 _SPECIAL_REALS = {0: "fzero", -123: "fnan", -456: "finf", -789: "fninf"}
+#: About the bytes of the expression interpreter in lmfit's `Parameters`, and of parsing the name of a unit.
+_PARAMETERS_WORK, _UNIT_WORK = 16 << 10, 256
+_MAX_UNIT_LENGTH = 100
 
 
 def encode(encoder: Any, value: Any) -> Any:
@@ -48,6 +52,14 @@ def encode(encoder: Any, value: Any) -> Any:
             return ["mp.mpc", *encoder.parts(value.real, value.imag)]
         case "PIL", _ if isinstance(value, getattr(sys.modules.get("PIL.Image"), "Image", ())):
             return _image_node(encoder, value)
+        case "lmfit", "Parameter" if encoder.names_classes:
+            return _parameter_node(encoder, value)
+        case "lmfit", "Parameters" if encoder.names_classes:
+            return ["lmfit.Parameters", *(encoder.part(it, f"[{name!r}]") for name, it in value.items())]
+        case "pint", "Unit" if encoder.names_classes:
+            return ["pint.Unit", *encoder.pairs(value._units.items())]
+        case "pint", "Quantity" if encoder.names_classes:
+            return ["pint.Quantity", encoder.part(value.magnitude, ".magnitude"), encoder.part(value.units)]
     return None
 
 
@@ -178,6 +190,55 @@ def _image(decoder: Any, mode: Any, width: Any, height: Any, pixels: Any, colour
     return image
 
 
+def _parameter_node(encoder: Any, parameter: Any) -> Any:
+    if parameter.expr:
+        raise Unsupported("has a constraint, which lmfit would evaluate here: return valuesdict() of the parameters")
+    numbers = (getattr(parameter, it) for it in ("value", "min", "max", "brute_step", "stderr", "init_value"))
+    others = encoder.parts(parameter.correl, *numbers)
+    return ["lmfit.Parameter", parameter.name, bool(parameter.vary), encoder.node(parameter.user_data), *others]
+
+
+def _parameter(decoder: Any, name: Any, vary: Any, user_data: Any, correlations: Any, *numbers: Any) -> Any:
+    value, low, high, step, error, initial = decoder.values(numbers, (int, float, type(None)))
+    name, vary = decoder.value(name, str), decoder.value(vary, bool)
+    parameter = import_module("lmfit").Parameter(name, value, vary, low, high, None, step, decoder.value(user_data))
+    parameter.stderr, parameter.init_value = error, initial
+    parameter.correl = decoder.value(correlations, (dict, type(None)))
+    return parameter
+
+
+def _parameters(decoder: Any, *nodes: Any) -> Any:
+    decoder.spend(_PARAMETERS_WORK)
+    lmfit = import_module("lmfit")
+    parameters = lmfit.Parameters()
+    parameters.add_many(*decoder.values(nodes, lmfit.Parameter))
+    return parameters
+
+
+def _unit(decoder: Any, *nodes: Any) -> Any:
+    """It belongs to the application registry, as after `pickle`. Names are looked up, and never parsed as formulas."""
+    pint = import_module("pint")
+    registry = pint.get_application_registry().get()
+    names = decoder.values(nodes[::2], str)
+    exponents = decoder.values(nodes[1::2], import_module("numbers").Number)
+    decoder.spend(_UNIT_WORK * len(names))
+    for name in names:
+        if not name.isidentifier() or len(name) > _MAX_UNIT_LENGTH:
+            raise ValueError("invalid name of a unit")
+        try:
+            registry.get_name(name)
+        except pint.UndefinedUnitError:
+            text = f"A result has the unit {name}: define it here, in the registry of pint.set_application_registry()"
+            raise CannotTravel(text) from None
+    return registry.Unit(registry.UnitsContainer(dict(zip(names, exponents, strict=True))))
+
+
+def _quantity(decoder: Any, magnitude: Any, unit: Any) -> Any:
+    registry = import_module("pint").get_application_registry().get()
+    kinds = import_module("numbers").Number, *([sys.modules["numpy"].ndarray] if "numpy" in sys.modules else [])
+    return registry.Quantity(decoder.value(magnitude, kinds), decoder.value(unit, registry.Unit))
+
+
 DECODERS: dict[str, Callable[..., Any]] = {
     "random": _random,
     "ipaddress": _address,
@@ -190,4 +251,8 @@ DECODERS: dict[str, Callable[..., Any]] = {
     "mp.mpf": _real,
     "mp.mpc": _complex,
     "PIL.Image": _image,
+    "lmfit.Parameter": _parameter,
+    "lmfit.Parameters": _parameters,
+    "pint.Unit": _unit,
+    "pint.Quantity": _quantity,
 }

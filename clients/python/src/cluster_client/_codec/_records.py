@@ -1,11 +1,13 @@
 """Classes of libraries whose instances are plain data, such as scipy's results. Also runs on devices.
 
-A device names the class and chooses the attributes. So the class must have no code of its own, or be a result class of
-numpy, scipy or scikit-learn, whose methods only compute. The rule is checked on both sides.
+A device names the class and chooses the attributes. So the class must have no code of its own, only pure code (see
+`_purity`), or be a result class of numpy, scipy or scikit-learn, whose methods only compute.
+Both sides check the rule.
 """
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import enum
 import functools
@@ -17,7 +19,7 @@ from importlib import import_module
 from typing import Any
 
 from .._errors import CannotTravel
-from . import _exceptions, _format
+from . import _exceptions, _format, _purity
 
 _SCIENTIFIC = ("numpy", "scipy", "sklearn")
 _RESULT = re.compile(r"\w*(Results?|Bunch)")
@@ -42,18 +44,40 @@ _IMPORTABLE = re.compile(
 )
 #: Methods that run neither when an instance is built nor when it is read.
 _UNUSED = ("__init__", "__post_init__", "__new__", "__annotate__", "__annotate_func__")
-_GENERATORS = ("collections", "dataclasses", "typing")
-_FIELD_DESCRIPTORS = ("_tuplegetter", "member_descriptor", "getset_descriptor")
 #: scipy keeps the module of its array library in this attribute.
 _ARRAY_MODULE = "_xp"
 #: numpy's polynomials print these attributes once for each coefficient.
 _SYMBOLS, _MAX_SYMBOL_LENGTH = ("_symbol", "_variable"), 100
+_CONTENTS = (collections.OrderedDict, dict, list, tuple, set, frozenset, str, bytes, int, float)
+#: With one of these, the attributes alone may not make a working copy.
+_PICKLING = frozenset(("__getstate__", "__setstate__", "__reduce__", "__reduce_ex__"))
 
 
 def storage_of(kind: type) -> type | None:
-    """The built-in type that holds the content of a record: `object`, `tuple` or `dict`. None for other classes."""
-    if hasattr(kind, "__del__") or issubclass(kind, BaseException):
+    """The built-in type that holds the content of a record, or `object`. None for other classes."""
+    if hasattr(kind, "__del__") or issubclass(kind, BaseException | enum.Enum):
         return None
+    return _storage_of_known(kind) or _storage_of_pure(kind)
+
+
+def _storage_of_pure(kind: type) -> type | None:
+    """For a class of any installed package. One that extends a built-in value may have further named methods."""
+    storage = next((it for it in _CONTENTS if issubclass(kind, it)), object)
+    bases = [it for it in kind.__mro__ if it not in storage.__mro__ and it.__module__ not in ("abc", "typing")]
+    if not bases or not all(_format.is_python_class(it) and _is_installed(it) for it in bases):
+        return None
+    names = {name for it in bases for name in vars(it)}
+    if names & _PICKLING or (storage is object and "__new__" in names):
+        return None
+    return storage if _purity.is_pure(kind, but_named=storage is not object) else None
+
+
+def _is_installed(kind: type) -> bool:
+    file = getattr(sys.modules.get(kind.__module__), "__dict__", {}).get("__file__")
+    return bool(re.search(r"[/\\](site|dist)-packages[/\\]", str(file)))
+
+
+def _storage_of_known(kind: type) -> type | None:
     storage = next((it for it in (tuple, dict) if issubclass(kind, it)), object)
     bases = [it for it in kind.__mro__[:-1] if it is not storage]
     if not bases or not all(map(_format.is_python_class, bases)):
@@ -73,15 +97,9 @@ def _package_of(kind: type) -> str:
 def _has_no_code(kind: type) -> bool:
     """Whether all methods were made by `namedtuple` or `dataclass`."""
     for name, member in vars(kind).items():
-        function = getattr(member, "__func__", member)
-        while hasattr(function, "__wrapped__"):
-            function = function.__wrapped__
-        if name in _UNUSED or kind.__module__ == "typing":
+        if name in _UNUSED or kind.__module__ == "typing" or _purity.is_generated(getattr(member, "__func__", member)):
             continue
-        if isinstance(function, types.FunctionType):
-            if function.__code__.co_filename != "<string>" and function.__globals__.get("__name__") not in _GENERATORS:
-                return False
-        elif hasattr(type(member), "__get__") and type(member).__name__ not in _FIELD_DESCRIPTORS:
+        if hasattr(type(member), "__get__") and type(member).__name__ not in _purity.FIELD_DESCRIPTORS:
             return False
     return True
 
@@ -103,12 +121,18 @@ def encode(encoder: Any, value: Any) -> Any:
         return ["library.enum", *name, value.name] if value.name in kind.__members__ else None
     if (storage := storage_of(kind)) is None:
         return None
-    fields = _format.fields_of(value)
+    # `pickle` also replaces a method that was bound to the instance with the one of its class.
+    fields = {name: it for name, it in _format.fields_of(value).items() if not _is_rebound(value, name, it)}
     if isinstance(module := fields.get(_ARRAY_MODULE), types.ModuleType) and module.__name__.endswith("numpy"):
         fields[_ARRAY_MODULE] = None
     content = None if storage is object else encoder.part(_format.content_of(storage, value))
     names = " ".join(kind._fields) if storage is tuple and hasattr(kind, "_fields") else None
     return ["library.record", *name, names, content, *encoder.pairs(fields.items(), ".{}")]
+
+
+def _is_rebound(value: object, name: str, field: object) -> bool:
+    is_method = isinstance(field, types.MethodType) and field.__self__ is value and field.__name__ == name
+    return is_method and hasattr(type(value), name)
 
 
 def _class(decoder: Any, module: Any, name: Any) -> type:

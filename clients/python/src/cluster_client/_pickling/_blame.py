@@ -79,6 +79,8 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
     elif isinstance(value, type):
         yield from ((f"{it.__name__}()", it) for it in _source.methods_of(value))
         yield from ((f".{name}", it) for name, it in vars(value).items() if not name.startswith("_"))
+    elif type(value).__name__ == "UnitRegistry":
+        return  # It is not sent by its attributes, and `_units` gives the reason.
     elif hasattr(value, "__self__"):
         yield f"the {type(value.__self__).__name__} that it belongs to", value.__self__
     elif isinstance(getattr(value, "__dict__", None), dict):

@@ -17,7 +17,7 @@ from .._codec import _decoder, _encoder
 from .._codec._format import Unsupported
 from .._device import _remote
 from .._errors import CannotTravel
-from . import _exports, _modules, _shared
+from . import _exports, _modules, _shared, _units
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
@@ -67,6 +67,8 @@ class Reducer:
             return reference
         package = str(kind.__module__).partition(".")[0]
         if reduced := _shared.reduce(value) or (package == "typing" and _typing(value)):
+            return reduced
+        if package == "pint" and (reduced := _units.reduce(value, needs)) is not NotImplemented:
             return reduced
         if _is_own_reducer(kind) and kind not in copyreg.dispatch_table:
             reduced = value.__reduce_ex__(5)
