@@ -384,14 +384,14 @@ def test_fork_with_the_servers_version_is_reported(site, tmp_path, monkeypatch):
     assert explain("pytest") is None
 
 
-@pytest.mark.parametrize(("user", "version", "count"), [("built", "1.2", 0), ("built", "2", 1), ("sent", "1.2", 1)])
-def test_minor_version_that_only_the_servers_builds_need_is_not_reported(site, user, version, count):
+@pytest.mark.parametrize(("user", "version"), [("built", "1.2"), ("built", "2"), ("sent", "1.2")])
+def test_other_version_of_an_indirect_dependency_is_reported(site, user, version):
     site.install("acme_built", {"acme_built/__init__.py": "", f"acme_built/{COMPILED}": ""}, "acme-core")
     site.install("acme_sent", {"acme_sent.py": ""}, "acme-core")
     site.install("acme_core", {"acme_core/__init__.py": "", f"acme_core/{COMPILED}": ""}, version="1.1")
     session = Session(acme_built="1", acme_core=version)
     session.find(f"acme_{user}")
-    assert ["acme-core is 1.1" in it for it in session.warnings] == [True] * count
+    assert ["acme-core is 1.1" in it for it in session.warnings] == [True]
 
 
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):

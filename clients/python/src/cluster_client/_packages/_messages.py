@@ -15,8 +15,6 @@ from ._wheels import _MARKERS, Wheel, normalized
 
 INSTALL_COMMAND = "python -m cluster_client install"
 _PRERELEASE = re.compile(r"\d(a|b|rc|\.dev)\d")
-#: Their minor versions change numbers, whichever package uses them.
-_NUMERICAL = ("numpy", "pandas", "scipy", "scikit-learn")
 
 
 class PackageUpload(UserWarning):
@@ -48,9 +46,8 @@ class Messages:
             if here and here.info and here.version != there:
                 text = f"{here.name} is {here.version} on this machine and {there} on devices"
                 if name not in used and isinstance(source, str):
-                    if not _is_detail(here, there, sources, environment):
-                        self._differing.add((name, there))
-                        indirect[name] = text
+                    self._differing.add((name, there))
+                    indirect[name] = text
                     continue
                 remedy = f"{INSTALL_COMMAND} {name}, or " if isinstance(source, str) else ""
                 text += ", so calls may fail or give other results. "
@@ -81,19 +78,6 @@ class Messages:
                 content = "its modules and data files" if has_data else "its modules, without data files,"
                 warn(PackageUpload(f"The package {it.name} {it.peculiarity}: {content} are sent to the devices"))
                 self._announced.add((it.name, it.version))
-
-
-def _is_detail(package: Installed, there: str, sources: Mapping[str, Source], environment: Environment) -> bool:
-    """Whether only the server's own builds need it, as Matplotlib needs kiwisolver, in the same major version."""
-    if package.name in _NUMERICAL or package.peculiarity or package.version.split(".")[0] != there.split(".")[0]:
-        return False
-    users = [
-        source
-        for name, source in sources.items()
-        for text in getattr(environment.packages.get(name), "requirements", ())
-        if normalized(re.split(r"[^\w.-]", text)[0]) == package.name
-    ]
-    return bool(users) and all(isinstance(it, str) for it in users)
 
 
 def missing_module(module: str, resolution: Resolution, offer: Offer, environment: Environment) -> str | None:
