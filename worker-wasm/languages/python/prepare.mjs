@@ -61,14 +61,21 @@ with zipfile.ZipFile('/tmp/stored.zip', 'w') as stored:
         stored.writestr(zipfile.ZipInfo(name), data)
 `;
 
+// An engine with WebAssembly GC gets a faster call trampoline, and its table index would be in the snapshot, where it
+// crashes engines without GC. So the snapshot is made without it, whichever Node this is; `stack.js` adds it on devices.
+function startPortablePython(options) {
+  const script = replaceOnce(files['pyodide.asm.js'].toString(), 'const ptr=getPyEMTrampolinePtr();', 'const ptr=0;');
+  return startPython({ ...files, 'pyodide.asm.js': Buffer.from(script) }, options);
+}
+
 async function repackedLibrary() {
-  const pyodide = await startPython(files, {});
+  const pyodide = await startPortablePython({});
   pyodide.runPython(REPACK);
   return Buffer.from(pyodide.FS.readFile('/tmp/stored.zip'));
 }
 
 async function snapshot() {
-  const pyodide = await startPython(files, { _makeSnapshot: true });
+  const pyodide = await startPortablePython({ _makeSnapshot: true });
   return Buffer.from(pyodide.makeMemorySnapshot());
 }
 
@@ -100,6 +107,10 @@ function makeReproducible() {
 // Pyodide must not see that this is Node.
 const node = globalThis.process;
 delete globalThis.process;
+// Node has one since version 21, from which Python would take the builder's language as `LANG`.
+delete globalThis.navigator;
+// Pyodide also adapts to stack switching (JSPI), which most devices lack.
+for (const name of ['Suspending', 'Suspender', 'promising']) delete WebAssembly[name];
 makeReproducible();
 files['python_stdlib.zip'] = await repackedLibrary();
 makeReproducible();

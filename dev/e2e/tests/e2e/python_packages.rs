@@ -107,6 +107,13 @@ fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/numpy.test.mjs")
 }
 
+mod builders {
+    #[test]
+    fn bundle_does_not_depend_on_the_node_that_makes_it() -> anyhow::Result<()> {
+        super::test_in_node("dev/e2e/python/builders.test.mjs")
+    }
+}
+
 fn test_in_node(file: &str) -> Result<()> {
     let mut node = Command::new("node");
     node.args(["--test", file]);

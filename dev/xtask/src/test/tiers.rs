@@ -90,6 +90,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::plain_pages",
     "e2e::politeness",
     "e2e::projects",
+    "e2e::python_packages::builders",
     "e2e::restart::slow",
     "e2e::translated",
     "e2e::views",
