@@ -180,7 +180,8 @@ pub(crate) fn origin_of(url: &str) -> &str {
 pub(crate) fn resolved(url: &str, location: &str) -> String {
     let location = location.split('#').next().unwrap_or_default();
     let origin = origin_of(url);
-    if location.contains("://") {
+    let before_path = location.split(['/', '?']).next().unwrap_or_default();
+    if before_path.ends_with(':') {
         location.to_owned()
     } else if let Some(rest) = location.strip_prefix("//") {
         let scheme = origin.split("//").next().unwrap_or_default();
@@ -207,6 +208,7 @@ mod tests {
             ("https://h/x?y=/z#top", "https://h/x?y=/z"),
             ("//h:2/x", "http://h:2/x"),
             ("/client", "http://h:1/client"),
+            ("/x?to=http://y", "http://h:1/x?to=http://y"),
             ("jobs/", "http://h:1/grid/api/jobs/"),
         ] {
             assert_eq!(resolved(url, location), meant);

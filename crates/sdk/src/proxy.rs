@@ -30,6 +30,12 @@ impl fmt::Debug for Proxy {
     }
 }
 
+impl From<Proxy> for ureq::Proxy {
+    fn from(proxy: Proxy) -> Self {
+        proxy.inner
+    }
+}
+
 /// The parameters of a CONNECT request to a proxy.
 #[derive(Clone)]
 pub struct Tunnel<'p> {

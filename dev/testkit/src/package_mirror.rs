@@ -11,7 +11,7 @@ use anyhow::Result;
 use crate::{ServerSetup, artifacts};
 
 /// An HTTP server for the files of a directory, running until dropped. A file `NAME.redirect` redirects `NAME` to the
-/// URL in it.
+/// URL in it, and a file `NAME.once` fails one request with the status in it. It also works as a forward proxy.
 #[derive(Debug)]
 pub struct PackageMirror {
     address: SocketAddr,
@@ -97,7 +97,13 @@ fn respond(
         .unwrap_or_else(PoisonError::into_inner)
         .push(name.to_owned());
     let redirect = fs::read_to_string(directory.join(format!("{name}.redirect")));
+    let once = directory.join(format!("{name}.once"));
     let (status, body) = match (redirect, fs::read(directory.join(name))) {
+        _ if once.exists() => {
+            let status = fs::read_to_string(&once)?;
+            fs::remove_file(once)?;
+            (status, Vec::new())
+        }
         (Ok(url), _) => (format!("302 Found\r\nLocation: {url}"), Vec::new()),
         (Err(_), Ok(body)) => ("200 OK".into(), body),
         (Err(_), Err(_)) => ("404 Not Found".into(), Vec::new()),

@@ -2,22 +2,20 @@
 
 use std::collections::HashMap;
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use sdk::FileDigest;
+use anyhow::{Context, Result, ensure};
+use sdk::{Fetch, FileDigest};
 use shared::ids::Digest32;
 use tempfile::NamedTempFile;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
-use ureq::tls::TlsConfig;
-use ureq::{Agent, Body};
 
 const MAX_BYTES: u64 = 256 << 20;
 const MAX_DOWNLOADS: usize = 4;
-const MAX_REDIRECTS: usize = 5;
+/// Short enough that the error of three silent attempts reaches a client, which waits for a minute.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -70,85 +68,23 @@ fn hash_of(path: &Path) -> io::Result<Digest32> {
 }
 
 fn download(url: &str, expected: Digest32, directory: &Path) -> Result<NamedTempFile> {
-    let body = get(url.to_owned())?;
     fs::create_dir_all(directory)?;
     let mut file = NamedTempFile::new_in(directory)?;
-    let bytes = io::copy(&mut body.into_reader().take(MAX_BYTES + 1), &mut file)?;
-    ensure!(bytes <= MAX_BYTES, "the file exceeds {MAX_BYTES} bytes");
-    let hash = hash_of(file.path())?;
+    let fetch = Fetch {
+        url,
+        max_bytes: MAX_BYTES,
+        silence: STALL_TIMEOUT,
+        limit: TOTAL_TIMEOUT,
+        max_pause: STALL_TIMEOUT,
+    };
+    fetch.save(file.as_file_mut(), |error, _| {
+        tracing::info!(url, "retrying a Python package: {error}");
+    })?;
+    let FileDigest { hash, bytes } = FileDigest::of(file.as_file())?;
     ensure!(
         hash == expected,
         "its SHA-256 is {hash}, but the lock file has {expected}"
     );
     tracing::info!(url, bytes, "downloaded a Python package");
     Ok(file)
-}
-
-fn get(mut url: String) -> Result<Body> {
-    let agent = Agent::config_builder()
-        .http_status_as_error(false)
-        .max_redirects(0)
-        .max_redirects_will_error(false)
-        .proxy(None)
-        .tls_config(TlsConfig::builder().root_certs(sdk::roots()).build())
-        .timeout_resolve(Some(STALL_TIMEOUT))
-        .timeout_connect(Some(STALL_TIMEOUT))
-        .timeout_per_read(Some(STALL_TIMEOUT))
-        .timeout_global(Some(TOTAL_TIMEOUT))
-        .build()
-        .new_agent();
-    for _ in 0..=MAX_REDIRECTS {
-        let response = agent.get(&url).call()?;
-        let status = response.status();
-        if status == 200 {
-            return Ok(response.into_body());
-        }
-        let location = response
-            .headers()
-            .get("location")
-            .filter(|_| status.is_redirection());
-        let location = location.with_context(|| format!("HTTP status {status}"))?;
-        url = same_origin(&url, location.to_str()?).context("it redirects to another host")?;
-    }
-    bail!("it redirects more than {MAX_REDIRECTS} times")
-}
-
-/// Resolves a redirect from `url`. Returns `None` if the target has another scheme, host or port.
-fn same_origin(url: &str, location: &str) -> Option<String> {
-    let (scheme, rest) = url.split_once("://")?;
-    let origin = format!("{scheme}://{}", rest.split_once('/')?.0);
-    let target = match location.split('/').next()? {
-        "" if location.starts_with("//") => format!("{scheme}:{location}"),
-        "" => format!("{origin}{location}"),
-        first if first.contains(':') => location.to_owned(),
-        _ => format!("{}/{location}", url.rsplit_once('/')?.0),
-    };
-    target.starts_with(&format!("{origin}/")).then_some(target)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn redirects_stay_on_the_configured_origin() {
-        let from = |location| same_origin("https://mirror.test/full/a.whl", location);
-        for location in [
-            "b.whl",
-            "/full/b.whl",
-            "//mirror.test/full/b.whl",
-            "https://mirror.test/full/b.whl",
-        ] {
-            assert_eq!(from(location).unwrap(), "https://mirror.test/full/b.whl");
-        }
-        for location in [
-            "//other.test/a.whl",
-            "http://mirror.test/a.whl",
-            "https://mirror.test:444/a.whl",
-            "https://mirror.test.other.test/a.whl",
-            "https://mirror.test@other.test/a.whl",
-        ] {
-            assert_eq!(from(location), None, "{location}");
-        }
-    }
 }

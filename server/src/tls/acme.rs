@@ -38,7 +38,7 @@ impl Acme {
         data_dir: &Path,
         resolver: Arc<Resolver>,
     ) -> Result<Self> {
-        let transport = Transport::new(settings.ca_file.as_deref())?;
+        let transport = Transport::new(&settings.directory_url, settings.ca_file.as_deref())?;
         let storage = Storage::open(data_dir, &settings.directory_url)?;
         let current = storage.load(CERTIFICATE, parse)?;
         if let Some(certificate) = &current {

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::{Map, json};
 use shared::ids::Digest32;
 use tempfile::TempDir;
-use testkit::PackageMirror;
+use testkit::{PackageMirror, ServerSetup};
 
 use crate::support::{Response, TestServer, run_until_exit};
 
@@ -107,7 +107,6 @@ async fn a_wheel_is_downloaded_once_and_kept() {
 async fn a_failed_download_is_explained_and_not_kept() {
     let files = TempDir::new().unwrap();
     let mirror = mirror(files.path(), &[("a", &[])]);
-    let elsewhere = PackageMirror::of(files.path()).unwrap();
     let server = server_on(TempDir::new().unwrap(), &mirror).await;
     let rejects = async |words: &str| {
         let rejection = run(&server, "a").await.error(400);
@@ -119,13 +118,53 @@ async fn a_failed_download_is_explained_and_not_kept() {
     rejects("HTTP status 404").await;
     fs::write(&path, wheel("a", "2")).unwrap();
     rejects("but the lock file has").await;
-    fs::write(&redirect, format!("{}b.whl", elsewhere.url())).unwrap();
-    rejects("redirects to another host").await;
-    assert!(elsewhere.requests().is_empty());
+    assert_eq!(mirror.requests().len(), 2, "neither is retried");
     fs::write(&redirect, "/a.whl").unwrap();
     rejects("redirects more than 5 times").await;
     fs::write(&redirect, "/b.whl").unwrap();
     accepts(&server, "a").await;
+}
+
+#[tokio::test]
+async fn download_survives_an_outage_and_a_redirect_to_another_host() {
+    let files = TempDir::new().unwrap();
+    let mirror = mirror(files.path(), &[("a", &[])]);
+    let storage = PackageMirror::of(files.path()).unwrap();
+    let at = |name| files.path().join(name);
+    fs::rename(at("a.whl"), at("b.whl")).unwrap();
+    fs::write(at("a.whl.once"), "503 Service Unavailable").unwrap();
+    fs::write(at("a.whl.redirect"), format!("{}b.whl", storage.url())).unwrap();
+    accepts(&server_on(TempDir::new().unwrap(), &mirror).await, "a").await;
+    assert_eq!(mirror.requests(), ["a.whl", "a.whl"]);
+    assert_eq!(storage.requests(), ["b.whl"]);
+}
+
+#[test]
+fn download_uses_the_proxy_of_the_environment() {
+    let (files, data) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    let proxy = mirror(files.path(), &[("a", &[])]);
+    let program = env!("CARGO_BIN_EXE_cluster-server").into();
+    let setup = ServerSetup::new(program, data.path(), &"A".repeat(43)).unwrap();
+    let server = (proxy.used_by(setup))
+        .env("PYTHON_PACKAGES_URL", "http://mirror.invalid/")
+        .env("http_proxy", proxy.url())
+        .start()
+        .unwrap();
+    let job = json!({"language": "python", "code": "1", "packages": ["a"]});
+    let submit = || {
+        server
+            .api()
+            .post("/api/jobs/run", &job)
+            .unwrap()
+            .body
+            .to_string()
+    };
+    fs::write(files.path().join("a.whl.once"), "407 Login").unwrap();
+    let rejection = submit();
+    let words = "of http_proxy answered with HTTP status 407";
+    assert!(rejection.contains(words), "{rejection}");
+    let accepted = submit();
+    assert!(accepted.contains("jobId"), "{accepted}");
 }
 
 #[tokio::test]

@@ -25,7 +25,9 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(ca_file: Option<&Path>) -> Result<Self> {
+    pub(super) fn new(directory_url: &str, ca_file: Option<&Path>) -> Result<Self> {
+        let ca = directory_url.parse().ok();
+        let proxy = ca.and_then(|ca| sdk::Proxy::of_environment(&ca));
         let roots = match ca_file {
             Some(path) => {
                 roots(path).with_context(|| format!("ACME_CA_FILE {}", path.display()))?
@@ -35,7 +37,7 @@ impl Transport {
         let config = Agent::config_builder()
             .http_status_as_error(false)
             .https_only(true)
-            .proxy(None)
+            .proxy(proxy.map(Into::into))
             .tls_config(TlsConfig::builder().root_certs(roots).build())
             .timeout_global(Some(TIMEOUT));
         Ok(Self {

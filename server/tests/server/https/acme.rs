@@ -135,3 +135,17 @@ fn a_server_without_a_certificate_says_why_and_stays_healthy() {
     let ended = health.run_until_exit().unwrap();
     assert!(ended.status.success(), "{}", ended.stderr);
 }
+
+#[test]
+fn acme_uses_the_proxy_of_the_environment() {
+    let data = tempfile::tempdir().unwrap();
+    let proxy = testkit::PackageMirror::of(data.path()).unwrap();
+    let server = setup(data.path())
+        .env("TLS_DOMAIN", DOMAIN)
+        .env("ACME_DIRECTORY_URL", "https://ca.invalid/directory")
+        .env("https_proxy", proxy.url())
+        .start()
+        .unwrap();
+    logged(&server, FAILED, 1);
+    assert_eq!(proxy.requests(), ["ca.invalid:443"]);
+}
