@@ -137,6 +137,11 @@ pub enum DatasetError {
         "The Parquet file uses {0}, which is not supported; write it with default settings, or as NDJSON."
     )]
     ParquetUnsupported(String),
+    /// A Parquet column whose values have no JSON form.
+    #[error(
+        "The Parquet column '{name:.80}' has {found}, which is not supported; cast it to text or a number when you write the file, or leave it out."
+    )]
+    ParquetColumn { name: String, found: &'static str },
     #[error("The workbook has more than {limit}; save it as CSV.")]
     WorkbookTooLarge { limit: &'static str },
     #[error("The workbook cannot be read: {0}; open and save it again, or save it as CSV.")]

@@ -6,9 +6,11 @@
 
 mod column;
 mod footer;
+mod levels;
 mod pages;
 mod rows;
 mod thrift;
+mod writers;
 
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -42,11 +44,15 @@ fn read_rows(
     let budget = Budget::new(file.try_clone()?, max_bytes);
     let mut json = Vec::new();
     let mut non_finite = 0;
+    let is_int96_utc = writers::is_int96_utc(metadata.file_metadata());
     for group in metadata.row_groups() {
-        let columns = group
-            .columns()
-            .iter()
-            .map(|chunk| Column::new(chunk.column_descr_ptr(), Pages::new(chunk, &budget)));
+        let columns = group.columns().iter().map(|chunk| {
+            Column::new(
+                chunk.column_descr_ptr(),
+                Pages::new(chunk, &budget),
+                is_int96_utc,
+            )
+        });
         let mut columns: Vec<Column> = columns.collect();
         for _ in 0..group.num_rows() {
             let row = items.count() + 1;
@@ -62,6 +68,9 @@ fn read_rows(
     // `ColumnType` cannot describe nested or binary values.
     let columns = schema.columns().iter().map(|column| column::view(column));
     understood.columns = columns.collect::<Option<_>>().unwrap_or_default();
+    understood
+        .notes
+        .extend(writers::notes(metadata.file_metadata()));
     if non_finite > 0 {
         understood.notes.push(format!(
             "NaN and infinite values became null: {non_finite} in total"

@@ -695,10 +695,11 @@ fn parquet_values_keep_their_meaning() {
             types.join(" "),
             "text number number number number boolean date date"
         );
-        assert_eq!(
-            understood.notes,
-            ["NaN and infinite values became null: 1 in total"]
-        );
+        let notes = [
+            "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads in each device's own; append Z if they are UTC",
+            "NaN and infinite values became null: 1 in total",
+        ];
+        assert_eq!(understood.notes, notes[usize::from(name != "gzip-int96")..]);
     }
     assert_eq!(
         items(fixture("nested")),
@@ -710,6 +711,64 @@ fn parquet_values_keep_their_meaning() {
     );
     assert_eq!(items(fixture("nested-v1")), items(fixture("nested")));
     assert_eq!(items("PAR1,PAR2\n1,2\n"), [r#"{"PAR1":1,"PAR2":2}"#]);
+}
+
+#[test]
+fn duckdb_page_of_many_short_lists_is_read() {
+    // The whole page is charged before its first row, and decoding all of it would take seconds.
+    struct First(Vec<u8>);
+    impl Sink for First {
+        fn item(&mut self, json: &[u8]) -> io::Result<()> {
+            self.0 = json.to_vec();
+            Err(io::Error::other("enough"))
+        }
+    }
+    let (mut file, mut first) = (tempfile::tempfile().unwrap(), First(Vec::new()));
+    file.write_all(&fixture("duckdb-embeddings")).unwrap();
+    let error = datasets::read(&file, &Options::default(), &mut first).unwrap_err();
+    assert!(error.to_string().contains("enough"), "{error}");
+    let vector = ["0.5"; 384].join(",");
+    assert_eq!(first.0, format!(r#"{{"vector":[{vector}]}}"#).as_bytes());
+}
+
+#[test]
+fn parquet_metadata_of_other_programs_is_understood() {
+    assert_eq!(
+        items(fixture("spark-int96")),
+        [r#"{"at":"2026-01-31T10:00:00Z"}"#]
+    );
+    assert_eq!(
+        items(fixture("pandas")),
+        [r#"{"wait":90,"__index_level_0__":7}"#]
+    );
+    let point = r#"{"place":{"$bytes":"AQEAAAAAAAAAAADwPwAAAAAAAABA"}}"#;
+    assert_eq!(items(fixture("duckdb-geometry")), [point]);
+    for (name, expected) in [
+        ("spark-int96", ""),
+        (
+            "pandas",
+            "Column '__index_level_0__' is the index of a data frame; write the file without its index to leave it out\n\
+             Column 'wait' has durations, as numbers of seconds",
+        ),
+        (
+            "polars",
+            "Column 'wait' has durations, as numbers of microseconds\n\
+             Column 'laps' has durations, as numbers of milliseconds",
+        ),
+    ] {
+        assert_eq!(diagnostics(fixture(name), &[]), expected);
+    }
+    for (name, expected) in [
+        ("duckdb-interval", "'gap' has the type INTERVAL"),
+        ("duckdb-variant", "'anything' has the type VARIANT"),
+        ("long-time", "'wait' has a value outside its type's range"),
+    ] {
+        let error = diagnostics(fixture(name), &[]);
+        assert!(
+            error.contains(expected) && error.contains("cast it"),
+            "{error}"
+        );
+    }
 }
 
 #[test]
@@ -749,7 +808,7 @@ fn a_small_parquet_file_cannot_claim_much_memory() {
 
 #[test]
 fn damaged_parquet_gives_valid_json_or_an_error() {
-    for name in ["zstd-v2", "nested"] {
+    for name in ["zstd-v2", "nested", "polars"] {
         let file = fixture(name);
         for (at, byte) in (0..file.len()).flat_map(|at| [(at, 0xff), (at, file[at] ^ 2)]) {
             let mut damaged = file.clone();

@@ -27,17 +27,25 @@ const MAX_SCALE: usize = 38;
 enum Kind {
     Plain,
     Unsigned,
-    Decimal { scale: usize },
+    Decimal {
+        scale: usize,
+    },
     Text,
     Uuid,
     Date,
-    Time { unit: i128 },
-    Timestamp { unit: i128, is_utc: bool },
-    Unsupported,
+    Time {
+        unit: i128,
+    },
+    Timestamp {
+        unit: i128,
+        is_utc: bool,
+    },
+    /// A type without a JSON form, by name.
+    Unsupported(&'static str),
 }
 
 impl Kind {
-    fn of(column: &ColumnDescriptor) -> Self {
+    fn of(column: &ColumnDescriptor, is_int96_utc: bool) -> Self {
         use ConvertedType as C;
         const MILLI: i128 = 1_000_000;
         const MICRO: i128 = 1_000;
@@ -55,12 +63,13 @@ impl Kind {
                 unit: nanos(&it.unit),
             },
             (Some(LogicalType::Uuid), _) => Self::Uuid,
-            (Some(LogicalType::Float16), _) | (_, C::INTERVAL) => Self::Unsupported,
+            (Some(LogicalType::Float16), _) => Self::Unsupported("the type FLOAT16"),
+            (_, C::INTERVAL) => Self::Unsupported("the type INTERVAL"),
             (_, C::UTF8 | C::ENUM | C::JSON) => Self::Text,
             (_, C::UINT_8 | C::UINT_16 | C::UINT_32 | C::UINT_64) => Self::Unsigned,
             (_, C::DECIMAL) => match usize::try_from(column.type_scale()) {
                 Ok(scale @ ..=MAX_SCALE) => Self::Decimal { scale },
-                _ => Self::Unsupported,
+                _ => Self::Unsupported("more than 38 decimal places"),
             },
             (_, C::DATE) => Self::Date,
             (_, C::TIME_MILLIS) => Self::Time { unit: MILLI },
@@ -75,7 +84,7 @@ impl Kind {
             },
             _ if column.physical_type() == Physical::INT96 => Self::Timestamp {
                 unit: 1,
-                is_utc: false,
+                is_utc: is_int96_utc,
             },
             _ => Self::Plain,
         }
@@ -84,7 +93,7 @@ impl Kind {
 
 /// Returns the name and type of a top-level scalar column; `None` for any other.
 pub(super) fn view(column: &ColumnDescriptor) -> Option<ColumnView> {
-    let kind = match (Kind::of(column), column.physical_type()) {
+    let kind = match (Kind::of(column, false), column.physical_type()) {
         _ if column.max_rep_level() > 0 || column.path().parts().len() > 1 => return None,
         (Kind::Text | Kind::Uuid | Kind::Time { .. }, _) => ColumnType::Text,
         (Kind::Date | Kind::Timestamp { .. }, _) => ColumnType::Date,
@@ -150,9 +159,9 @@ pub(super) struct Column {
 }
 
 impl Column {
-    pub(super) fn new(descriptor: ColumnDescPtr, pages: Pages) -> Self {
+    pub(super) fn new(descriptor: ColumnDescPtr, pages: Pages, is_int96_utc: bool) -> Self {
         Self {
-            kind: Kind::of(&descriptor),
+            kind: Kind::of(&descriptor, is_int96_utc),
             reader: get_column_reader(descriptor.clone(), Box::new(pages)),
             descriptor,
             entries: Entries::default(),
@@ -249,9 +258,19 @@ impl Column {
                 serde_json::to_writer(json, &number).ok()
             }
         };
-        written.ok_or_else(|| {
-            let name = self.descriptor.path().string();
-            DatasetError::ParquetUnsupported(format!("a type or value in column '{name:.80}'"))
+        written.ok_or_else(|| DatasetError::ParquetColumn {
+            name: self.descriptor.path().string(),
+            found: match self.kind {
+                Kind::Unsupported(found) => found,
+                Kind::Text => "text that is not UTF-8",
+                Kind::Plain
+                | Kind::Unsigned
+                | Kind::Decimal { .. }
+                | Kind::Uuid
+                | Kind::Date
+                | Kind::Time { .. }
+                | Kind::Timestamp { .. } => "a value outside its type's range",
+            },
         })
     }
 }
@@ -275,12 +294,16 @@ fn write_integer(number: i128, kind: Kind, json: &mut Vec<u8>) -> Option<()> {
             )
         }
         Kind::Date => write!(json, "\"{}\"", time(NANOS_PER_DAY)?.date()),
+        // fastparquet stores durations as times of day, which would wrap around.
+        Kind::Time { unit } if !(0..=NANOS_PER_DAY).contains(&number.checked_mul(unit)?) => {
+            return None;
+        }
         Kind::Time { unit } => write!(json, "\"{}\"", time(unit)?.time()),
         Kind::Timestamp { unit, is_utc } => {
             let (time, zone) = (time(unit)?, if is_utc { "Z" } else { "" });
             write!(json, "\"{}T{}{zone}\"", time.date(), time.time())
         }
-        Kind::Text | Kind::Uuid | Kind::Unsupported => return None,
+        Kind::Text | Kind::Uuid | Kind::Unsupported(_) => return None,
     }
     .ok()
 }
@@ -312,6 +335,6 @@ fn write_bytes(bytes: &[u8], kind: Kind, json: &mut Vec<u8>) -> Option<()> {
         | Kind::Date
         | Kind::Time { .. }
         | Kind::Timestamp { .. }
-        | Kind::Unsupported => None,
+        | Kind::Unsupported(_) => None,
     }
 }

@@ -93,11 +93,13 @@ fn element(input: &mut &[u8]) -> Result<(u64, u64), DatasetError> {
         match (path, value) {
             ([4], Value::Binary(length)) => name = length.min(MAX_PATH_BYTES + 1),
             ([5], Value::Integer(count @ 0..=0x7fff_ffff)) => children = count.cast_unsigned(),
-            ([1..=3 | 6..=9] | [10, 5, 1 | 2], Value::Integer(_))
-            // Field 10 is the logical type: 5 is decimal, 7 and 8 are time and timestamp, 10 is integer.
+            ([1..=3 | 6..=9] | [10, 5, 1 | 2] | [10, 18, 2], Value::Integer(_))
+            // Field 10 is the logical type: 5 is decimal, 7 and 8 are time and timestamp, 10 is integer, 16 is
+            // variant, and 17 and 18 are geometry and geography.
             | ([10] | [10, _] | [10, 7 | 8, 2] | [10, 7 | 8, 2, _], Value::Struct)
             | ([10, 7 | 8, 1] | [10, 10, 2], Value::Bool(_))
-            | ([10, 10, 1], Value::Byte) => {}
+            | ([10, 17 | 18, 1], Value::Binary(_))
+            | ([10, 10 | 16, 1], Value::Byte) => {}
             _ => return Err(DatasetError::ParquetUnsupported("an unknown column type".into())),
         }
         Ok(())

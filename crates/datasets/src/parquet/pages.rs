@@ -11,6 +11,7 @@ use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::ColumnChunkMetaData;
 
+use super::levels;
 use super::thrift::{self, Value};
 use crate::compression::Zstd;
 use crate::error::DatasetError;
@@ -83,7 +84,8 @@ pub(super) struct Pages {
     budget: Arc<Budget>,
     compression: Compression,
     physical: Physical,
-    is_repeated: bool,
+    /// The bits of a repetition level; 0 unless the column is in a list.
+    repetition_width: u32,
     offset: u64,
     end: u64,
     /// Memory charged for the current data page, and for the dictionary.
@@ -98,7 +100,7 @@ impl Pages {
             budget: Arc::clone(budget),
             compression: chunk.compression(),
             physical: chunk.column_type(),
-            is_repeated: chunk.column_descr().max_rep_level() > 0,
+            repetition_width: i16::BITS - chunk.column_descr().max_rep_level().leading_zeros(),
             offset,
             end: offset.saturating_add(length),
             page_memory: 0,
@@ -123,7 +125,11 @@ impl Pages {
         self.charge(&header, header_bytes)?;
         let mut stored = vec![0; header.compressed as usize];
         input.read_exact(&mut stored)?;
-        let buf = self.decompress(&header, stored)?.into();
+        let page = self.decompress(&header, stored)?;
+        if self.repetition_width > 0 && header.kind != DICTIONARY_PAGE {
+            self.charge_longest_row(&header, &page)?;
+        }
+        let buf = page.into();
         let [_, num_values, second, third, fourth, fifth, sixth] = header.fields;
         Ok(match header.kind {
             DICTIONARY_PAGE => Page::DictionaryPage {
@@ -172,17 +178,32 @@ impl Pages {
             };
             self.dictionary_memory += memory;
             memory
-        } else if self.is_repeated {
-            // A list is decoded at once, and may fill this page as well as the previous one.
+        } else if self.repetition_width > 0 {
+            // A list may have begun in the previous page.
             self.budget.finished.fetch_add(self.page_memory, Relaxed);
-            self.page_memory = bytes + values * ELEMENT_BYTES;
-            self.page_memory
+            self.page_memory = bytes;
+            bytes
         } else {
             self.budget.held.fetch_sub(self.page_memory, Relaxed);
             self.page_memory = bytes;
             bytes
         };
         self.budget.charge(bytes + header_bytes, memory)
+    }
+
+    /// A list is decoded at once. DuckDB writes millions of short ones into a page, so only the longest counts.
+    fn charge_longest_row(&mut self, header: &Header, page: &[u8]) -> Result<(), DatasetError> {
+        let data = match header.kind {
+            DATA_PAGE_V2 => page.get(..header.fields[6] as usize),
+            _ if header.fields[4] == Encoding::RLE as u32 => (page.split_first_chunk())
+                .and_then(|(length, rest)| rest.get(..u32::from_le_bytes(*length) as usize)),
+            _ => None,
+        };
+        let values = u64::from(header.fields[1]);
+        let longest = data.and_then(|it| levels::longest_row(it, self.repetition_width, values));
+        let memory = longest.unwrap_or(values) * ELEMENT_BYTES;
+        self.page_memory += memory;
+        self.budget.charge(0, memory)
     }
 
     fn decompress(&self, header: &Header, stored: Vec<u8>) -> Result<Vec<u8>, DatasetError> {

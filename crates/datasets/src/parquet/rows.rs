@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use parquet::basic::{ConvertedType, Repetition};
+use parquet::basic::{ConvertedType, LogicalType, Repetition};
 use parquet::schema::types::Type;
 
 use super::column::Column;
@@ -82,6 +82,10 @@ impl Node {
         };
         if field.is_primitive() {
             return Ok(node(first_leaf + 1, Shape::Leaf));
+        }
+        if let Some(LogicalType::Variant(_)) = field.get_basic_info().logical_type_ref() {
+            let (name, found) = (field.name().to_owned(), "the type VARIANT");
+            return Err(DatasetError::ParquetColumn { name, found });
         }
         let annotation = field.get_basic_info().converted_type();
         let is_list = annotation == ConvertedType::LIST;
