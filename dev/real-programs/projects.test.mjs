@@ -1,6 +1,8 @@
 // JavaScript projects from the command line to real workers. The end-to-end test `projects` runs this with two tabs.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 
@@ -289,6 +291,34 @@ test('the PDF example finds its worker, and the photo example its WebAssembly', 
   assert.match(await failureOf(...resize), /mozjpeg_enc\.wasm has the SHA-256 \w{64}, but the lock file \S+ has the hash 0{64}/);
 });
 
+test('a hub that denies or limits a download is reported, and gets no token', async (t) => {
+  const tokens = new Set();
+  const statuses = { '/a/gated': [401], '/a/blocked': [302], '/storage': [403], '/a/busy': [429, 200] };
+  const hub = http.createServer(({ url, headers }, response) => {
+    tokens.add(headers.authorization);
+    const queue = statuses[url.split('/resolve/')[0]];
+    const location = `http://localhost:${hub.address().port}/storage`;
+    response.writeHead(queue.length > 1 ? queue.shift() : queue[0], { location, ratelimit: '"resolvers";r=0;t=2' }).end('7');
+  });
+  await once(hub.listen(0, '127.0.0.1'), 'listening');
+  Object.assign(harness.env, { HF_ENDPOINT: `http://127.0.0.1:${hub.address().port}`, HF_TOKEN: 'secret' });
+  t.after(() => {
+    harness.env.HF_ENDPOINT = mirror.url;
+    hub.close().closeAllConnections();
+    fs.rmSync(harness.path('.cache/cluster/models'), { recursive: true });
+  });
+  const program = (model, use) => write(`${model}.js`,
+    `export default async () => (await fetch('https://huggingface.co/a/${model}/resolve/main/n.json')).${use};`);
+  const needed = 'json().then((n) => n.toFixed())';
+  assert.match(await failureOf('run', program('gated', needed)), /answered with HTTP status 401.* add --file https:/);
+  assert.match(await failureOf('run', program('blocked', needed)), /localhost:\d+ answered with HTTP status 403/);
+  assert.match((await cluster('run', program('gated', 'ok'))).stderr, /Note: the program runs without a file.* 401/);
+  const { stdout, stderr } = await cluster('run', program('busy', 'json()'));
+  assert.match(stderr, /Note: retrying \S+ in 2 s: .* 429/);
+  assert.equal(stdout.trim(), '7');
+  assert.deepEqual([...tokens], [undefined]);
+});
+
 test('embeddings match native ONNX Runtime, and the model is downloaded once', async () => {
   const texts = String(harness.read('embed-texts/texts.csv')).trim().split('\n').slice(1).map((row) => row.replace(/^\d+,|"/g, ''));
   const native = await embedNatively(harness, 'fp32', texts);
@@ -305,6 +335,9 @@ test('embeddings match native ONNX Runtime, and the model is downloaded once', a
   const { stderr } = await cluster(...embed);
   assert.match(stderr, /Library file \S+onnx\/model\.onnx \(90\.\d+ MB\)/);
   assert.equal(new Set(mirror.served).size, mirror.served.length);
+  // Devices get the plain build of ONNX Runtime, which older Safari can run, in place of the Asyncify build.
+  const plain = fs.statSync(harness.path('node_modules/onnxruntime-web/dist/ort-wasm-simd-threaded.wasm'));
+  assert.ok(stderr.includes(`asyncify.wasm (${(plain.size / 1e6).toFixed(2)} MB)`), stderr);
   const rows = rowsOf(harness.read('vectors.ndjson'));
   assert.equal(rows.length, texts.length);
   rows.forEach(({ value: { vector } }, row) => {

@@ -17,7 +17,7 @@ use shared::ids::Digest32;
 use crate::connection::settings::ServerArgs;
 use crate::connection::upload::unreadable;
 use crate::job::program::Program;
-use crate::job::project::{LibraryFiles, Lock, Project, is_model};
+use crate::job::project::{LibraryFiles, Lock, Missing, Project, is_model};
 use crate::job::trial::TrialPage;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -142,18 +142,21 @@ fn locked_files(
     for (address, locked) in lock.hashes() {
         let mut file = hashed(library.locate(address, false)?)?;
         let differs = |(_, digest): &(PathBuf, FileDigest)| digest.hash.to_string() != locked;
-        if file.as_ref().is_some_and(differs) {
+        if file.as_ref().is_ok_and(differs) {
             // The cache may be damaged, or older than the lock.
             file = hashed(library.locate(address, true)?)?;
         }
         let problem = match file {
-            Some(file) if differs(&file) => format!("has the SHA-256 {}", file.1.hash),
-            Some(file) => {
+            Ok(file) if differs(&file) => format!("has the SHA-256 {}", file.1.hash),
+            Ok(file) => {
                 found.insert(address.clone(), file);
                 continue;
             }
-            None if is_current => "was not found".to_owned(),
-            None => continue,
+            Err(Missing::Denied(reason)) if is_current => {
+                return Err(Failure::message(denied(address, &reason)));
+            }
+            Err(missing) if is_current => missing.to_string(),
+            Err(_) => continue,
         };
         return Err(Failure::message(output::one_line(&format!(
             "{address} {problem}, but the lock file {} has the hash {locked}. Restore the file, or delete the lock file \
@@ -164,11 +167,27 @@ fn locked_files(
     Ok(found)
 }
 
-fn hashed(path: Option<PathBuf>) -> Result<Option<(PathBuf, FileDigest)>, Failure> {
-    let Some(path) = path else { return Ok(None) };
+fn hashed(
+    path: Result<PathBuf, Missing>,
+) -> Result<Result<(PathBuf, FileDigest), Missing>, Failure> {
+    match path {
+        Ok(path) => with_digest(path).map(Ok),
+        Err(missing) => Ok(Err(missing)),
+    }
+}
+
+fn with_digest(path: PathBuf) -> Result<(PathBuf, FileDigest), Failure> {
     let digest = File::open(&path).and_then(FileDigest::of);
     let digest = digest.map_err(|error| unreadable(&path, &error))?;
-    Ok(Some((path, digest)))
+    Ok((path, digest))
+}
+
+/// No token is sent to the hub, because volunteers can read whatever a job loads.
+fn denied(address: &str, reason: &str) -> String {
+    output::one_line(&format!(
+        "Cannot download {address}: {reason}. Check the model's name, and that no firewall blocks that host. If the model \
+         is private or gated, and volunteers may read it, download it and add --file {address}=PATH"
+    ))
 }
 
 /// Replaces local paths in an error message with addresses, since the path of a cached model is only a hash.
@@ -209,7 +228,8 @@ impl Library {
 
     /// Puts the files into the program's request, and lists those that are not `known`.
     fn apply(&self, program: &mut Program, known: &Found) -> Result<(), Failure> {
-        for (address, (_, digest)) in &self.found {
+        let served = self.served(&program.request)?;
+        for (address, (_, digest)) in &served {
             if !known.contains_key(address) {
                 let line = format!("Library file {address} ({})", DecimalBytes(digest.bytes));
                 output::err(&output::one_line(&line));
@@ -220,8 +240,19 @@ impl Library {
         if model_bytes > 0 {
             estimate_memory(&mut program.request, model_bytes);
         }
-        program.request = program.with_files(&self.found)?;
+        program.request = program.with_files(&served)?;
         Ok(())
+    }
+
+    /// Returns the files that devices get. The lock file keeps the originals, so that it holds with and without `--gpu`.
+    fn served(&self, request: &RunRequest) -> Result<Found, Failure> {
+        let mut served = self.found.clone();
+        if !request.requires.as_ref().is_some_and(|it| it.gpu) {
+            for (address, path) in self.sources.cpu_substitutes(self.found.keys()) {
+                served.insert(address, with_digest(path)?);
+            }
+        }
+        Ok(served)
     }
 
     fn lock(&self) -> Lock {
@@ -247,7 +278,7 @@ impl Library {
         program: &mut Program,
         item: Option<String>,
     ) -> Result<Option<BTreeSet<String>>, Failure> {
-        let mut absent = BTreeSet::new();
+        let (mut absent, mut denial) = (BTreeSet::new(), None);
         for _ in 0..MAX_RUNS {
             let request = self.trial_request(program, &absent)?;
             program
@@ -266,17 +297,28 @@ impl Library {
                     continue;
                 }
                 match hashed(self.sources.locate(address, false)?)? {
-                    Some(file) => drop(self.found.insert(address.clone(), file)),
-                    None => drop(absent.insert(address.clone())),
+                    Ok(file) => drop(self.found.insert(address.clone(), file)),
+                    Err(missing) => {
+                        if let Missing::Denied(reason) = missing {
+                            denial.get_or_insert_with(|| denied(address, &reason));
+                        }
+                        absent.insert(address.clone());
+                    }
                 }
             }
             // Success ends the search only if no new file was found: the item may have skipped an optional file.
             if self.found.len() == known.0 && report.has_succeeded {
+                if let Some(denial) = denial {
+                    output::err(&format!("Note: the program runs without a file. {denial}"));
+                }
                 return Ok(Some(report.requests.into_iter().map(|it| it.0).collect()));
             }
             if known == (self.found.len(), absent.len()) {
                 break;
             }
+        }
+        if let Some(denial) = denial {
+            return Err(Failure::message(denial));
         }
         for address in absent {
             if let Some(advice) = LibraryFiles::advice(&address) {
@@ -295,7 +337,7 @@ impl Library {
         program: &mut Program,
         absent: &BTreeSet<String>,
     ) -> Result<RunRequest, Failure> {
-        let mut request = program.with_files(&self.found)?;
+        let mut request = program.with_files(&self.served(&program.request)?)?;
         if let Some(module) = &self.project.unbundled {
             let name = &self.project.bundle_name;
             let (module, positions) = (

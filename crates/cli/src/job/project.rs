@@ -18,7 +18,7 @@ use shared::ids::Digest32;
 
 use crate::terminal::failure::Failure;
 use detect::Bundling;
-pub(crate) use download::{cache_directory, store};
+pub(crate) use download::{Missing, cache_directory, store};
 pub(crate) use library_files::{LibraryFiles, is_model};
 pub(crate) use lock::Lock;
 

@@ -1,19 +1,21 @@
 //! Downloads into the user's cache directory.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sdk::{Fetch, FetchError};
 use tempfile::NamedTempFile;
-use ureq::tls::{RootCerts, TlsConfig};
 
 use crate::connection::settings;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+const TOTAL_TIMEOUT: Duration = Duration::from_hours(24);
+/// Hugging Face limits downloads in windows of five minutes.
+const MAX_PAUSE: Duration = Duration::from_secs(330);
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 /// Limit on a download, which is more than a browser can hold in memory.
 const MAX_BYTES: u64 = 4 << 30;
@@ -37,41 +39,53 @@ pub(crate) fn cache_directory(name: &str) -> Result<PathBuf, Failure> {
     Ok(directory)
 }
 
-/// Downloads `url` into a file without a name, so that no failure leaves a part behind. Returns `None` if the server
-/// does not have it: hubs also answer 401 or 403 for a name that they do not know.
-pub(super) fn get(url: &str, directory: &Path) -> Result<Option<File>, Failure> {
-    let failed = |reason: &dyn std::fmt::Display| {
-        Failure::message(output::one_line(&format!(
-            "Cannot download {url}: {reason}. Nothing was kept; run the command again"
-        )))
-    };
-    let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier);
-    let config = ureq::Agent::config_builder()
-        .http_status_as_error(false)
-        .tls_config(tls.build())
-        .timeout_connect(Some(CONNECT_TIMEOUT))
-        .timeout_recv_response(Some(READ_TIMEOUT))
-        .timeout_per_read(Some(READ_TIMEOUT));
-    let response = config.build().new_agent().get(url).call();
-    let response = response.map_err(|error| failed(&error))?;
-    match response.status().as_u16() {
-        200 => {}
-        401 | 403 | 404 => return Ok(None),
-        status => return Err(failed(&format!("the server answered with status {status}"))),
+/// The reason why there is no file for an address.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Missing {
+    NotFound,
+    /// The status 401 or 403, with the host that sent it. The file may be an optional one, so this is not yet an error.
+    Denied(String),
+}
+
+impl std::fmt::Display for Missing {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NotFound => f.write_str("was not found"),
+            Self::Denied(reason) => write!(f, "cannot be downloaded: {reason}"),
+        }
     }
+}
+
+/// Downloads `url` into a file without a name, so that no failure leaves a part behind.
+pub(super) fn get(url: &str, directory: &Path) -> Result<Result<File, Missing>, Failure> {
+    let fetch = Fetch {
+        url,
+        max_bytes: MAX_BYTES,
+        silence: READ_TIMEOUT,
+        limit: TOTAL_TIMEOUT,
+        max_pause: MAX_PAUSE,
+    };
+    let mut file = tempfile::tempfile_in(directory).map_err(|it| unwritable(directory, &it))?;
     let progress = Progress::new();
     progress.say(&format!("Downloading {url}"));
-    let mut file = tempfile::tempfile_in(directory).map_err(|it| unwritable(directory, &it))?;
-    let mut body = response.into_body().into_reader().take(MAX_BYTES + 1);
-    let copied = io::copy(&mut body, &mut file);
+    let saved = fetch.save(&mut file, |error, pause| {
+        let note = format!("Note: retrying {url} in {} s: {error}", pause.as_secs());
+        progress.suspend(|| output::err(&output::one_line(&note)));
+    });
     progress.clear();
-    if copied.map_err(|error| failed(&format!("the transfer broke off ({error})")))? > MAX_BYTES {
-        return Err(Failure::message(format!(
+    match saved {
+        Ok(()) => Ok(Ok(file)),
+        Err(FetchError::Status { status, .. }) if status == 404 => Ok(Err(Missing::NotFound)),
+        Err(error @ FetchError::Status { status, .. }) if status == 401 || status == 403 => {
+            Ok(Err(Missing::Denied(error.to_string())))
+        }
+        Err(FetchError::TooLarge(_)) => Err(Failure::message(format!(
             "{url} exceeds {MAX_BYTES} bytes, which no device can load; use a smaller model"
-        )));
+        ))),
+        Err(error) => Err(Failure::message(output::one_line(&format!(
+            "Cannot download {url}: {error}. Nothing was kept; run the command again"
+        )))),
     }
-    file.rewind().map_err(|error| failed(&error))?;
-    Ok(Some(file))
 }
 
 /// Writes a file atomically.

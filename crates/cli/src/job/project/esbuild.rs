@@ -111,7 +111,8 @@ pub(super) fn version_of(package: &Path) -> Option<String> {
 fn install(url: &str, sha512: &str, directory: &Path, binary: &Path) -> Result<(), Failure> {
     let unusable =
         |reason: &dyn std::fmt::Display| Failure::message(format!("Cannot use {url}: {reason}"));
-    let mut file = download::get(url, directory)?.ok_or_else(|| unusable(&"it was not found"))?;
+    let file = download::get(url, directory)?;
+    let mut file = file.map_err(|missing| unusable(&format_args!("it {missing}")))?;
     let mut archive = Vec::new();
     file.read_to_end(&mut archive)
         .map_err(|error| unusable(&error))?;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use shared::ids::Digest32;
 
+use super::download::Missing;
 use super::{download, esbuild, exports};
 use crate::terminal::failure::Failure;
 
@@ -43,10 +44,14 @@ impl LibraryFiles {
 
     /// The local file for an address, which is relative unless it is on another host. A model's file is downloaded,
     /// unless it is cached and not `refresh`ed.
-    pub(crate) fn locate(&self, address: &str, refresh: bool) -> Result<Option<PathBuf>, Failure> {
+    pub(crate) fn locate(
+        &self,
+        address: &str,
+        refresh: bool,
+    ) -> Result<Result<PathBuf, Missing>, Failure> {
         match model_path(address) {
             Some(path) => model_file(path, refresh),
-            None => Ok(self.package_file(address)),
+            None => Ok(self.package_file(address).ok_or(Missing::NotFound)),
         }
     }
 
@@ -58,6 +63,36 @@ impl LibraryFiles {
             None => Some(format!(
                 "if the program needs it, add --file {address}=PATH"
             )),
+        }
+    }
+
+    /// Returns files to serve in place of those at some `addresses`, for a job without WebGPU.
+    ///
+    /// transformers.js loads ONNX Runtime's Asyncify build, except in Safari before 26, whose memory it exhausts. Job code
+    /// cannot tell its browser, so all devices get the plain build, which lacks only WebGPU.
+    pub(crate) fn cpu_substitutes<'a>(
+        &self,
+        addresses: impl Iterator<Item = &'a String>,
+    ) -> Vec<(String, PathBuf)> {
+        let is_transformers = |source: &PathBuf| {
+            source
+                .ancestors()
+                .any(|it| it.ends_with("@huggingface/transformers"))
+        };
+        let substitutes = addresses.filter_map(|address| {
+            let (directory, extension) = address.split_once("/ort-wasm-simd-threaded.asyncify.")?;
+            let plain = format!("{directory}/ort-wasm-simd-threaded.{extension}");
+            let is_default = address.starts_with("https://cdn.jsdelivr.net/npm/onnxruntime-web@");
+            Some((
+                address.clone(),
+                self.package_file(&plain).filter(|_| is_default)?,
+            ))
+        });
+        let substitutes: Vec<_> = substitutes.collect();
+        // The script and the module work only as a pair.
+        match substitutes.len() == 2 && self.sources.iter().any(is_transformers) {
+            true => substitutes,
+            false => Vec::new(),
         }
     }
 
@@ -164,17 +199,17 @@ fn cdn_path(address: &str) -> Option<(&str, &str, &str)> {
     }
 }
 
-fn model_file(path: &str, refresh: bool) -> Result<Option<PathBuf>, Failure> {
+fn model_file(path: &str, refresh: bool) -> Result<Result<PathBuf, Missing>, Failure> {
     let url = format!("{}/{path}", download::base_url(&["HF_ENDPOINT"], HUB)?);
     let directory = download::cache_directory("models")?;
     let cached = directory.join(Digest32::of(url.as_bytes()).to_string());
     if refresh || !cached.is_file() {
-        let Some(file) = download::get(&url, &directory)? else {
-            return Ok(None);
-        };
-        download::store(file, &cached, 0o644)?;
+        match download::get(&url, &directory)? {
+            Ok(file) => download::store(file, &cached, 0o644)?,
+            Err(missing) => return Ok(Err(missing)),
+        }
     }
-    Ok(Some(cached))
+    Ok(Ok(cached))
 }
 
 #[cfg(test)]
