@@ -1,7 +1,7 @@
 //! Wheels from the user's package index, for declared dependencies that the server does not offer.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::Deserialize;
@@ -47,20 +47,10 @@ pub(super) fn resolve(
     };
     let directory = TempDir::new().map_err(|error| failed(&error))?;
     let request = json!({"requirements": requirements, "available": available, "python": PYTHON});
-    let interpreter = match cfg!(windows) {
-        // Conda and the Microsoft Store install no launcher.
-        true if engine::on_path(&["py"]).is_empty() => "python",
-        true => "py",
-        false => "python3",
-    };
-    let mut python = Command::new(interpreter);
     // The working directory is on the module path, so it must not be the user's.
-    python
-        .args(["-c", SCRIPT, &request.to_string()])
-        .current_dir(&directory);
-    let output = python.output();
-    let output =
-        output.map_err(|error| failed(&format_args!("cannot start {interpreter}: {error}")))?;
+    let mut python = python_with_pip(directory.path()).map_err(|error| failed(&error))?;
+    let output = python.args(["-c", SCRIPT, &request.to_string()]).output();
+    let output = output.map_err(|error| failed(&error))?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
         return Err(failed(&errors.trim().lines().last().unwrap_or_default()));
@@ -71,6 +61,36 @@ pub(super) fn resolve(
         directory: Some(directory),
         ..resolved
     })
+}
+
+/// Returns a command for Python in `directory`. Environments that uv makes have no pip, so then uv provides one.
+fn python_with_pip(directory: &Path) -> Result<Command, String> {
+    let interpreter = match cfg!(windows) {
+        // Conda and the Microsoft Store install no launcher.
+        true if engine::on_path(&["py"]).is_empty() => "python",
+        true => "py",
+        false => "python3",
+    };
+    let command = |program: &str| {
+        let mut command = Command::new(program);
+        command.current_dir(directory);
+        command
+    };
+    let problem = match command(interpreter).args(["-c", "import pip"]).output() {
+        Ok(output) if output.status.success() => return Ok(command(interpreter)),
+        Ok(_) => {
+            format!("{interpreter} has no pip. Run `{interpreter} -m ensurepip`, or install uv")
+        }
+        Err(error) => {
+            format!("cannot start {interpreter}: {error}. Install Python with pip, or uv")
+        }
+    };
+    if engine::on_path(&["uv"]).is_empty() {
+        return Err(problem);
+    }
+    let mut uv = command("uv");
+    uv.args(["run", "--quiet", "--no-project", "--with=pip", "python"]);
+    Ok(uv)
 }
 
 /// The normalised name that a requirement starts with.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import email
 import json
+import re
 import subprocess
 import sys
 import zipfile
@@ -34,11 +35,26 @@ DEVICES = {
 }
 
 
+def explain(name: str, wanted: str, errors: str, log: str) -> str:
+    """pip finds "no matching distribution" also if the index fails, which only its log tells."""
+    if 'No matching distribution' not in errors:
+        return f'pip cannot get {wanted}: {" ".join(errors.splitlines()[-3:])}'
+    if re.search(rf'(Found|Skipping) link.*/{name.replace("-", "[-_.]")}-\d[^/]*\.(whl|tar|zip)', log, re.IGNORECASE):
+        return f'pip found no wheel of {wanted} that runs in browsers'
+    if failure := re.search(r'Could not fetch URL (\S+: (?!404 ).*) - skipping', log):
+        return f'pip cannot read the package index at {failure[1]}'
+    return f'the package index does not have {wanted}'
+
+
 def download(name: str, versions: str) -> Message:
     """Downloads one wheel, and returns its metadata."""
     target = ['--only-binary=:all:', f'--python-version={VERSION}', '--platform=pyemscripten_2026_0_wasm32']
     pip = [sys.executable, '-m', 'pip', '--disable-pip-version-check', '--no-input', 'download', '--no-deps', *target]
-    subprocess.run([*pip, f'--dest={name}', name + versions], stdout=subprocess.DEVNULL, check=True)
+    log = Path(f'{name}.log')
+    done = subprocess.run([*pip, f'--log={log}', f'--dest={name}', name + versions], capture_output=True, check=False)
+    if done.returncode != 0:
+        text = log.read_text('utf-8', 'replace') if log.exists() else ''
+        sys.exit(explain(name, name + versions, done.stderr.decode(errors='replace'), text))
     with zipfile.ZipFile(next(Path(name).glob('*.whl'))) as wheel:
         path = next(it for it in wheel.namelist() if it.endswith('.dist-info/METADATA') and it.count('/') == 1)
         return email.message_from_string(wheel.read(path).decode(errors='replace'))
@@ -61,10 +77,7 @@ def resolve() -> list[str]:
             left.add(str(requirement))
             continue
         if name not in downloaded:
-            try:
-                downloaded[name] = download(name, str(requirement.specifier))
-            except subprocess.CalledProcessError:
-                sys.exit(f'pip found no wheel of {requirement} that runs in browsers')
+            downloaded[name] = download(name, str(requirement.specifier))
         version = downloaded[name]['Version']
         if not requirement.specifier.contains(version, prereleases=True):
             sys.exit(f'{requirement} conflicts with {name} {version}; list {name} first, with a version that fits')
