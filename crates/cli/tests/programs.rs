@@ -121,6 +121,122 @@ fn mapping(request: &Request) -> Reply {
 }
 
 #[test]
+fn directory_of_parquet_parts_is_one_table() {
+    let directory = tempfile::tempdir().unwrap();
+    let at = |name: &str| directory.path().join(name);
+    let fixtures = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../datasets/tests/fixtures/partitioned/."
+    );
+    assert!(
+        Command::new("cp")
+            .args(["-r", fixtures])
+            .arg(at(""))
+            .status()
+            .unwrap()
+            .success()
+    );
+    fs::write(at("f.js"), "return item").unwrap();
+    fs::write(at("duckdb/_SUCCESS"), "").unwrap();
+    fs::create_dir(at("duckdb/_temporary")).unwrap();
+    fs::write(at("duckdb/_temporary/0.parquet"), "PAR1").unwrap();
+    // Returns the last upload, and the messages.
+    let map = |input: &str| {
+        let server = Routes::new(mapping);
+        let args = Vec::from_iter(
+            ["map", "f.js", "--input"]
+                .into_iter()
+                .chain(input.split(' ')),
+        );
+        let messages = stderr(&cluster(&server, directory.path(), &args));
+        let upload = server.requests("put").pop().map(|it| it.body);
+        (
+            String::from_utf8_lossy(&upload.unwrap_or_default()).into_owned(),
+            messages,
+        )
+    };
+    let rows =
+        "{\"n\":1,\"year\":2025,\"city\":\"A/B C\"}\n{\"n\":2,\"year\":2026,\"city\":null}\n";
+    for writer in ["duckdb", "polars", "pyarrow", "duckdb/*"] {
+        let (upload, messages) = map(&format!("{writer} --format parquet"));
+        assert_eq!(upload, rows, "{writer}: {messages}");
+        let read = "Read 2 items of parquet: n (number), year (number), city (text)\n";
+        assert!(messages.starts_with(read), "{writer}: {messages}");
+    }
+    assert!(
+        map("polars")
+            .1
+            .contains("--format parquet reads their rows")
+    );
+
+    fs::write(at("pyarrow/cut.parquet"), "PAR1").unwrap();
+    fs::write(at("pyarrow/README.md"), "Sales").unwrap();
+    let (upload, messages) = map("pyarrow --format parquet");
+    assert_eq!(upload, rows);
+    assert!(
+        messages.contains("cut.parquet: ") && messages.contains("Left out 1 file"),
+        "{messages}"
+    );
+    fs::create_dir(at("pyarrow/_delta_log")).unwrap();
+    fs::write(at("pyarrow/_delta_log/0.json"), "{}").unwrap();
+    assert!(map("pyarrow --format parquet").1.contains("Delta Lake"));
+}
+
+mod slow {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn pip_failure_names_its_cause() {
+        let directory = tempfile::tempdir().unwrap();
+        let code = "# /// script\n# dependencies = ['thing']\n# ///\nimport thing\n";
+        fs::write(directory.path().join("f.py"), code).unwrap();
+        let server = Routes::new(|request| match request.line.as_str() {
+            "get /api/packages" => Reply::Json(200, r#"{"packages":[]}"#.into()),
+            "get /blocked/thing/" => Reply::Json(403, String::new()),
+            _ => common_routes(request),
+        });
+        let run = |path: &std::ffi::OsStr, index: &str, expected: &str| {
+            let args = [
+                "run",
+                "f.py",
+                "--host",
+                &server.host,
+                "--client-token",
+                "key",
+            ];
+            let mut run = command(directory.path(), &args);
+            run.env("PATH", path).env("PIP_CONFIG_FILE", "/dev/null");
+            run.env("PIP_INDEX_URL", format!("{}/{index}/", server.host));
+            run.env("PIP_FIND_LINKS", directory.path().join(index));
+            let messages = stderr(&run.output().unwrap());
+            assert!(messages.contains(expected), "{messages}");
+        };
+        let path = std::env::var_os("PATH").unwrap();
+        run(&path, "blocked", "/blocked/thing/: 403");
+        run(&path, "empty", "the package index does not have thing");
+        let native = directory.path().join("native");
+        fs::create_dir(&native).unwrap();
+        fs::write(native.join("thing-1-cp314-cp314-win_amd64.whl"), "").unwrap();
+        run(&path, "native", "no wheel of thing that runs in browsers");
+
+        let install = |name: &str, script: &str| {
+            fs::write(native.join(name), format!("#!/bin/sh\n{script}")).unwrap();
+            fs::set_permissions(native.join(name), PermissionsExt::from_mode(0o755)).unwrap();
+        };
+        install("python3", "exit 1");
+        run(
+            native.as_ref(),
+            "empty",
+            "`python3 -m ensurepip`, or install uv",
+        );
+        install("uv", "echo uv $1 $4 >&2; exit 1");
+        run(native.as_ref(), "empty", "uv run --with=pip");
+    }
+}
+
+#[test]
 fn map_uploads_input_and_survives_a_broken_results_stream() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("score.js"), "return item.zip").unwrap();

@@ -4,6 +4,7 @@ mod directory;
 mod files;
 mod item_list;
 mod local_table;
+mod parquet_parts;
 mod sample_sheet;
 
 use std::fs::{self, File};
@@ -23,6 +24,7 @@ use crate::terminal::output;
 use crate::terminal::progress::Progress;
 pub(crate) use directory::{files_in, name_in};
 use files::NamesFrom;
+pub(crate) use files::expand;
 use sample_sheet::Sheets;
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -81,6 +83,8 @@ enum Kind {
     Files(NamesFrom),
     /// Rows, with the files that these columns name.
     SampleSheet(Vec<String>),
+    /// The rows of all Parquet files in directories.
+    ParquetParts,
 }
 
 #[derive(Debug)]
@@ -126,6 +130,10 @@ impl Input {
         let is_directory = |path: &&PathBuf| *path != STDIN && path.is_dir();
         let directories = paths.iter().filter(is_directory).count();
         let is_parsed = options != ReadOptions::default() || !args.file_column.is_empty();
+        let parquet = ReadOptions {
+            format: Some(DataFormat::Parquet),
+            ..ReadOptions::default()
+        };
         let kind = if is_files {
             if is_parsed || args.stdin_count() > 0 {
                 return Err(Failure::usage(
@@ -134,11 +142,17 @@ impl Input {
                 ));
             }
             Kind::Files(NamesFrom::CommonParent)
+        } else if directories > 0
+            && options == parquet
+            && args.file_column.is_empty()
+            && args.stdin_count() == 0
+        {
+            Kind::ParquetParts
         } else if directories == paths.len() {
             if is_parsed {
                 return Err(Failure::usage(
-                    "--format and the other reading options do not apply to a directory, whose files are passed to the \
-                     program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
+                    "Reading options other than --format parquet do not apply to a directory, whose files are passed to \
+                     the program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
                 ));
             }
             Kind::Files(NamesFrom::EachDirectory)
@@ -166,7 +180,7 @@ impl Input {
 
     /// Returns whether the items have files, so that results are likely to be files too.
     pub(crate) fn has_files(&self) -> bool {
-        !matches!(self.kind, Kind::Rows)
+        !matches!(self.kind, Kind::Rows | Kind::ParquetParts)
     }
 
     /// Fails if the results would replace an input.
@@ -203,11 +217,26 @@ impl Input {
                 let (pieces, failed) = sheets.upload(client, &progress, destination)?;
                 (pieces, failed_sheets + failed)
             }
+            (Kind::ParquetParts, paths) => {
+                let options = local_table::options_of(&self.options);
+                let options = options.map_err(|error| Failure::usage(error.to_string()))?;
+                let mut pieces = Pieces::new(Uploader::new(client, &progress));
+                let table = parquet_parts::read(paths, destination.path(), &options, &mut pieces)?;
+                report_items(
+                    table.rows,
+                    DataFormat::Parquet,
+                    &table.columns,
+                    &table.notes,
+                    "",
+                );
+                (pieces.finish()?, table.failed)
+            }
             (Kind::Rows, [path]) => {
                 let read = self.read_file(client, path)?;
                 let (dataset, fingerprint) =
                     read.map_err(|error| Failure::message(error.describe(path)))?;
                 report(&dataset, "");
+                note_partition(path, &dataset);
                 return Ok(Uploaded {
                     dataset: dataset.dataset,
                     fingerprint,
@@ -306,6 +335,9 @@ impl Input {
                 }
             };
             report(&dataset, &format!("{}: ", path.display()));
+            if first.is_none() {
+                note_partition(path, &dataset);
+            }
             let (first_path, columns) =
                 first.get_or_insert_with(|| (path, dataset.columns.clone()));
             if columns.len() != dataset.columns.len()
@@ -405,6 +437,12 @@ fn upload_file(client: &Client, progress: &Progress, path: &Path) -> FileResult<
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Ok(Err(error.into())),
         }
+    }
+}
+
+fn note_partition(path: &Path, dataset: &DatasetView) {
+    if let Some(note) = parquet_parts::missing_column_note(path, dataset.format, &dataset.columns) {
+        output::err(&note);
     }
 }
 

@@ -11,6 +11,7 @@ use shared::ids::Digest32;
 
 use super::directory::{files_in, name_in};
 use super::item_list::{ItemList, upload_files};
+use super::parquet_parts;
 use crate::connection::upload::FileError;
 use crate::job::delivery::Destination;
 use crate::terminal::failure::Failure;
@@ -19,7 +20,7 @@ use crate::terminal::progress::Progress;
 
 /// Expands a glob pattern that no shell has expanded, as on Windows or in quotes. Like a shell, it leaves out hidden
 /// files, and keeps a pattern that matches nothing.
-pub(super) fn expand(typed: &str) -> Vec<PathBuf> {
+pub(crate) fn expand(typed: &str) -> Vec<PathBuf> {
     let is_pattern = typed.contains(['*', '?', '[']) && fs::symlink_metadata(typed).is_err();
     let matches = is_pattern.then(|| glob::glob(typed).ok()).flatten();
     let dotted = typed.split(path::is_separator);
@@ -69,6 +70,11 @@ pub(super) fn upload(
         output::err(&output::one_line(&format!(
             "Note: file names such as {name} are not UTF-8, so items and results have \u{fffd} in place of some bytes"
         )));
+    }
+    if let Some(note) =
+        parquet_parts::unparsed_note(&files).filter(|_| origin == NamesFrom::EachDirectory)
+    {
+        output::err(&note);
     }
     // Converting a directory in place takes an --output-name that asks for it.
     let protected = match origin {

@@ -11,7 +11,7 @@ use tempfile::NamedTempFile;
 
 use super::packs::is_listable;
 use super::{Program, ProgramArgs};
-use crate::job::input::{files_in, name_in};
+use crate::job::input::{expand, files_in, name_in};
 use crate::job::project::{GENERATED, Project};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -149,21 +149,26 @@ impl Program {
     }
 }
 
-/// Returns the names and paths of a `--file`: `NAME=PATH`, or a path whose last part is the name. A directory's files
-/// are named `NAME/RELATIVE_PATH`.
+/// Returns the names and paths of a `--file`: `NAME=PATH`, or a path or glob pattern whose last part is the name.
 fn files_of_flag(typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
-    let (name, path) = match typed.split_once('=') {
-        Some((name, path)) => (name.into(), Path::new(path)),
-        None => {
-            let path = Path::new(typed);
-            (path.file_name().unwrap_or_default().to_string_lossy(), path)
-        }
-    };
+    if let Some((name, path)) = typed.split_once('=') {
+        return files_at(name, Path::new(path), typed);
+    }
+    let mut files = Vec::new();
+    for path in expand(typed) {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        files.extend(files_at(&name, &path, typed)?);
+    }
+    Ok(files)
+}
+
+/// A directory's files are named `NAME/RELATIVE_PATH`.
+fn files_at(name: &str, path: &Path, typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
     if !path.is_dir() {
         if name.is_empty() {
             return Err(Failure::usage(format!("--file {typed} has no file name")));
         }
-        return Ok(vec![(name.into_owned(), path.to_owned())]);
+        return Ok(vec![(name.to_owned(), path.to_owned())]);
     }
     let mut unreadable = None;
     let files = files_in(path, Path::new(""), |path, error| {
@@ -182,4 +187,22 @@ fn files_of_flag(typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
         prefix => (format!("{prefix}/{}", name_in(path, &file)), file),
     };
     Ok(files.into_iter().map(named).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pattern_that_no_shell_expanded_selects_files() {
+        let directory = tempfile::tempdir().unwrap();
+        for name in ["a.csv", "b.csv", "c.txt"] {
+            std::fs::write(directory.path().join(name), "").unwrap();
+        }
+        let files = files_of_flag(&format!("{}/*.csv", directory.path().display())).unwrap();
+        assert_eq!(
+            Vec::from_iter(files.iter().map(|it| &it.0)),
+            ["a.csv", "b.csv"]
+        );
+    }
 }
