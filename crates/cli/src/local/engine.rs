@@ -10,6 +10,7 @@ mod transport;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Once;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -44,7 +45,8 @@ const CHROMIUM_FLAGS: &[&str] = &[
     "--disable-extensions",
     "--disable-gpu",
     "--disable-sync",
-    // Edge would otherwise start a copy of itself and exit.
+    // Chrome in a Windows administrator's terminal, and Edge, would otherwise start a copy of themselves and exit.
+    "--do-not-de-elevate",
     "--edge-skip-compat-layer-relaunch",
     "--mute-audio",
     "--no-default-browser-check",
@@ -124,8 +126,16 @@ impl Engine {
             let launched = Self::launch(kind, &program, profile);
             interrupt::check()?;
             match launched {
-                Ok(engine) => return Ok(Ok(engine)),
+                Ok(engine) => {
+                    // Only a worker's browser has a profile, and runs for long.
+                    if let Some(note) = profile.and(browsers::shared_bundle_note(&program)) {
+                        static NOTED: Once = Once::new();
+                        NOTED.call_once(|| output::err(&note));
+                    }
+                    return Ok(Ok(engine));
+                }
                 Err(why) => {
+                    let why = browsers::with_advice(why);
                     problems.push(format!("{}: {}", program.display(), output::one_line(&why)));
                 }
             }
@@ -311,4 +321,26 @@ pub(crate) fn is_root() -> bool {
 #[cfg(not(unix))]
 pub(crate) fn is_root() -> bool {
     false
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn browser_stays_elevated_and_its_snap_error_gets_a_remedy() {
+        let directory = tempfile::tempdir().unwrap();
+        let program = directory.path().join("chromium");
+        let script = "#!/bin/sh\necho \"$* /system.slice/a.service is not a snap cgroup\" >&2\n";
+        std::fs::write(&program, script).unwrap();
+        std::fs::set_permissions(&program, PermissionsExt::from_mode(0o755)).unwrap();
+        let (mut command, _scratch) = Kind::Chromium.command(&program, None).unwrap();
+        let error = String::from_utf8(command.output().unwrap().stderr).unwrap();
+        let error = browsers::with_advice(error);
+        assert!(error.contains(" --do-not-de-elevate "), "{error}");
+        assert!(error.ends_with("`loginctl enable-linger`"), "{error}");
+    }
 }

@@ -22,7 +22,10 @@ const WINDOWS: [&str; 3] = [
     "Chromium/Application/chrome.exe",
     "Microsoft/Edge/Application/msedge.exe",
 ];
-const MACOS: [&str; 3] = ["Google Chrome", "Chromium", "Microsoft Edge"];
+/// macOS takes any process of an application for that application, and may hand it the user's links. So those come
+/// first that are least likely to be the user's own browser.
+const MACOS: [&str; 4] = [FOR_TESTING, "Chromium", "Google Chrome", "Microsoft Edge"];
+const FOR_TESTING: &str = "Google Chrome for Testing";
 const FLATPAKS: [&str; 3] = [
     "org.chromium.Chromium",
     "com.google.Chrome",
@@ -38,6 +41,9 @@ pub(super) fn installed() -> Vec<PathBuf> {
     }
     let usual = usual_paths(env::consts::OS, |name| env::var_os(name));
     let mut found = on_path(&NAMES);
+    if cfg!(target_os = "macos") {
+        found.splice(..0, on_path(&["chrome-headless-shell"]));
+    }
     found.extend(usual.into_iter().filter(|path| path.is_file()));
     let mut seen = std::collections::BTreeSet::new();
     found.retain(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())));
@@ -62,19 +68,49 @@ fn usual_paths(os: &str, variable: impl Fn(&str) -> Option<OsString>) -> Vec<Pat
         "windows" => {
             let roots = ["LOCALAPPDATA", "PROGRAMFILES", "PROGRAMFILES(X86)"];
             let roots = roots.map(|name| variable(name).map(PathBuf::from));
-            (roots.to_vec(), WINDOWS.map(String::from))
+            (roots.to_vec(), WINDOWS.map(String::from).to_vec())
         }
         "macos" => (
             vec![Some("/Applications".into()), below("HOME", "Applications")],
-            MACOS.map(|name| format!("{name}.app/Contents/MacOS/{name}")),
+            MACOS
+                .map(|name| format!("{name}.app/Contents/MacOS/{name}"))
+                .to_vec(),
         ),
         _ => (
             vec![Some("/var/lib".into()), below("HOME", ".local/share")],
-            FLATPAKS.map(|id| format!("flatpak/exports/bin/{id}")),
+            FLATPAKS
+                .map(|id| format!("flatpak/exports/bin/{id}"))
+                .to_vec(),
         ),
     };
     let in_roots = |program: String| roots.iter().flatten().map(move |it| it.join(&program));
     programs.into_iter().flat_map(in_roots).collect()
+}
+
+/// Returns a note if `program` belongs to a macOS application that the user may also browse with.
+pub(super) fn shared_bundle_note(program: &Path) -> Option<String> {
+    let program = program.canonicalize().ok()?;
+    let bundle = program
+        .parent()
+        .filter(|it| it.ends_with("Contents/MacOS"))?;
+    let name = bundle.ancestors().nth(2)?.file_stem()?.to_str()?;
+    (name != FOR_TESTING).then(|| {
+        format!(
+            "Note: macOS may take the worker's hidden browser for your {name}. If links or its icon open no window, run \
+             `open -na \"{name}\"`. Installing {FOR_TESTING} avoids this"
+        )
+    })
+}
+
+/// Appends the remedy to a browser's start error, if one is known.
+pub(super) fn with_advice(error: String) -> String {
+    match error.contains("is not a snap cgroup") {
+        true => format!(
+            "{error}. A snap does not start in a system service: install Chrome's own package, or use a user unit with \
+             `loginctl enable-linger`"
+        ),
+        false => error,
+    }
 }
 
 /// A directory for the profiles of a snap or Flatpak, which can use neither hidden directories of `home` nor the
@@ -137,6 +173,21 @@ mod tests {
         ] {
             assert!(paths.contains(&path.to_owned()), "{paths:?}");
         }
+    }
+
+    #[test]
+    fn macos_avoids_the_users_browser_or_says_how_to_open_it() {
+        assert!(paths("macos")[0].ends_with(FOR_TESTING));
+        let root = tempfile::tempdir().unwrap();
+        let note = |path: &str| {
+            let program = root.path().join(path);
+            fs::create_dir_all(&program).unwrap();
+            shared_bundle_note(&program)
+        };
+        let chrome = note("Google Chrome.app/Contents/MacOS/Google Chrome").unwrap();
+        assert!(chrome.contains("`open -na \"Google Chrome\"`"), "{chrome}");
+        assert_eq!(note("Google Chrome for Testing.app/Contents/MacOS/x"), None);
+        assert_eq!(note("bin/chrome-headless-shell"), None);
     }
 
     #[test]
