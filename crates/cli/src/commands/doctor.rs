@@ -1,12 +1,14 @@
-//! `cluster doctor`: runs read-only checks against a server, and suggests a fix for each problem.
+//! `cluster doctor`: runs checks against a server, and suggests a fix for each problem. Only `--jobs` changes anything.
 //!
 //! This module orders the checks and skips those whose prerequisites failed. Each check has its own submodule.
 
+mod browsers;
 mod clock;
 mod events;
 mod files;
 mod finding;
 mod invite;
+mod jobs;
 mod key;
 mod pages;
 mod probe;
@@ -18,13 +20,13 @@ mod unexpected;
 mod unreachable;
 mod workers;
 
-use sdk::Host;
+use sdk::{Client, Host};
 
 use crate::commands::doctor::probe::Probe;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::terminal::failure::Failure;
-use crate::terminal::output;
+use crate::terminal::{interrupt, output};
 use files::Files;
 use finding::{Finding, Report};
 
@@ -56,6 +58,9 @@ pub(crate) struct DoctorArgs {
     /// The server's env file, to compare with the running server
     #[arg(long, value_name = "PATH")]
     env_file: Option<String>,
+    /// Also run a JavaScript, a Python and a WASI job on each connected kind of browser
+    #[arg(long, value_parser = flags::truthy)]
+    jobs: Option<bool>,
     /// Print the findings as JSON
     #[arg(long, value_parser = flags::truthy)]
     json: Option<bool>,
@@ -67,12 +72,14 @@ pub(crate) struct DoctorArgs {
 pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
     let host = args.server.host()?;
     let files = Files::read(args.env_file.as_deref())?;
+    let runs_jobs = args.jobs == Some(true);
     let report = Doctor {
         host: &host,
         probe: Probe::new(&host),
         key: args.server.key()?,
         invite: args.invite.as_deref(),
         files,
+        runs_jobs,
     }
     .examine();
     if args.json == Some(true) {
@@ -93,6 +100,7 @@ struct Doctor<'a> {
     key: Option<String>,
     invite: Option<&'a str>,
     files: Files,
+    runs_jobs: bool,
 }
 
 impl Doctor<'_> {
@@ -106,7 +114,7 @@ impl Doctor<'_> {
             }
             Err(finding) => {
                 report.add("server", finding);
-                for name in OTHERS {
+                for name in OTHERS.iter().chain(self.job_checks()) {
                     report.add(name, Finding::skipped(NEEDS_SERVER));
                 }
                 return report;
@@ -129,7 +137,10 @@ impl Doctor<'_> {
         match accepted {
             Some(key) => self.examine_with(&key, &mut report),
             None => {
-                for name in ["events", "workers", "proxy", "address"] {
+                for name in ["events", "workers", "proxy", "address"]
+                    .iter()
+                    .chain(self.job_checks())
+                {
                     report.add(name, Finding::skipped(NEEDS_KEY));
                 }
             }
@@ -143,5 +154,17 @@ impl Doctor<'_> {
         let [proxy, address] = proxies::check(&self.probe, self.host, key);
         report.add("proxy", proxy);
         report.add("address", address);
+        if self.runs_jobs {
+            // With the handler, Ctrl-C cancels the running job. Without it, the job would end by itself.
+            let _ = interrupt::notice();
+            let findings = jobs::check(&Client::new(self.host.clone(), key.header().1));
+            for (name, finding) in jobs::NAMES.into_iter().zip(findings) {
+                report.add(name, finding);
+            }
+        }
+    }
+
+    fn job_checks(&self) -> &'static [&'static str] {
+        if self.runs_jobs { &jobs::NAMES } else { &[] }
     }
 }

@@ -3,6 +3,7 @@
 //! An unreachable server is covered by `crates/cli/tests/doctor.rs`.
 
 mod fronts;
+mod jobs;
 mod proxy;
 
 use std::process::{Command, Stdio};

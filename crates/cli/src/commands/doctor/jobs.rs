@@ -1,0 +1,221 @@
+//! The end-to-end checks of `--jobs`: a job in each language, on every connected kind of browser.
+//!
+//! A job cannot name its worker. So each has more shards than are needed, and is cancelled once the workers have
+//! reported. The programs check their own results, and the job's statistics count each worker's failed attempts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use sdk::{Client, JobAction};
+use serde_json::{Value, json};
+use ureq::http::Method;
+
+use super::browsers::{Browsers, Outcome};
+use super::finding::Finding;
+use crate::terminal::{interrupt, output};
+
+pub(super) const NAMES: [&str; 3] = ["javascript", "python", "wasi"];
+
+const SHARDS: u64 = 10_000;
+const POLL: Duration = Duration::from_millis(500);
+/// Enough for a phone to download and start Python with numpy.
+const LIMIT: Duration = Duration::from_secs(180);
+/// The time that the other workers get once one of each kind has reported.
+const GRACE: Duration = Duration::from_secs(30);
+
+/// Returns the name of the engine, which job code can tell only by the wording of an error.
+const JAVASCRIPT: &str = r"
+await new Promise((resolve) => setTimeout(resolve, 100));
+if (new TextEncoder().encode('\u20ac').length !== 3 || 2n ** 64n % 7n !== 2n) throw new Error('wrong result');
+try { null.x; } catch ({ message }) {
+  return /^Cannot read/.test(message) ? 'Chromium' : /is not an object/.test(message) ? 'WebKit' : 'Firefox';
+}";
+
+const PYTHON: &str = "import time
+def run():
+    end = time.perf_counter() + 0.1
+    while time.perf_counter() < end:
+        assert sum(range(101)) == 5050, 'wrong sum'
+";
+const NUMPY: &str = "    import numpy as np
+    matrix = np.array([[2.0, 1.0], [1.0, 3.0]])
+    assert np.allclose(np.linalg.solve(matrix, matrix @ [1.0, 2.0]), [1, 2]), 'wrong solution'
+";
+
+/// A WASI command that counts down from 2^26, and prints `1`.
+const WASI: [&[u8]; 8] = [
+    b"\0asm\x01\0\0\0",
+    // The types of `fd_write` and `_start`.
+    b"\x01\x0c\x02\x60\x04\x7f\x7f\x7f\x7f\x01\x7f\x60\0\0",
+    b"\x02\x23\x01\x16wasi_snapshot_preview1\x08fd_write\0\0",
+    // One function, and one page of memory.
+    b"\x03\x02\x01\x01\x05\x03\x01\0\x01",
+    b"\x07\x13\x02\x06memory\x02\0\x06_start\0\x01",
+    // n = 1 << 26; while (--n);
+    b"\x0a\x27\x01\x25\x01\x01\x7f\x41\x80\x80\x80\x20\x21\0\x03\x40\x20\0\x41\x01\x6b\x22\0\x0d\0\x0b",
+    // if (fd_write(1, 0, 1, 12)) trap;
+    b"\x41\x01\x41\0\x41\x01\x41\x0c\x10\0\x04\x40\0\x0b\x0b",
+    // At address 0, an iovec for the byte at 8.
+    b"\x0b\x0f\x01\0\x41\0\x0b\x09\x08\0\0\0\x01\0\0\x001",
+];
+
+/// Runs the three jobs, one after the other. Returns their findings in the order of [`NAMES`].
+pub(super) fn check(client: &Client) -> [Finding; 3] {
+    let mut browsers = Browsers::default();
+    let mut run = |name: &str, program: Result<Value, String>| {
+        let finding = program.and_then(|program| run_job(client, name, program, &mut browsers));
+        finding.unwrap_or_else(|error| {
+            Finding::fail(
+                format!("the job cannot run: {error}"),
+                "correct that, and run the check again; it needs a key that may submit jobs",
+            )
+        })
+    };
+    let javascript = run(NAMES[0], Ok(json!({"code": JAVASCRIPT})));
+
+    let offer = get(client, "/api/packages").unwrap_or_default();
+    let has_numpy = list(&offer["packages"]).any(|it| it["name"] == "numpy");
+    let (code, packages) = match has_numpy {
+        true => ([PYTHON, NUMPY].concat(), json!(["numpy"])),
+        false => (PYTHON.to_owned(), json!([])),
+    };
+    let program = json!({"language": "python", "code": code, "packages": packages});
+    let python = match run(NAMES[1], Ok(program)) {
+        Finding::Ok(seen) if has_numpy => Finding::ok(format!("with numpy, {seen}")),
+        Finding::Ok(seen) => Finding::warn(
+            format!("{seen}, but the server does not offer numpy"),
+            "set PYTHON_PACKAGES_URL, or put its wheel in the 'wheels' directory of DATA_DIR",
+        ),
+        other @ (Finding::Warn { .. } | Finding::Fail { .. } | Finding::Skipped(_)) => other,
+    };
+
+    let module = client.store_bytes(&WASI.concat());
+    let program = module.map(|hash| json!({"language": "wasm", "program": hash.to_string()}));
+    let wasi = run(NAMES[2], program.map_err(|error| error.to_string()));
+    [javascript, python, wasi]
+}
+
+fn run_job(
+    client: &Client,
+    name: &str,
+    mut job: Value,
+    browsers: &mut Browsers,
+) -> Result<Finding, String> {
+    if interrupt::is_requested() {
+        return Ok(Finding::skipped("interrupted"));
+    }
+    let workers = get(client, "/api/workers")?;
+    browsers.set(&workers, &get(client, "/api/metrics/cluster")?);
+    if browsers.is_empty() {
+        return Ok(Finding::fail(
+            "no worker is connected to run the job",
+            "open an invite on the devices to check, and run the check again",
+        ));
+    }
+    job["name"] = format!("cluster doctor: {name}").into();
+    job["units"] = SHARDS.into();
+    job["unitsPerShard"] = 1.into();
+    job["reducer"] = json!({"type": "collect"});
+    job["onShardError"] = "skip".into();
+    let accepted = call(client, Method::POST, "/api/jobs/run", Some(&job))?;
+    let id = output::plain(&accepted["jobId"]);
+    let path = format!("/api/jobs/{id}");
+    let finding = observe(client, &path, browsers);
+    // These fail only if the job has ended, or the server is gone.
+    let _ = client.control_job::<Value>(&id, JobAction::Cancel);
+    if matches!(finding, Ok(Finding::Ok(_))) {
+        let _ = client.ask(Method::DELETE, &path, None);
+    }
+    finding
+}
+
+/// Waits until the workers have reported on the job at `path`.
+fn observe(client: &Client, path: &str, browsers: &mut Browsers) -> Result<Finding, String> {
+    let mut deadline = Instant::now() + LIMIT;
+    loop {
+        interrupt::sleep(POLL);
+        let status = get(client, &format!("{path}?result=none"))?;
+        let shards = get(client, &format!("{path}/shards"))?;
+        let outcomes = outcomes(browsers, &shards["tally"], &get(client, "/api/workers")?);
+        if browsers.has_each_kind(&outcomes) {
+            deadline = deadline.min(Instant::now() + GRACE);
+        }
+        let has_ended = status["status"] == "done" || status["status"] == "failed";
+        let errors = [&shards["tally"]["errors"][0]["message"], &status["error"]];
+        let error = errors.into_iter().find_map(Value::as_str);
+        let has = |outcome| outcomes.values().any(|it| *it == outcome);
+        // The server records an error only once a shard has used up its attempts.
+        let expects_error = error.is_none() && has(Outcome::Failed) && !has(Outcome::Passed);
+        let is_waiting = has(Outcome::Silent) || expects_error;
+        if is_waiting && !has_ended && Instant::now() < deadline && !interrupt::is_requested() {
+            continue;
+        }
+        name_engines(client, path, browsers)?;
+        return Ok(browsers.finding(&outcomes, error, status["waiting"].as_str()));
+    }
+}
+
+fn outcomes(browsers: &Browsers, tally: &Value, workers: &Value) -> BTreeMap<String, Outcome> {
+    let connected = list(&workers["workers"]).filter_map(|it| it["workerId"].as_str());
+    let connected: BTreeSet<_> = connected.collect();
+    let rows = list(&tally["workers"]).filter_map(|it| Some((it["workerId"].as_str()?, it)));
+    let rows: BTreeMap<_, _> = rows.collect();
+    let outcome = |id: &str| {
+        let has = |field| rows.get(id).is_some_and(|it| it[field].as_u64() > Some(0));
+        match (has("failed"), has("completed"), connected.contains(id)) {
+            (true, ..) => Outcome::Failed,
+            (false, true, _) => Outcome::Passed,
+            (false, false, true) => Outcome::Silent,
+            (false, false, false) => Outcome::Left,
+        }
+    };
+    browsers
+        .ids()
+        .map(|id| (id.to_owned(), outcome(id)))
+        .collect()
+}
+
+/// Reads the engines' names from the job's results, which only the JavaScript job has.
+fn name_engines(client: &Client, path: &str, browsers: &mut Browsers) -> Result<(), String> {
+    let mut after = 0;
+    loop {
+        let page = get(client, &format!("{path}/events?after={after}&limit=256"))?;
+        for event in list(&page["events"]) {
+            if let (Some(id), Some(engine)) = (event["workerId"].as_str(), event["result"].as_str())
+            {
+                browsers.set_engine(id, engine);
+            }
+        }
+        match list(&page["events"])
+            .filter_map(|it| it["seq"].as_u64())
+            .max()
+        {
+            Some(last) if page["hasMore"] == true && last > after => after = last,
+            Some(_) | None => return Ok(()),
+        }
+    }
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+fn get(client: &Client, path: &str) -> Result<Value, String> {
+    call(client, Method::GET, path, None)
+}
+
+fn call(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: Option<&Value>,
+) -> Result<Value, String> {
+    let reply = client.ask(method, path, body.map(|it| it.to_string().into_bytes()));
+    let reply = reply.map_err(|error| error.to_string())?;
+    let json: Value = reply.json().unwrap_or_default();
+    match json["error"].as_str() {
+        _ if reply.status.is_success() => Ok(json),
+        Some(error) => Err(error.to_owned()),
+        None => Err(format!("{path} answered with status {}", reply.status)),
+    }
+}
