@@ -162,7 +162,7 @@ async fn listen(config: &Config) -> anyhow::Result<TcpListener> {
     TcpListener::bind((host, port)).await.map_err(|error| {
         let is_privileged = error.kind() == ErrorKind::PermissionDenied && port < 1024;
         let advice = match is_privileged && cfg!(target_os = "linux") {
-            true => "ports below 1024 need a capability: run `sudo setcap cap_net_bind_service=+ep` on this program, set AmbientCapabilities=CAP_NET_BIND_SERVICE in its systemd unit, or set PORT to a higher port",
+            true => "ports below 1024 need a capability: run `sudo setcap cap_net_bind_service=+ep` on this program, set AmbientCapabilities and CapabilityBoundingSet to CAP_NET_BIND_SERVICE and PrivateUsers=no in its systemd unit, or set PORT to a higher port",
             false => "set PORT to a free port and HOST to an address of this machine",
         };
         anyhow::Error::new(error).context(format!("cannot listen on {host}:{port}; {advice}"))

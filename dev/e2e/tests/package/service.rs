@@ -20,6 +20,11 @@ async fn debian_package_installs_upgrades_and_purges_cleanly() -> Result<()> {
          grep -q ^SERVER_NAME=Ours /etc/cluster-server.env"
     ))?;
     check(&machine).await?;
+    // The service may listen on the port of HTTPS.
+    machine.shell(
+        "printf 'HOST=127.0.0.1\\nPORT=443\\n' >> /etc/cluster-server.env
+         systemctl restart cluster-server; cluster-server health --port 443",
+    )?;
     machine.shell(&format!(
         "dpkg --purge cluster-server; ! systemctl is-active cluster-server
          [ ! -e {DATA} ] && [ ! -e /usr/bin/cluster ] && [ ! -e /etc/cluster-server.env ]"

@@ -16,7 +16,20 @@ use crate::tools;
 const SETTINGS: &str = "/etc/cluster-server.env";
 
 /// The maintainer scripts, which manage the service on installation and removal as Debian's own packages do.
-const SCRIPTS: [(&str, &str); 3] = [
+///
+/// Graphviz has a program `cluster` too. The diversions rename that one, whichever package is installed first.
+const SCRIPTS: [(&str, &str); 4] = [
+    (
+        "preinst",
+        r#"
+if [ "$1" = install ] || [ "$1" = upgrade ]; then
+    divert --add
+    if [ -e "$DPKG_ROOT/usr/bin/cluster.graphviz" ]; then
+        echo "Graphviz's program cluster is called cluster.graphviz while cluster-server is installed."
+    fi
+fi
+"#,
+    ),
     (
         "postinst",
         r#"
@@ -27,7 +40,7 @@ if [ "$1" = configure ]; then
     else
         deb-systemd-helper update-state cluster-server.service > /dev/null || true
     fi
-    if [ -d /run/systemd/system ]; then
+    if [ -d "$DPKG_ROOT/run/systemd/system" ]; then
         systemctl daemon-reload || true
         deb-systemd-invoke "${2:+re}start" cluster-server.service || true
     fi
@@ -37,7 +50,7 @@ fi
     (
         "prerm",
         r#"
-if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
+if [ "$1" = remove ] && [ -d "$DPKG_ROOT/run/systemd/system" ]; then
     deb-systemd-invoke stop cluster-server.service || true
 fi
 "#,
@@ -45,16 +58,29 @@ fi
     (
         "postrm",
         r#"
-if [ -d /run/systemd/system ]; then
+if [ -d "$DPKG_ROOT/run/systemd/system" ]; then
     systemctl daemon-reload || true
+fi
+if [ "$1" = remove ] || [ "$1" = abort-install ] || [ "$1" = disappear ]; then
+    divert --remove
 fi
 if [ "$1" = purge ]; then
     deb-systemd-helper purge cluster-server.service > /dev/null || true
-    rm -rf /var/lib/private/cluster-server /var/lib/cluster-server
+    rm -rf "$DPKG_ROOT/var/lib/private/cluster-server" "$DPKG_ROOT/var/lib/cluster-server"
 fi
 "#,
     ),
 ];
+
+const SCRIPT_START: &str = r#"#!/bin/sh
+set -e
+
+divert() {
+    dpkg-divert --quiet --package cluster-server --rename --divert /usr/bin/cluster.graphviz "$1" /usr/bin/cluster
+    dpkg-divert --quiet --package cluster-server --rename \
+        --divert /usr/share/man/man1/cluster.graphviz.1.gz "$1" /usr/share/man/man1/cluster.1.gz
+}
+"#;
 
 /// Packs `cluster-server_<version>_<architecture>.deb`.
 pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
@@ -87,7 +113,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     fs::write(about.join("conffiles"), format!("{SETTINGS}\n"))?;
     for (name, script) in SCRIPTS {
         let file = about.join(name);
-        fs::write(&file, format!("#!/bin/sh\nset -e\n{script}"))?;
+        fs::write(&file, [SCRIPT_START, script].concat())?;
         fs::set_permissions(&file, PermissionsExt::from_mode(0o755))?;
     }
 

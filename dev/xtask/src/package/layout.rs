@@ -71,6 +71,11 @@ StateDirectoryMode=0700
 WorkingDirectory=%S/{SERVER}
 ProtectHome=yes
 {RUNNING}
+# Ports 443 and 80, for TLS_DOMAIN. A capability does not count in a user namespace, so this overrides the above.
+PrivateUsers=no
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+
 [Install]
 WantedBy=multi-user.target
 "

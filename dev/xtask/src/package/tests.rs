@@ -72,7 +72,50 @@ fn check_linux_packages(packages: &Path) {
             "./usr/bin/cluster-server\n",
             "./usr/share/zsh/vendor-completions/_cluster\n",
         ];
-        assert_lists("dpkg-deb", "--contents", &debian.unwrap(), &files);
+        let debian = debian.unwrap();
+        assert_lists("dpkg-deb", "--contents", &debian, &files);
+        check_beside_graphviz(&debian);
+    }
+}
+
+/// Unpacks the package and one with Graphviz's clashing files into an empty root directory, in both orders.
+fn check_beside_graphviz(ours: &Path) {
+    let directory = tempfile::tempdir().unwrap();
+    let (files, theirs) = (directory.path().join("g"), directory.path().join("g.deb"));
+    let control =
+        "Package: graphviz\nVersion: 1\nArchitecture: all\nMaintainer: x\nDescription: x\n";
+    for (name, text) in [
+        ("DEBIAN/control", control),
+        ("usr/bin/cluster", "graphviz"),
+        ("usr/share/man/man1/cluster.1.gz", ""),
+    ] {
+        fs::create_dir_all(files.join(name).parent().unwrap()).unwrap();
+        fs::write(files.join(name), text).unwrap();
+    }
+    stdout(
+        Command::new("dpkg-deb")
+            .arg("--build")
+            .args([&files, &theirs]),
+    );
+    for order in [[ours, &theirs, ours], [&theirs, ours, &theirs]] {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("var/lib/dpkg/updates")).unwrap();
+        let dpkg = |action: &str, package: &Path| {
+            let mut dpkg = Command::new("dpkg");
+            dpkg.arg(format!("--root={}", root.path().display()));
+            dpkg.args([
+                "--log=/dev/null",
+                "--force-script-chrootless,not-root,bad-path",
+            ]);
+            stdout(dpkg.arg(action).arg(package));
+        };
+        let program = |name| fs::read_to_string(root.path().join("usr/bin").join(name)).ok();
+        order.into_iter().for_each(|it| dpkg("--unpack", it));
+        assert!(program("cluster").unwrap().starts_with(PROGRAM));
+        assert_eq!(program("cluster.graphviz").unwrap(), "graphviz");
+        dpkg("--remove", "cluster-server".as_ref());
+        assert_eq!(program("cluster").unwrap(), "graphviz");
+        assert_eq!(program("cluster.graphviz"), None);
     }
 }
 
