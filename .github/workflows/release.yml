@@ -37,9 +37,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - name: Check that the tag is the version
+      - name: Check that the tag is the version, and that the changelog has its date
         if: github.ref_type == 'tag'
-        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+        run: |
+          grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+          grep -E "^## ${GITHUB_REF_NAME#v} \([0-9-]+\)" CHANGELOG.md
       - uses: actions/setup-node@v6
         with:
           node-version: 22
@@ -54,6 +56,13 @@ jobs:
           rustup toolchain install 1.95 --profile minimal --no-self-update
           rustup default 1.95
       - run: cargo xtask package
+      - name: Check that the oldest and the newest Node make the same Python bundle
+        if: matrix.runner == 'ubuntu-24.04'
+        run: |
+          cargo xtask wasm --dev
+          oldest=$(npx --yes node@20 --print process.execPath)
+          newest=$(npx --yes node@latest --print process.execPath)
+          OTHER_NODES="$oldest:$newest" node --test dev/e2e/python/builders.test.mjs
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
@@ -67,7 +76,9 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 15
+    timeout-minutes: 20
+    env:
+      CLUSTER_LOCAL_ONLY: "1"
     steps:
       - uses: actions/checkout@v6
         with:
@@ -82,12 +93,18 @@ jobs:
           python-version: "3.13"
       - name: Install Chromium, as this runner has no Chrome
         if: matrix.runner == 'ubuntu-24.04-arm'
-        run: sudo snap install chromium
+        # A snap starts only for a user with a session.
+        run: |
+          sudo snap install chromium
+          sudo loginctl enable-linger "$USER"
+          echo "XDG_RUNTIME_DIR=/run/user/$UID" >> "$GITHUB_ENV"
+          echo "DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/$UID/bus" >> "$GITHUB_ENV"
       - run: python -m pip install --no-index --find-links packages "cluster-client[local]"
       - run: python dev/e2e/tests/package/first_result.py
         env:
-          CLUSTER_LOCAL_ONLY: "1"
           PYTHON_PACKAGES_URL: "off"
+      - name: Run numpy and scikit-learn from the package CDN
+        run: python dev/e2e/tests/package/scientific.py
 
   release:
     needs: try
