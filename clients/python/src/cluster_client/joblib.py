@@ -11,12 +11,14 @@ from __future__ import annotations
 import copy
 import functools
 import os
+import re
 import threading
 import warnings
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
+from joblib import __version__ as _joblib_version
 from joblib import register_parallel_backend
 from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
@@ -30,6 +32,9 @@ from ._pickling._program import name_of
 from ._transport._settings import Account, account
 
 __all__ = ["ClusterBackend", "RanLocally"]
+
+if re.match(r"0\.|1\.[012]\.", _joblib_version):  # They expect another kind of future from a backend.
+    raise ImportError(f"This backend needs joblib 1.3 or later, not {_joblib_version}: run pip install -U joblib")
 
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
 _FILTERED = ("builtins", "numpy", "scipy", "sklearn")

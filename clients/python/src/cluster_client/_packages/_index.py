@@ -6,6 +6,7 @@ single wheels, and `_resolver` follows their dependencies.
 
 from __future__ import annotations
 
+import importlib.util
 import os
 import re
 import shutil
@@ -20,12 +21,11 @@ from pathlib import Path
 from ._wheels import Wheel, normalized, read_wheel
 
 _DOWNLOAD = (
-    *("-m", "pip", "download", "--quiet", "--no-deps", "--disable-pip-version-check", "--only-binary=:all:"),
+    *("-m", "pip", "download", "--quiet", "--no-deps", "--disable-pip-version-check", "--no-input"),
+    "--only-binary=:all:",
     *("--platform=pyemscripten_2026_0_wasm32", "--implementation=cp", "--python-version=3.14", "--abi=cp314"),
 )
 _NOT_FOUND = re.compile(r"No matching distribution found for ([\w.-]+)")
-#: pip also finds "no matching distribution" if it cannot reach the index.
-_UNREACHABLE = "Retrying (Retry("
 #: After this long pip may run again, because the network or the index may have recovered.
 _FAILURE_SECONDS = 300.0
 
@@ -40,6 +40,25 @@ def temporary_directory(owner: object) -> Path:
 def _remove(directory: Path, process: int) -> None:
     if os.getpid() == process:  # A forked child must leave it to its parent.
         shutil.rmtree(directory, ignore_errors=True)
+
+
+def _python_with_pip() -> list[str]:
+    """Environments that uv makes have no pip, so then uv provides one."""
+    if not importlib.util.find_spec("pip") and (uv := os.environ.get("UV") or shutil.which("uv")):
+        return [uv, "run", "--quiet", "--no-project", "--with=pip", f"--python={sys.executable}", "python"]
+    return [sys.executable]
+
+
+def _index_failure(log: Path, name: str) -> str:
+    """pip finds "no matching distribution" also if the index fails, which only its log tells. Empty if it has not."""
+    text = log.read_text("utf-8", "replace") if log.exists() else ""
+    # The package that pip did not find is the last that it looked for.
+    text = text.rpartition(" to search for versions of ")[2]
+    failure = re.search(r"Could not fetch URL (\S+: (?!404 ).*) - skipping", text)
+    file = rf"(Found|Skipping) link.*/{name.replace('-', '[-_.]')}-\d[^/]*\.(whl|tar|zip)"
+    if failure is None or re.search(file, text, re.IGNORECASE):
+        return ""
+    return f"the package index failed at {failure[1]}"
 
 
 class Index:
@@ -57,19 +76,22 @@ class Index:
             self.failures.clear()
         while untried := {name: it for name, texts in wanted.items() if (it := self._untried(texts))}:
             directory = temporary_directory(self)
-            command = [sys.executable, *_DOWNLOAD, f"--dest={directory}", "--", *untried.values()]
+            log = directory / "pip.log"
+            command = [*_python_with_pip(), *_DOWNLOAD, f"--log={log}", f"--dest={directory}", "--", *untried.values()]
             done = subprocess.run(command, capture_output=True, errors="replace", check=False)
             if done.returncode == 0:
                 self.wheels += map(read_wheel, sorted(directory.glob("*.whl")))
                 return
             self._failed_at = time.monotonic()
-            found = _NOT_FOUND.search(done.stderr)
-            if found and normalized(found[1]) in untried and _UNREACHABLE not in done.stderr:
-                self.failures[untried[normalized(found[1])]] = ""
+            errors = done.stderr.strip()
+            found = _NOT_FOUND.search(errors)
+            missing = normalized(found[1]) if found else ""
+            if missing in untried and not (errors := _index_failure(log, missing)):
+                self.failures[untried[missing]] = ""
                 continue
             for name in untried:
-                problem = f"pip cannot get {wanted[name][-1]}: {done.stderr.strip()}"
-                if "No module named pip" in done.stderr:
+                problem = f"pip cannot get {wanted[name][-1]}: {errors}"
+                if "No module named pip" in errors:
                     problem = f"Finding {wanted[name][-1]} for devices needs pip: run python -m ensurepip"
                 self.failures |= dict.fromkeys(wanted[name], problem)
 

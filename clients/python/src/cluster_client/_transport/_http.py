@@ -6,6 +6,8 @@ import base64
 import contextlib
 import gzip
 import http.client
+import importlib
+import os
 import selectors
 import socket
 import ssl
@@ -15,6 +17,7 @@ import urllib.request
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
+from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
@@ -46,6 +49,19 @@ def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
         return {"authorization": f"Bearer {key}"}
     login = f"{unquote(name)}:{unquote(password or '')}"
     return {"authorization": f"Basic {base64.b64encode(login.encode()).decode()}", "x-client-token": key}
+
+
+def _tls_context() -> ssl.SSLContext:
+    """Slim containers have no CA certificates, nor has python.org's Python for macOS. Then certifi's are used."""
+    context = ssl.create_default_context()
+    directory = ssl.get_default_verify_paths().capath
+    has_directory = directory and next(Path(directory).glob("*"), None)
+    if not (context.cert_store_stats()["x509"] or has_directory or os.environ.get("SSL_CERT_FILE")):
+        for name in ("certifi", "pip._vendor.certifi"):
+            with contextlib.suppress(ImportError, OSError):
+                context.load_verify_locations(importlib.import_module(name).where())
+                break
+    return context
 
 
 def _close_all(connections: list[http.client.HTTPConnection]) -> None:
@@ -119,7 +135,7 @@ class Http:
         self._port = parts.port or (443 if self._is_safe else 80)
         self._base = parts.path
         self._headers = {"accept-encoding": "identity", **_shown(parts.username, parts.password, key)}
-        self._tls = ssl.create_default_context() if self._is_safe else None
+        self._tls = _tls_context() if self._is_safe else None
         self._proxy = None if self.is_near else _proxy_for(parts.scheme.lower(), self._host)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
@@ -224,6 +240,8 @@ class Http:
         cause = str(error) or type(error).__name__
         if isinstance(error, ssl.SSLCertVerificationError):
             advice = "For a private CA, set SSL_CERT_FILE to its certificate"
+            if self._tls and not self._tls.cert_store_stats()["x509"]:
+                advice += ". If this Python has no CA certificates, run pip install certifi"
             return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")
         return Unreachable(f"Cannot reach {self.url}: {cause}. Is the server running, and is this its address?")
 
