@@ -109,6 +109,8 @@ fn submit(config: &SchedulerConfig, shards: u64, rule: CheckRule) -> Event {
         start_ms: 0,
         memory_mb: 0,
         features: Default::default(),
+        group: None,
+        verifiers: None,
         reducer: Some(Reducer::Sum(Sum::of(["hits", "samples"]))),
         seq: 0,
         completed: RangeSetBlaze::new(),

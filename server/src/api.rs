@@ -11,6 +11,7 @@ pub(crate) mod extract;
 pub(crate) mod files;
 mod follow;
 pub(crate) mod fuzzed;
+mod groups;
 pub(crate) mod health;
 pub(crate) mod idempotency;
 pub(crate) mod invites;

@@ -36,6 +36,7 @@ use store::nodes::NodeId;
 use store::{ListedCheckpoint, NewLines};
 
 use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
+use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
@@ -225,6 +226,11 @@ impl Dispatch {
     /// Returns the capacity of the workers, including those in their grace period.
     pub(crate) async fn capacity(&self) -> Result<Capacity, Overloaded> {
         self.ask(Message::Capacity).await
+    }
+
+    /// Counts this node's connected workers of each group.
+    pub(crate) async fn groups(&self) -> Result<BTreeMap<GroupName, u64>, Overloaded> {
+        self.ask(Message::Groups).await
     }
 
     /// Lists the connected workers, sorted by id.

@@ -41,7 +41,8 @@ pub fn frame(frame: &[u8]) -> Option<ToServer> {
 
 /// Whether a token opens a session or admits a worker. Only tokens signed here may.
 pub fn is_let_in(token: &str) -> bool {
-    SESSIONS.check(token, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
+    let (session, secret) = shared::group::split_proof(token);
+    SESSIONS.check(session, secret, UnixMillis(0)).is_some() || INVITES.read(token).is_ok()
 }
 
 /// Signs arbitrary `claims` and parses the invite, because other versions may sign different claims.

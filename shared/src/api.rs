@@ -11,6 +11,7 @@ mod command;
 mod datasets;
 mod envelope;
 mod files;
+mod groups;
 mod hints;
 mod invite;
 mod job;
@@ -45,6 +46,7 @@ pub use datasets::{
 };
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
 pub use files::{FileList, FileRow, FileStored, MissingFiles};
+pub use groups::{GroupList, GroupRow, unknown_group};
 pub use hints::{foreign_character, hints};
 pub use invite::{
     InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, InviteWish, NetworkLinks,

@@ -4,6 +4,7 @@
 //! in `api::submit`, sharding in `plan`, folding in `reduce`, and execution in the scheduler. A [`JobSpec`]
 //! is valid by construction, so nothing behind the API validates it again.
 
+mod access;
 mod command;
 mod error;
 mod number;
@@ -14,6 +15,7 @@ mod requires;
 mod tests;
 
 pub use crate::features::FeatureSet;
+pub use crate::spec::access::Access;
 pub use crate::spec::adjust::{Capacity, DOWNGRADED_HINT, FanOut, advice, downgrade};
 pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
@@ -24,6 +26,7 @@ pub use crate::spec::program::{
 pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 pub use crate::spec::resources::SCRIPT_MEMORY_MB;
 pub use crate::spec::text::SharedText;
+pub use access::{AccessError, ignored_groups, resembles_group};
 pub use command::{CommandError, command_in};
 pub use error::JobRequestError;
 pub use number::typed_integer;

@@ -9,6 +9,7 @@ pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;
 mod features;
+pub mod group;
 pub mod ids;
 pub mod job;
 pub mod limits;

@@ -217,7 +217,13 @@ impl Session {
         .min()
     }
 
-    /// Returns the session token, which resumes this session and authorises content downloads.
+    /// Returns the credential for content downloads and uploads; empty before the first welcome.
+    pub fn http_token(&self) -> String {
+        let token = self.token().unwrap_or_default();
+        crate::group::with_proof(token, &self.config.secret)
+    }
+
+    /// Returns the session token, which resumes this session.
     pub fn token(&self) -> Option<&str> {
         match &self.config.credential {
             Credential::Session { token, .. } => Some(token),

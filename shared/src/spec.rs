@@ -1,6 +1,7 @@
 //! The parts of an accepted job. `task` and `api` build on them, and `job` validates requests into them and
 //! re-exports them.
 
+pub(crate) mod access;
 pub(crate) mod adjust;
 pub(crate) mod kinds;
 pub(crate) mod language;

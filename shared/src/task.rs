@@ -17,6 +17,7 @@ use crate::ids::{Digest32, JobId};
 use crate::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
+use crate::spec::access::Access;
 use crate::spec::kinds::{Operands, RunJs};
 use crate::spec::language::Language;
 use crate::spec::policy::Policy;
@@ -156,6 +157,15 @@ impl JobSpec {
 
     pub fn policy(&self) -> Policy {
         self.script().map_or_else(Policy::default, |run| run.policy)
+    }
+
+    pub fn access(&self) -> &Access {
+        static OPEN: Access = Access {
+            group: None,
+            verify_on: None,
+            is_private: false,
+        };
+        self.script().map_or(&OPEN, |run| &run.access)
     }
 
     pub fn redundancy(&self) -> Redundancy {

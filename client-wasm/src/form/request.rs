@@ -215,7 +215,7 @@ impl Draft {
         Some(draft)
     }
 
-    /// Describes the files and packages copied from a cloned job; empty if there are none.
+    /// Describes the files, packages and restrictions copied from a cloned job; empty if there are none.
     pub fn kept(&self) -> String {
         let Some(kept) = self.kept_fields() else {
             return String::new();
@@ -229,7 +229,17 @@ impl Draft {
         let files = (!files.is_empty()).then(|| format!("the files {}", files.join(", ")));
         let packages =
             (!packages.is_empty()).then(|| format::counted(packages.len() as u64, "package"));
-        let all: Vec<String> = files.into_iter().chain(packages).collect();
+        let (group, verifiers) = (
+            kept.object("requires").typed("group"),
+            kept.typed("verifyOn"),
+        );
+        let restrictions = [
+            (!group.is_empty()).then(|| format!("the restriction to the group {group}")),
+            (!verifiers.is_empty()).then(|| format!("checks by the group {verifiers}")),
+            (kept.typed("private") == "true").then(|| "private visibility".to_owned()),
+        ];
+        let all = [files, packages].into_iter().chain(restrictions);
+        let all: Vec<String> = all.flatten().collect();
         all.join(" and ")
     }
 }
@@ -264,6 +274,19 @@ mod tests {
         ] {
             assert_eq!(round_trip(&request), request);
         }
+    }
+
+    #[test]
+    fn copy_of_a_job_keeps_its_group_even_if_it_may_run_whole() {
+        let request = json!({"code": "x", "units": 4, "unitsPerShard": 1, "reducer": {"type": "count"}, "requires": {"group": "lab"}, "private": true});
+        let mut draft = Draft::of_request(&request.to_string()).unwrap().draft;
+        draft[Field::AllowDowngrade] = "yes".into();
+        let body: Value = serde_json::from_str(&draft.submission().unwrap().1).unwrap();
+        assert_eq!(
+            (&body["requires"], &body["private"]),
+            (&request["requires"], &request["private"])
+        );
+        assert!(draft.kept().contains("group lab"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod connection_file;
+pub(crate) mod groups;
 pub(crate) mod outage;
 pub(crate) mod settings;
 pub(crate) mod upload;

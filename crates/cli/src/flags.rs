@@ -10,9 +10,10 @@ use shared::job::typed_integer;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
-/// Makes the value of a flag optional, as in the first release: a bare `--name` means `--name true`.
+/// Makes the value of a flag optional, as in the first release: a bare `--name` means `--name true`. A bare
+/// `--group` must not name a group "true".
 pub(crate) fn optional_value(arg: Arg) -> Arg {
-    match !arg.is_positional() && arg.get_action().takes_values() {
+    match !arg.is_positional() && arg.get_action().takes_values() && arg.get_id() != "group" {
         true => arg.num_args(0..=1).default_missing_value("true"),
         false => arg,
     }

@@ -1277,3 +1277,51 @@ fn files_that_the_server_lists_are_not_uploaded_unless_they_vanish() {
     assert_eq!([&sent[0].body[..], &sent[1].body[..]], [b"0", b"1"]);
     assert_eq!(String::from_utf8_lossy(&sent[2].body).lines().count(), 200);
 }
+
+#[test]
+fn restricted_job_uploads_nothing_unless_the_server_has_its_group() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("job.js"), "return item").unwrap();
+    fs::write(directory.path().join("in.csv"), "a\n1\n").unwrap();
+    let released = Routes::new(common_routes);
+    let current = Routes::new(|request| match request.line.as_str() {
+        "get /api/groups" => {
+            Reply::Json(200, r#"{"groups":[{"name":"office","workers":0}]}"#.into())
+        }
+        _ => common_routes(request),
+    });
+    for (server, line, message) in [
+        (&released, "run job.js --private", "Upgrade the server"),
+        (
+            &released,
+            "map job.js --input in.csv --group lab",
+            "Upgrade the server",
+        ),
+        (
+            &released,
+            "run-js --code 1 --group lab",
+            "Upgrade the server",
+        ),
+        (&released, "invite --group lab", "Upgrade the server"),
+        (&current, "run job.js --verify-on lab", "no group 'lab'"),
+        (
+            &current,
+            "map job.js --input in.csv --group lab",
+            "has: office",
+        ),
+        (&current, "run job.js --group Lab", "a-z 0-9"),
+    ] {
+        let output = cluster(server, directory.path(), &Vec::from_iter(line.split(' ')));
+        assert!(
+            !output.status.success() && stderr(&output).contains(message),
+            "{line}: {output:?}"
+        );
+        assert_eq!(
+            server.requests("").len(),
+            server.requests("get ").len(),
+            "{line}"
+        );
+    }
+    let bare = cluster(&current, directory.path(), &["invite", "--group"]);
+    assert!(!bare.status.success() && current.requests("post").is_empty());
+}

@@ -1,13 +1,13 @@
 //! Simulation of accepted wrong results and checking cost, per check rule and kind of liar. Prints the table
 //! in `docs/INTEGRITY.md` and draws its chart: `cargo run -p scheduler --example liars >
-//! docs/pictures/integrity.svg`.
+//! docs/pictures/integrity.svg`. With the argument `verifiers`, it prints only the table of eighty liars.
 
 #[path = "../tests/liars/cluster.rs"]
 mod cluster;
 
 use std::fmt::Write;
 
-use cluster::{Habit, LIARS, SHARDS, run};
+use cluster::{Habit, LIARS, Population, SHARDS, run, run_in};
 use shared::job::{CheckRule, Redundancy};
 
 const TRIALS: u32 = 10;
@@ -46,10 +46,41 @@ struct Mean {
 }
 
 fn measure(rule: CheckRule, habit: Habit) -> Mean {
-    let redundancy = Redundancy { rule, digits: 0 };
-    let outcomes: Vec<_> = (1..=TRIALS)
-        .map(|seed| run(redundancy, habit, seed))
-        .collect();
+    mean_of(|seed| run(Redundancy { rule, digits: 0 }, habit, seed))
+}
+
+/// Prints the outcomes among eighty liars, with and without five verifiers. Work and time are relative to no checks.
+fn compare_verifiers() {
+    let unchecked = measure(CheckRule::None, Habit::Never);
+    let habits = HABITS.map(|(name, habit, _)| (name, habit));
+    for (name, habit) in [("never", Habit::Never)].into_iter().chain(habits) {
+        let [without, with] = [false, true].map(|verifies| {
+            let redundancy = Redundancy {
+                rule: CheckRule::USUAL,
+                digits: 0,
+            };
+            mean_of(|seed| {
+                run_in(
+                    Population::EightyLiars { verifies },
+                    redundancy,
+                    habit,
+                    seed,
+                )
+            })
+        });
+        let ([_, bound, held], time) = (with.judged, with.seconds / unchecked.seconds);
+        eprintln!(
+            "| {name} | {:.1} | {:.1} | {bound:.1} | {:.0} of {TRIALS} | {:.2} | {time:.2} |",
+            without.wrong,
+            with.wrong,
+            held * f64::from(TRIALS),
+            with.work
+        );
+    }
+}
+
+fn mean_of(run: impl Fn(u32) -> cluster::Outcome) -> Mean {
+    let outcomes: Vec<_> = (1..=TRIALS).map(run).collect();
     let mean = |value: fn(&cluster::Outcome) -> f64| {
         outcomes.iter().map(value).sum::<f64>() / f64::from(TRIALS)
     };
@@ -84,6 +115,10 @@ fn up(wrong: f64) -> f64 {
     reason = "the example prints a table and a chart"
 )]
 fn main() -> std::fmt::Result {
+    if std::env::args().any(|it| it == "verifiers") {
+        compare_verifiers();
+        return Ok(());
+    }
     let mut picture = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" \
          font-size=\"13\"><rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\

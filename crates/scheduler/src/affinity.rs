@@ -80,9 +80,9 @@ impl Affinity {
         if old == new {
             return;
         }
-        if status.is_reported() {
-            self.idle_by_resources
-                .shift(status.limits().resources, id, old, new);
+        let resources = status.limits().resources;
+        if status.is_reported() || resources.group.is_some() {
+            self.idle_by_resources.shift(resources, id, old, new);
         }
         for (environment, _) in status.warm() {
             self.idle_warm.shift(*environment, id, old, new);

@@ -1,5 +1,6 @@
 //! Workers eligible for a job, and whether a shard should go to a different worker.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerId;
@@ -8,6 +9,7 @@ use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::config::MAX_REFUSERS;
 use crate::event::{BlockedReason, DeviceIdentity, Network};
+use crate::group::Group;
 use crate::resources::Resources;
 
 /// Number of devices among which one will respond, whatever happens to the others.
@@ -20,9 +22,11 @@ pub(crate) struct Limits {
     pub(crate) data_left: Option<u64>,
 }
 
+#[cfg(test)]
 impl Limits {
     pub(crate) const NONE: Self = Self {
         resources: Resources {
+            group: None,
             memory_mb: u32::MAX,
             features: FeatureSet::NONE,
         },
@@ -37,7 +41,9 @@ pub(crate) struct Active {
     /// Number of workers per network.
     networks: BTreeMap<Network, usize>,
     /// Number of workers per set of resources.
-    groups: BTreeMap<Resources, usize>,
+    by_resources: BTreeMap<Resources, usize>,
+    /// The workers of each group.
+    groups: BTreeMap<Group, BTreeSet<WorkerId>>,
     /// Number of workers with a data limit, and the bytes that they have left.
     limited: usize,
     data_left: u128,
@@ -48,9 +54,12 @@ pub(crate) struct Active {
 impl Active {
     pub(crate) fn insert(&mut self, worker: WorkerId, voter: DeviceIdentity, limits: Limits) {
         self.remove(&worker);
+        if let Some(group) = voter.group {
+            self.groups.entry(group).or_default().insert(worker.clone());
+        }
         self.workers.insert(worker, (voter, limits));
         *self.networks.entry(voter.network).or_default() += 1;
-        *self.groups.entry(limits.resources).or_default() += 1;
+        *self.by_resources.entry(limits.resources).or_default() += 1;
         self.limited += usize::from(limits.data_left.is_some());
         self.data_left += u128::from(limits.data_left.unwrap_or(0));
     }
@@ -58,7 +67,14 @@ impl Active {
     pub(crate) fn remove(&mut self, worker: &WorkerId) {
         if let Some((voter, limits)) = self.workers.remove(worker) {
             decrement(&mut self.networks, voter.network);
-            decrement(&mut self.groups, limits.resources);
+            decrement(&mut self.by_resources, limits.resources);
+            if let Some(Entry::Occupied(mut members)) = voter.group.map(|it| self.groups.entry(it))
+            {
+                members.get_mut().remove(worker);
+                if members.get().is_empty() {
+                    members.remove();
+                }
+            }
             self.limited -= usize::from(limits.data_left.is_some());
             self.data_left -= u128::from(limits.data_left.unwrap_or(0));
         }
@@ -80,9 +96,28 @@ impl Active {
     }
 
     fn count(&self, required: Resources) -> usize {
-        let groups = self.groups.range(required..);
-        let suitable = groups.filter(|(resources, _)| resources.cover(required));
-        suitable.map(|(_, count)| count).sum()
+        required.find_in(&self.by_resources).sum()
+    }
+
+    /// Returns the number of workers in `group`, or of all for `None`.
+    fn len_of(&self, group: Option<Group>) -> usize {
+        group.map_or(self.len(), |it| {
+            self.groups.get(&it).map_or(0, BTreeSet::len)
+        })
+    }
+
+    /// Iterates over the workers in `group`, or over all for `None`.
+    fn iter_of(
+        &self,
+        group: Option<Group>,
+    ) -> impl Iterator<Item = (&WorkerId, &(DeviceIdentity, Limits))> {
+        let all = group.is_none().then(|| self.workers.iter());
+        let members = group
+            .and_then(|it| self.groups.get(&it))
+            .into_iter()
+            .flatten();
+        let members = members.filter_map(|it| self.workers.get_key_value(it));
+        all.into_iter().flatten().chain(members)
     }
 
     fn has(&self, worker: &WorkerId, required: Resources) -> bool {
@@ -110,14 +145,30 @@ pub(crate) struct Exclusions {
     lacking_data: BTreeSet<WorkerId>,
     /// Resources that a worker needs for the job.
     pub(crate) required: Resources,
+    /// The only group that may check results.
+    pub(crate) verifiers: Option<Group>,
 }
 
 impl Exclusions {
-    pub(crate) fn new(required: Resources) -> Self {
+    pub(crate) fn new(required: Resources, verifiers: Option<Group>) -> Self {
         Self {
             required,
+            verifiers,
             ..Self::default()
         }
+    }
+
+    /// Returns the resources that a worker needs to check the job's results.
+    pub(crate) fn required_for_checks(&self) -> Resources {
+        Resources {
+            group: self.required.group.or(self.verifiers),
+            ..self.required
+        }
+    }
+
+    /// Whether the job has verifiers, and the device is none of them.
+    pub(crate) fn needs_verifier(&self, voter: DeviceIdentity) -> bool {
+        self.verifiers.is_some() && self.verifiers != voter.group
     }
 
     pub(crate) fn add_refuser(&mut self, worker: &WorkerId) {
@@ -167,55 +218,101 @@ impl DeviceIdentity {
 /// The workers that may be given a job: the active ones that are not excluded.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Candidates<'a> {
-    pub(crate) active: &'a Active,
-    pub(crate) exclusions: &'a Exclusions,
+    active: &'a Active,
+    exclusions: &'a Exclusions,
+    required: Resources,
 }
 
 impl<'a> Candidates<'a> {
+    pub(crate) const fn new(active: &'a Active, exclusions: &'a Exclusions) -> Self {
+        Self {
+            active,
+            exclusions,
+            required: exclusions.required,
+        }
+    }
+
+    /// The candidates that may check a result or a failure: the job's verifiers, if it has any.
+    pub(crate) fn for_checks(self) -> Self {
+        Self {
+            required: self.exclusions.required_for_checks(),
+            ..self
+        }
+    }
+
+    /// Whether the job is for a group of which no worker is active.
+    pub(crate) fn lack_group(self) -> bool {
+        self.required.group.is_some() && self.active.len_of(self.required.group) == 0
+    }
+
+    /// See [`Exclusions::needs_verifier`].
+    pub(crate) fn needs_verifier(self, voter: DeviceIdentity) -> bool {
+        self.exclusions.needs_verifier(voter)
+    }
+
+    /// Whether a device may vote after `others`. A verifier always may, even after its own vote as a volunteer.
+    pub(crate) fn may_vote(self, voter: DeviceIdentity, others: &[DeviceIdentity]) -> bool {
+        match self.exclusions.verifiers {
+            Some(group) => voter.group == Some(group),
+            None => voter.is_new_to(others),
+        }
+    }
+
     /// Whether any candidate, however busy, is not in `tried`.
     pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
-        let Self { active, exclusions } = self;
+        let Self {
+            active,
+            exclusions,
+            required,
+        } = self;
         let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
-        let fitting = active.count(exclusions.required);
+        let fitting = active.count(required);
         if fitting > refusers.len() + lacking_data.len() + tried.len() {
             return true;
         }
         let tried = tried.iter().filter(|it| !exclusions.names(it));
         let named = refusers.iter().chain(lacking_data).chain(tried);
-        fitting
-            > named
-                .filter(|it| active.has(it, exclusions.required))
-                .count()
+        fitting > named.filter(|it| active.has(it, required)).count()
     }
 
     /// The reason why there are no candidates, if limits are part of it.
     pub(crate) fn unfit(self) -> Option<BlockedReason> {
-        let Self { active, exclusions } = self;
+        let Self {
+            active, exclusions, ..
+        } = self;
+        let Resources {
+            group,
+            memory_mb,
+            features,
+        } = self.required;
         let named = |workers: &BTreeSet<WorkerId>, required| {
             workers.iter().filter(|it| active.has(it, required)).count()
         };
         // Counts workers that accept the job and have these resources. Each requirement below includes the one before.
         let willing = |memory_mb, features| {
             let required = Resources {
+                group,
                 memory_mb,
                 features,
             };
             active.count(required) - named(&exclusions.refusers, required)
         };
-        let Resources {
-            memory_mb,
-            features,
-        } = exclusions.required;
+        // Workers at their data limit are not counted by group.
+        let out_of_data = if group.is_none() {
+            active.out_of_data
+        } else {
+            0
+        };
         let all = willing(0, FeatureSet::NONE);
         let with_gpu = willing(0, FeatureSet::new(features.has_gpu(), []));
         let with_features = willing(0, features);
-        (all + active.out_of_data > 0).then(|| BlockedReason::Unfit {
-            devices: active.len() + active.out_of_data,
-            data_limit: active.out_of_data + named(&exclusions.lacking_data, exclusions.required),
+        (all + out_of_data > 0).then(|| BlockedReason::Unfit {
+            devices: active.len_of(group) + out_of_data,
+            data_limit: out_of_data + named(&exclusions.lacking_data, self.required),
             gpu: all - with_gpu,
             features: with_gpu - with_features,
             memory: with_features - willing(memory_mb, features),
-            refused: active.len() - all,
+            refused: active.len_of(group) - all,
         })
     }
 
@@ -233,8 +330,8 @@ impl<'a> Candidates<'a> {
         tried: &[WorkerId],
         others: &[DeviceIdentity],
     ) -> bool {
-        if others.is_empty() {
-            return self.may_run(worker, tried);
+        if others.is_empty() || self.exclusions.verifiers.is_some() {
+            return self.required.admits(voter.group) && self.may_run(worker, tried);
         }
         voter.is_new_to(others)
             && !(tried.contains(worker) && self.has_untried(tried, others))
@@ -253,7 +350,10 @@ impl<'a> Candidates<'a> {
         let own = near(voter);
         let is_better =
             |it: DeviceIdentity| near(it) < own && it.is_new_to(others) && is_wanted(it);
-        self.active.networks.len() > 1 && own > 0 && self.untried(tried).any(is_better)
+        self.exclusions.verifiers.is_none()
+            && self.active.networks.len() > 1
+            && own > 0
+            && self.untried(tried).any(is_better)
     }
 
     /// Whether to accept a failure reported by `witnesses`: they cannot all be one Sybil attacker, or no
@@ -271,7 +371,7 @@ impl<'a> Candidates<'a> {
 
     /// Whether any candidate is neither in `tried` nor among `voters`.
     pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[DeviceIdentity]) -> bool {
-        match voters.is_empty() {
+        match voters.is_empty() || self.exclusions.verifiers.is_some() {
             true => self.has_other(tried),
             false => self.untried(tried).any(|it| it.is_new_to(voters)),
         }
@@ -300,9 +400,10 @@ impl<'a> Candidates<'a> {
     }
 
     fn willing(self) -> impl Iterator<Item = (&'a WorkerId, DeviceIdentity)> {
-        let workers = self.active.workers.iter();
-        let willing =
-            workers.filter(move |(it, (_, limits))| !self.exclusions.excludes(it, *limits));
+        let workers = self.active.iter_of(self.required.group);
+        let willing = workers.filter(move |(it, (_, limits))| {
+            limits.resources.cover(self.required) && !self.exclusions.names(it)
+        });
         willing.map(|(worker, (voter, _))| (worker, *voter))
     }
 }
@@ -321,6 +422,7 @@ mod tests {
             profile: Profile(profile),
             network: Network(network),
             class: 0,
+            group: None,
         }
     }
 
@@ -336,10 +438,7 @@ mod tests {
     fn retry_on_same_worker_only_without_alternative() {
         let (active, mut exclusions) = (active("a b c"), Exclusions::default());
         exclusions.refusers = workers("c d");
-        let candidates = Candidates {
-            active: &active,
-            exclusions: &exclusions,
-        };
+        let candidates = Candidates::new(&active, &exclusions);
         let tried: Vec<WorkerId> = workers("a c").into_iter().collect();
         assert!(!candidates.may_run(&tried[0], &tried), "b is there");
         let tried: Vec<WorkerId> = workers("a b e").into_iter().collect();
@@ -353,10 +452,7 @@ mod tests {
     fn votes_need_another_device_and_prefer_another_network() {
         let (mut active, exclusions) = (active("a b"), Exclusions::default());
         let may_vote = |active: &Active, it: DeviceIdentity| {
-            let candidates = Candidates {
-                active,
-                exclusions: &exclusions,
-            };
+            let candidates = Candidates::new(active, &exclusions);
             candidates.may_get((&"c".parse().unwrap(), it), &[], &[voter(1, 1)])
         };
         assert!(!may_vote(&active, voter(1, 7)), "the same device");

@@ -8,6 +8,9 @@
 //! An outvoted device loses all its waiting results. An accepted result is therefore never retracted,
 //! whatever the reducer.
 //!
+//! *Verifiers*: if the job names a group for its checks, a result from that group counts at once and decides the vote.
+//! Other devices then confirm nothing, however many agree, and the checks are never switched off.
+//!
 //! Only votes referred to other nodes (`referral`) are stored. Workers keep results that have no disposition
 //! yet, and resend them after a restart.
 
@@ -30,6 +33,7 @@ use crate::checks::unchecked::{UncheckedQueue, Waited};
 use crate::config::MAX_REFUSERS;
 use crate::estimate::CheckStats;
 use crate::event::{DeviceIdentity, Profile};
+use crate::group::Group;
 use crate::pending_shards::Holder;
 use crate::trust::{Trust, TrustEvidence, TrustScope};
 use dissent::Dissent;
@@ -111,6 +115,7 @@ pub(crate) struct Confirmed {
 #[derive(Debug)]
 pub(crate) struct Checks {
     wanted: Redundancy,
+    verifiers: Option<Group>,
     /// Known-answer results, which need no second device.
     known: BTreeMap<u64, KnownResult>,
     language: Language,
@@ -146,10 +151,12 @@ impl Checks {
         wanted: Redundancy,
         known: &[KnownResult],
         language: Language,
+        verifiers: Option<Group>,
     ) -> Option<Box<Self>> {
         (wanted.rule != CheckRule::None).then(|| {
             Box::new(Self {
                 wanted,
+                verifiers,
                 known: known.iter().map(|it| (it.shard, *it)).collect(),
                 language,
                 shard_us: None,
@@ -186,7 +193,10 @@ impl Checks {
                     .take(MAX_NAMED)
                     .collect()
             },
-            wrong: (!self.shown.is_unrepeatable).then(|| self.stats.estimate(self.needed())),
+            wrong: (!self.shown.is_unrepeatable).then(|| {
+                self.stats
+                    .estimate(self.verifiers.is_none().then(|| self.needed()))
+            }),
             ..self.shown.clone()
         }
     }
@@ -201,6 +211,24 @@ impl Checks {
         match self.wanted.rule {
             CheckRule::Quorum(equal) => usize::from(equal),
             CheckRule::Adaptive(_) | CheckRule::None => 2,
+        }
+    }
+
+    fn is_verifier(&self, voter: DeviceIdentity) -> bool {
+        self.verifiers.is_some() && self.verifiers == voter.group
+    }
+
+    /// Whether only a sample of the device's results is checked.
+    pub(crate) fn samples_only(&self, voter: DeviceIdentity, trust: &Trust) -> bool {
+        self.is_trusted(voter, trust) && !self.outvoted.contains(&voter.profile)
+    }
+
+    fn is_trusted(&self, voter: DeviceIdentity, trust: &Trust) -> bool {
+        match (self.wanted.rule, self.shard_us) {
+            (CheckRule::Adaptive(_), Some(shard_us)) => {
+                trust.trusts(self.trust_scope(voter), shard_us)
+            }
+            _ => false,
         }
     }
 
@@ -227,7 +255,8 @@ impl Checks {
         result: ShardResult,
         trust: &mut Trust,
     ) -> Decision {
-        if self.shown.is_unrepeatable {
+        let is_verifier = self.is_verifier(from.voter);
+        if self.shown.is_unrepeatable || (is_verifier && !self.shard_votes.contains_key(&shard)) {
             let follows = Confirmed {
                 to_settle: self.forget(shard),
                 ..Confirmed::default()
@@ -235,19 +264,16 @@ impl Checks {
             return Decision::Counts(result, Box::new(follows));
         }
         self.last_position += 1;
-        let is_sample = match (self.wanted.rule, self.shard_us) {
-            (CheckRule::Adaptive(_), Some(shard_us)) if is_plain => {
-                trust.trusts(self.trust_scope(from.voter), shard_us)
-            }
-            _ => false,
-        };
         let known = self.known.get(&shard);
+        // With verifiers, only their confirmation releases a device's waiting results.
+        let is_checked_later = self.verifiers.is_none() || (!is_verifier && known.is_none());
+        let is_sample = is_plain && is_checked_later && self.is_trusted(from.voter, trust);
         let is_right = known.map(|it| it.matches(result.value.as_deref(), self.wanted));
         let digest = self.digest(&result);
         let needed = self.needed();
         let mut vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
         let profile = from.voter.profile;
-        if vote_set.iter().any(|it| it.voter.profile == profile) {
+        if !is_verifier && vote_set.iter().any(|it| it.voter.profile == profile) {
             self.shard_votes.insert(shard, vote_set);
             return Decision::Repeated;
         }
@@ -264,12 +290,11 @@ impl Checks {
             }
             Some(false) | None => needed + usize::from(self.has_doubtful(&voters)),
         };
-        let enough = if wanted <= needed || has_others(&voters) {
-            wanted
-        } else {
-            needed
+        let is_clear = match self.verifiers {
+            Some(_) => is_verifier || is_right == Some(true),
+            None if wanted <= needed || has_others(&voters) => equal >= wanted,
+            None => equal >= needed,
         };
-        let is_clear = equal >= enough;
         let mut vote = Vote {
             worker: from.worker.clone(),
             voter: from.voter,
@@ -284,8 +309,9 @@ impl Checks {
         if is_sample {
             self.expect(profile, vote.position);
         }
-        let is_odd = equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
-        if is_clear || is_exhausted(&vote_set, &vote, needed, || has_others(&voters)) || is_odd {
+        let is_odd = || equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
+        let is_over = || is_exhausted(&vote_set, &vote, needed, || has_others(&voters)) || is_odd();
+        if is_clear || (self.verifiers.is_none() && is_over()) {
             vote_set.push(vote);
             let agreed = (is_clear || equal >= needed).then_some(digest);
             return self.decide(vote_set, (agreed, is_clear), result, trust);
@@ -308,7 +334,8 @@ impl Checks {
 
     /// Whether the device is excluded from this job under any worker ID, so that its results are ignored.
     pub(crate) fn rejects_expelled(&mut self, from: ResultSource<'_>) -> bool {
-        let is_expelled = self.expelled.contains(&from.voter.profile);
+        let is_expelled =
+            self.expelled.contains(&from.voter.profile) && !self.is_verifier(from.voter);
         if is_expelled && self.aliases.len() < MAX_REFUSERS {
             self.aliases.insert(from.worker.clone());
         }

@@ -48,10 +48,10 @@ impl CheckStats {
         self.unchecked += results as u64;
     }
 
-    /// The estimate for a job whose shards need `needed` matching results.
-    pub(crate) fn estimate(&self, needed: usize) -> WrongResults {
+    /// The estimate for a job whose shards need `needed` matching results; `None` if verifiers check them, who do not collude.
+    pub(crate) fn estimate(&self, needed: Option<usize>) -> WrongResults {
         let devices = (self.devices.len() as f64).max(1.0);
-        let others = i32::try_from(needed).unwrap_or(i32::MAX) - 1;
+        let others = needed.map(|it| i32::try_from(it).unwrap_or(i32::MAX) - 1);
         let wrong = |likely: fn(f64) -> f64| {
             let unseen = match self.samples {
                 0 => self.unchecked as f64,
@@ -61,7 +61,7 @@ impl CheckStats {
                 }
             };
             let liars = (likely(self.outvoted_devices.len() as f64) / devices).min(1.0);
-            unseen + likely(self.refuted as f64) * liars.powi(others)
+            unseen + others.map_or(0.0, |it| likely(self.refuted as f64) * liars.powi(it))
         };
         WrongResults::about(wrong(|found| found), wrong(at_most))
     }
@@ -95,12 +95,12 @@ mod tests {
             stats.confirmed(Profile(device), true);
         }
         stats.accepted(5_000);
-        let clean = stats.estimate(2);
+        let clean = stats.estimate(Some(2));
         assert_eq!(clean.expected, JsNumber(0.0));
         // 3 % of the 5,000 unchecked results, plus 3 % of three outvoted ones for collusion.
         assert!((145.0..152.0).contains(&clean.at_most.0), "{clean:?}");
         stats.refuted(Profile(0), true);
-        let found = stats.estimate(2);
+        let found = stats.estimate(Some(2));
         assert!((49.0..51.0).contains(&found.expected.0), "{found:?}");
         assert!(found.at_most > clean.at_most);
     }
@@ -114,7 +114,7 @@ mod tests {
         for device in 0..10 {
             stats.refuted(Profile(device), false);
         }
-        let [two, three] = [2, 3].map(|needed| stats.estimate(needed));
+        let [two, three] = [2, 3].map(|needed| stats.estimate(Some(needed)));
         assert_eq!(two.expected, JsNumber(1.0));
         assert_eq!(three.expected, JsNumber(0.1));
         assert!(three.at_most < two.at_most);

@@ -11,6 +11,7 @@ use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposed, Held, Refused, ResultBatch, ShardResult, ShardUpdate};
 
+use crate::group::Group;
 use crate::resources::Resources;
 
 /// An input to the scheduler.
@@ -185,13 +186,15 @@ pub struct Network(pub u128);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Profile(pub u128);
 
-/// The properties that decide whether two workers vote independently.
+/// The properties that decide whether two workers vote independently, and which jobs they may get.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DeviceIdentity {
     pub profile: Profile,
     pub network: Network,
     /// Numeric class: workers of one class compute bit-identical floating-point results.
     pub class: u64,
+    /// The group of the worker's invite. It never changes within a session.
+    pub group: Option<Group>,
 }
 
 /// The owner of a job.
@@ -263,6 +266,10 @@ pub struct JobOutline {
     pub memory_mb: u32,
     /// Features that a worker must have.
     pub features: FeatureSet,
+    /// The only group whose workers may be given the job.
+    pub group: Option<Group>,
+    /// The group that does the checks of `redundancy`, and whose results are final.
+    pub verifiers: Option<Group>,
     /// Sequence number of the last committed delta; 0 for a new job.
     pub seq: u64,
     pub completed: RangeSetBlaze<u64>,
@@ -295,7 +302,7 @@ pub struct Share {
 pub struct RemoteState {
     /// At least one other node is up.
     pub has_servers: bool,
-    /// Workers connected to other nodes.
+    /// Workers connected to other nodes; if the job has a group or verifiers, only those.
     pub workers: u64,
     /// Cross-check statistics of the other nodes.
     pub checked: Option<Checked>,
@@ -552,6 +559,10 @@ pub struct JobProgress {
 pub enum BlockedReason {
     /// No worker accepts work: there are none, or all are paused or leaving.
     NoWorkers,
+    /// No worker of the job's group accepts work, on any node.
+    Group,
+    /// No worker of the group that checks the results accepts the job, on any node.
+    Verifiers,
     /// Every connected worker refuses the job.
     Refusals,
     /// No connected worker can run the job, and at least one because of a limit. Each of the `devices` is

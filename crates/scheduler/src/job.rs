@@ -9,6 +9,7 @@
 mod delta;
 mod results;
 mod share;
+mod verifiers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -31,7 +32,7 @@ use crate::event::{
 };
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::migrated::MigratedAttempts;
-use crate::pending_shards::{Holder, Issued, Lost, PendingShards};
+use crate::pending_shards::{Holder, Issued, PendingShards};
 use crate::queue_position::QueuePosition;
 use crate::resources::Resources;
 use crate::rounds::Round;
@@ -165,14 +166,23 @@ impl Job {
             queue_entry: QueuePosition::default(),
             free_round: Round::default(),
             idle_round: Round::default(),
-            exclusions: Exclusions::new(Resources {
-                memory_mb: outline.memory_mb,
-                features: outline.features,
-            }),
+            exclusions: Exclusions::new(
+                Resources {
+                    group: outline.group,
+                    memory_mb: outline.memory_mb,
+                    features: outline.features,
+                },
+                outline.verifiers,
+            ),
             environment: outline.environment,
             files: outline.files,
             start: StartCost::estimated(outline.start_ms),
-            checks: Checks::new(outline.redundancy, &outline.known, outline.language),
+            checks: Checks::new(
+                outline.redundancy,
+                &outline.known,
+                outline.language,
+                outline.verifiers,
+            ),
             crashed_shards: BTreeMap::new(),
             uncompiled: Vec::new(),
             compile_error: None,
@@ -262,12 +272,22 @@ impl Job {
         if self.is_over_quota && !self.is_ending {
             return Some(BlockedReason::StorageQuota);
         }
+        let has_remote = self
+            .shared
+            .as_ref()
+            .is_some_and(|it| it.elsewhere().workers > 0);
+        // Reported even while other devices compute, since none of their results can count.
+        if self.is_open() && self.lacks_verifiers(active) {
+            return (!has_remote).then_some(BlockedReason::Verifiers);
+        }
         let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
         if !is_held_up {
             return None;
         }
         let candidates = self.candidates(active);
-        if active.is_empty() {
+        if candidates.lack_group() {
+            (!has_remote).then_some(BlockedReason::Group)
+        } else if active.is_empty() {
             let voters = self
                 .missing_voters(candidates, false)
                 .map(BlockedReason::Voters);
@@ -275,16 +295,14 @@ impl Job {
             let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
             voters.or((!self.is_shared()).then_some(reason))
         } else if !candidates.has_other(&[]) {
-            let has_remote = self
-                .shared
-                .as_ref()
-                .is_some_and(|it| it.elsewhere().workers > 0);
             match candidates.unfit() {
                 Some(unfit) => (!has_remote).then_some(unfit),
                 None => Some(BlockedReason::Refusals),
             }
         } else if self.pending_shards.is_lost_on_all(candidates) {
             Some(BlockedReason::Losses)
+        } else if self.exclusions.verifiers.is_some() {
+            None
         } else {
             let is_stuck = self.pending_shards.lacks_voters(candidates);
             self.missing_voters(candidates, is_stuck)
@@ -350,10 +368,7 @@ impl Job {
 
     /// The active workers that are eligible for this job.
     pub(crate) const fn candidates<'a>(&'a self, active: &'a Active) -> Candidates<'a> {
-        Candidates {
-            active,
-            exclusions: &self.exclusions,
-        }
+        Candidates::new(active, &self.exclusions)
     }
 
     /// See [`PendingShards::issue`].
@@ -365,7 +380,7 @@ impl Job {
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
         let exclusions = &self.exclusions;
-        let candidates = Candidates { active, exclusions };
+        let candidates = Candidates::new(active, exclusions);
         self.pending_shards
             .issue(positions, worker, candidates, holder)
     }
@@ -379,7 +394,7 @@ impl Job {
         holder: Holder,
     ) -> Option<Issued> {
         let exclusions = &self.exclusions;
-        let candidates = Candidates { active, exclusions };
+        let candidates = Candidates::new(active, exclusions);
         self.pending_shards
             .issue_suspect(worker, candidates, now, holder)
     }
@@ -493,13 +508,14 @@ impl Job {
         &mut self,
         shard: u64,
         by: Holder,
-        (lost, active): (Lost<'_>, &Active),
+        (session, active): (&Session, &Active),
         now: Millis,
     ) {
-        let candidates = Candidates {
-            active,
-            exclusions: &self.exclusions,
-        };
+        let candidates = Candidates::new(active, &self.exclusions);
+        let mut lost = session.as_lost();
+        // Otherwise enough devices outside the group could end the job by closing their tabs.
+        lost.blamed_in
+            .take_if(|_| self.exclusions.needs_verifier(session.voter));
         let is_deadly = match self.kind {
             JobKind::Add => return self.pending_shards.take_back(shard, by),
             JobKind::RunJs | JobKind::Program => {

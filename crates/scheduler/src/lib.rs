@@ -16,6 +16,7 @@ mod config;
 mod estimate;
 mod event;
 mod fair_queue;
+mod group;
 mod job;
 mod ledger;
 mod migrated;
@@ -46,6 +47,7 @@ pub use event::{
     JobProgress, JobView, Network, Owner, Profile, QuotaExceeded, RemoteState, RunningShard,
     ShardResults, ShardVotes, Share, WorkerStatus, WorkerView,
 };
+pub use group::Group;
 pub use resources::Resources;
 pub use scheduler::{CheckpointAccess, Scheduler};
 pub use trust::{Reputation, Strikes, TrustEvidence, TrustScope};

@@ -252,9 +252,10 @@ impl PendingShards {
             issued.push(self.issue_tracked(shard, holder(position)));
         }
         let tracked = &self.tracked;
+        let may_check = !candidates.needs_verifier(voter);
         let asked = self.awaiting_votes.take(
-            positions.len(),
-            |others| voter.is_new_to(others),
+            if may_check { positions.len() } else { 0 },
+            |others| candidates.may_vote(voter, others),
             |shard| tracked[&shard].is_for((worker, voter), candidates),
         );
         for (shard, position) in asked.into_iter().zip(&mut positions) {
@@ -333,7 +334,7 @@ impl PendingShards {
 
     /// Whether every candidate was lost while running each remaining shard.
     pub(crate) fn is_lost_on_all(&self, candidates: Candidates<'_>) -> bool {
-        let is_for_others = |tried: &[WorkerId]| candidates.has_other(tried);
+        let is_for_others = |tried: &[WorkerId]| candidates.for_checks().has_other(tried);
         !self.has_work()
             && !self.backoffs.is_empty()
             && !self.suspects.has_any(is_for_others, |_| true)
@@ -444,6 +445,24 @@ impl PendingShards {
         entry.is_some_and(|entry| entry.is_too_near(voter, candidates))
     }
 
+    /// Whether a worker may get a shard that another holds, and that the workers in `tried` should not get again.
+    pub(crate) fn may_get(
+        &self,
+        shard: u64,
+        worker: (&WorkerId, DeviceIdentity),
+        tried: &[WorkerId],
+        candidates: Candidates<'_>,
+    ) -> bool {
+        let entry = self.tracked.get(&shard);
+        let candidates = entry.map_or(candidates, |it| it.candidates(candidates));
+        candidates.may_get(worker, tried, self.voters(shard))
+    }
+
+    /// Returns the number of queued shards with a result or a failure from this device alone.
+    pub(crate) fn unverified(&self, voter: DeviceIdentity) -> usize {
+        self.awaiting_votes.len_of(&[voter])
+    }
+
     /// Devices that have voted on the shard.
     pub(crate) fn voters(&self, shard: u64) -> &[DeviceIdentity] {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)
@@ -539,16 +558,20 @@ impl PendingShards {
         others
     }
 
-    /// Records that the shard failed on `worker` and requeues it. Returns `false` for a repeated result of
-    /// the same attempt.
+    /// Records that the shard failed on `worker` and requeues it, for the verifiers alone if the job `has_verifiers`.
+    /// Returns `false` for a repeated result of the same attempt.
     pub(crate) fn fail(
         &mut self,
         shard: u64,
         by: Holder,
         worker: (&WorkerId, DeviceIdentity),
+        has_verifiers: bool,
     ) -> bool {
         self.track_plain(shard, by);
-        self.release_noting(shard, by, |entry| entry.note_failure(by.attempt, worker))
+        self.release_noting(shard, by, |entry| {
+            entry.awaits_verifier = has_verifiers;
+            entry.note_failure(by.attempt, worker)
+        })
     }
 
     /// Records that a worker was lost while running the shard. Returns whether this has happened so often
@@ -678,10 +701,10 @@ impl PendingShards {
         let entry = &self.tracked[&shard];
         if entry.is_suspect() {
             self.suspects.insert(shard, &entry.tried);
-        } else if entry.voters.is_empty() {
+        } else if entry.unverified().is_empty() {
             self.requeued.insert(shard, &entry.tried);
         } else {
-            self.awaiting_votes.insert(shard, &entry.voters);
+            self.awaiting_votes.insert(shard, entry.unverified());
         }
     }
 
@@ -691,7 +714,7 @@ impl PendingShards {
         self.tracked.get(&shard).is_some_and(|entry| {
             self.requeued.remove(shard, &entry.tried)
                 | self.suspects.remove(shard, &entry.tried)
-                | self.awaiting_votes.remove(shard, &entry.voters)
+                | self.awaiting_votes.remove(shard, entry.unverified())
         })
     }
 

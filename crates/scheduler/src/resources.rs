@@ -1,21 +1,40 @@
-//! The memory and features that a worker has or a job requires, and the index that matches them.
+//! The group, memory and features that a worker has or a job requires, and the index that matches them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::SessionId;
 use shared::job::FeatureSet;
 
-/// Memory and features. Real devices have few distinct values, so workers are grouped by them.
+use crate::group::Group;
+
+/// Group, memory and features. Real devices have few distinct values, so workers are indexed by them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resources {
+    /// The first field, so that a group's entries are adjacent in an index.
+    pub group: Option<Group>,
     /// Memory for one shard.
     pub memory_mb: u32,
     pub features: FeatureSet,
 }
 
 impl Resources {
-    pub(crate) const fn cover(self, required: Self) -> bool {
-        self.memory_mb >= required.memory_mb && self.features.contains(required.features)
+    pub(crate) fn cover(self, required: Self) -> bool {
+        required.admits(self.group)
+            && self.memory_mb >= required.memory_mb
+            && self.features.contains(required.features)
+    }
+
+    /// Whether these requirements allow a worker of `group`.
+    pub(crate) fn admits(self, group: Option<Group>) -> bool {
+        self.group.is_none() || self.group == group
+    }
+
+    /// Returns the entries of an index that cover these requirements, without visiting those of other groups.
+    pub(crate) fn find_in<T>(self, index: &BTreeMap<Self, T>) -> impl Iterator<Item = &T> {
+        let entries = index
+            .range(self..)
+            .take_while(move |(it, _)| self.admits(it.group));
+        entries.filter_map(move |(it, value)| it.cover(self).then_some(value))
     }
 }
 
@@ -26,9 +45,8 @@ pub(crate) struct IdleByResources(BTreeMap<Resources, BTreeSet<(u64, SessionId)>
 impl IdleByResources {
     /// The suitable workers, those with the least memory first.
     pub(crate) fn covering(&self, required: Resources) -> impl Iterator<Item = SessionId> {
-        let groups = self.0.range(required..);
-        let suitable = groups.filter(move |(resources, _)| resources.cover(required));
-        suitable.flat_map(|(_, workers)| workers.iter().map(|(_, id)| *id))
+        let suitable = required.find_in(&self.0);
+        suitable.flat_map(|workers| workers.iter().map(|(_, id)| *id))
     }
 
     pub(crate) fn shift(

@@ -47,6 +47,11 @@ impl<W: Clone + Ord> Retries<W> {
         was_there
     }
 
+    /// Returns the number of shards in the group `tried`.
+    pub(crate) fn len_of(&self, tried: &[W]) -> usize {
+        self.groups.get(tried).map_or(0, BTreeSet::len)
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
         self.len == 0
     }

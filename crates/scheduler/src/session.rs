@@ -199,7 +199,7 @@ impl Session {
             shares: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
-            status: Status::default(),
+            status: Status::new(voter.group),
             updates: BTreeMap::new(),
             primary: None,
             primary_start_ms: 0,

@@ -1,24 +1,36 @@
 //! A worker's last reported status: executors, cached files and limits.
 
 use shared::ids::JobId;
+use shared::job::FeatureSet;
 use shared::time::Millis;
 
 use crate::candidates::Limits;
 use crate::event::{Environment, WorkerStatus};
+use crate::group::Group;
 use crate::resources::Resources;
 
 /// Maximum entries kept of each list in a report, which bounds the cost of a lookup.
 const MAX_ENTRIES: usize = 64;
 
 /// The last report. A worker that never reports has no limits, and is scheduled without affinity.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Status {
+    /// The worker's group, which no report changes.
+    group: Option<Group>,
     report: Option<Box<WorkerStatus>>,
     /// The last time at which a report that listed a loading executor was replaced.
     loaded_at: Option<Millis>,
 }
 
 impl Status {
+    pub(crate) const fn new(group: Option<Group>) -> Self {
+        Self {
+            group,
+            report: None,
+            loaded_at: None,
+        }
+    }
+
     /// Returns the previous status.
     pub(crate) fn replace(&mut self, mut report: Box<WorkerStatus>, now: Millis) -> Self {
         if !self.loading().is_empty() {
@@ -32,19 +44,22 @@ impl Status {
         }
         report.uploading.truncate(MAX_ENTRIES);
         Self {
+            group: self.group,
             report: self.report.replace(report),
             loaded_at: None,
         }
     }
 
     pub(crate) fn limits(&self) -> Limits {
-        self.report.as_ref().map_or(Limits::NONE, |report| Limits {
+        let report = self.report.as_deref();
+        Limits {
             resources: Resources {
-                memory_mb: report.memory_mb,
-                features: report.features,
+                group: self.group,
+                memory_mb: report.map_or(u32::MAX, |it| it.memory_mb),
+                features: report.map_or(FeatureSet::NONE, |it| it.features),
             },
-            data_left: report.data_left,
-        })
+            data_left: report.and_then(|it| it.data_left),
+        }
     }
 
     pub(crate) fn warm(&self) -> &[(Environment, u32)] {

@@ -19,7 +19,7 @@ use shared::ids::WorkerId;
 use crate::event::Profile;
 
 /// Consecutive confirmed results after which a device is trusted.
-const CONFIRMED_TO_TRUST: u32 = 10;
+pub(crate) const CONFIRMED_TO_TRUST: u32 = 10;
 /// Checked work vouches for this multiple of itself, because shards of one job vary.
 const WORK_FACTOR: u64 = 2;
 /// Strikes at which a device is banned.

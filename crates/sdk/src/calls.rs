@@ -268,6 +268,11 @@ impl Client {
         self.get("/api/invites")
     }
 
+    /// Lists the device groups (`GroupList`). A server that has no such feature responds with 404.
+    pub fn groups<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+        self.get("/api/groups")
+    }
+
     /// Revokes an invite and disconnects the workers that used it (`InviteRevoked`).
     pub fn revoke_invite<T: DeserializeOwned>(&self, jti: &str) -> Result<T, CallError> {
         self.call(Method::DELETE, &format!("/api/invites/{jti}"), None)

@@ -4,10 +4,16 @@ use shared::ids::{Digest32, JobId};
 
 use super::jobs::{StoredJob, UnfinishedJob};
 use crate::error::StoreFuture;
+use crate::viewer::Viewer;
 
 pub trait ArchiveStore {
-    /// Returns up to `limit` jobs, newest first, starting after the job `after`.
-    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>>;
+    /// Returns up to `limit` jobs that `viewer` may see, newest first, starting after the job `after`.
+    fn jobs(
+        &self,
+        viewer: Viewer,
+        after: Option<JobId>,
+        limit: usize,
+    ) -> StoreFuture<Vec<StoredJob>>;
 
     /// Deletes a job that has ended, and frees its quota in the database.
     fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;

@@ -11,6 +11,7 @@ use shared::time::UnixMillis;
 
 use super::idempotency::IdempotencyRecord;
 use crate::error::StoreFuture;
+use crate::viewer::Viewer;
 
 /// The database's index of blobs. Owners are as in [`crate::StoredKey::owner`].
 pub trait BlobIndex {
@@ -38,7 +39,7 @@ pub trait BlobIndex {
     ) -> StoreFuture<()>;
 
     /// Returns whether a file is part of a stored job's result.
-    fn is_result_file(&self, file: Digest32) -> StoreFuture<bool>;
+    fn is_result_file(&self, file: Digest32, viewer: Viewer) -> StoreFuture<bool>;
 
     /// Returns the unfinished jobs that use a file, directly or through an item of their dataset.
     fn jobs_needing(&self, file: Digest32) -> StoreFuture<Vec<JobId>>;
@@ -53,7 +54,7 @@ pub trait BlobIndex {
     fn add_dataset(&self, dataset: NewDataset) -> StoreFuture<Vec<Digest32>>;
 
     /// Returns a dataset, regardless of its owner.
-    fn dataset(&self, dataset: DatasetId) -> StoreFuture<Option<StoredDataset>>;
+    fn dataset(&self, dataset: DatasetId, viewer: Viewer) -> StoreFuture<Option<StoredDataset>>;
 
     /// Marks a dataset of `owner` as used now, and returns it.
     fn use_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Option<StoredDataset>>;

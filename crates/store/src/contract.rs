@@ -47,6 +47,8 @@ macro_rules! with_contract {
                 rejected_admission_stores_no_worker_id;
             invites:
                 newest_invite_survives_reopening,
+                device_stays_in_one_group_until_its_invite_is_revoked,
+                private_job_is_visible_to_its_owner_and_admins,
                 codes_and_phrases_resolve_to_their_invite,
                 invite_codes_and_phrases_are_unique,
                 invite_limit_evicts_expired_then_oldest,

@@ -1,13 +1,18 @@
 //! Invites and their short links.
 
+use shared::group::GroupName;
+
 use crate::error::StoreFuture;
 
 pub trait InviteStore {
     /// Stores an invite as the newest, with the first candidate code and phrase that no other invite has.
     fn record_invite(&self, invite: NewInvite) -> StoreFuture<RecordedInvite>;
 
-    /// Returns the newest invite with its serial number.
-    fn newest_invite(&self) -> StoreFuture<Option<(u64, InviteRecord)>>;
+    /// Returns the newest invite of each group and the newest without one, with their serial numbers, oldest first.
+    fn newest_invites(&self) -> StoreFuture<Vec<(u64, InviteRecord)>>;
+
+    /// Returns the groups that have an invite which is not revoked, sorted.
+    fn groups(&self) -> StoreFuture<Vec<GroupName>>;
 
     /// Returns the invite behind a short link, which may have expired, or `None` if the link is unknown.
     fn linked_invite(&self, link: InviteLink) -> StoreFuture<Option<LinkedInvite>>;
@@ -28,6 +33,8 @@ pub struct InviteRecord {
     pub label: Option<String>,
     /// The number of workers that the invite may admit; `None` for unlimited.
     pub max_uses: Option<u32>,
+    /// The group that its devices join.
+    pub group: Option<GroupName>,
 }
 
 /// An invite with its current status and short links.

@@ -52,6 +52,9 @@ pub trait JobStore {
     /// unknown job.
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>>;
 
+    /// Returns the owner of a private job, or `None` for a job that is public or unknown.
+    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>>;
+
     /// Returns every job without an outcome, oldest first.
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>>;
 
@@ -186,6 +189,8 @@ pub struct EndedJob {
     /// The job's end in running time, from which its retention counts.
     pub kept_from: UnixMillis,
     pub name: Option<String>,
+    /// The job's owner, if it is private.
+    pub private_to: Option<String>,
     pub task: TaskBrief,
     /// The division into shards.
     pub plan: Plan,

@@ -39,6 +39,7 @@ mod sql;
 pub mod sqlite;
 mod sweeper;
 mod tables;
+mod viewer;
 mod workers;
 mod write_health;
 mod writer;
@@ -62,6 +63,7 @@ pub use ranges::between as shards_between;
 pub use receipts::Receipt;
 pub use records::state_bytes;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
+pub use viewer::Viewer;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
 use crate::blob_index::BlobIndex;

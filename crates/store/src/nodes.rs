@@ -1,10 +1,12 @@
 //! The interface for nodes that share a database: membership, the change feed and messages.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use scheduler::RemoteState;
 use serde::{Deserialize, Serialize};
+use shared::group::GroupName;
 use shared::ids::{Digest32, JobId};
 use shared::time::UnixMillis;
 use tokio::sync::Notify;
@@ -94,6 +96,8 @@ pub struct NodeFigures {
     pub version: String,
     pub workers: u64,
     pub slots: u64,
+    /// Connected workers of each group.
+    pub groups: BTreeMap<GroupName, u64>,
     /// Whether the node responds to messages from other nodes.
     pub answers: bool,
 }

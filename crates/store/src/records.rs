@@ -4,7 +4,8 @@
 //! this module uses, so a change to a protocol or API type never changes what is stored.
 //!
 //! To add a field, give it `#[serde(default)]` and omit it while it has that default. Unknown fields are ignored, so a
-//! field that older releases must not ignore also needs a new schema version in both databases.
+//! field that older releases must not ignore also needs a new schema version in both databases. So does a new variant
+//! of an enum, which they cannot read.
 
 mod legacy;
 mod result;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use shared::group::GroupName;
 use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 
@@ -55,6 +56,8 @@ pub struct EntryInvite {
     pub jti: String,
     /// Whether the invite has a use limit. A limited invite that is no longer stored admits nobody.
     pub is_limited: bool,
+    /// The group that the invite grants. A device can be in only one.
+    pub group: Option<GroupName>,
 }
 
 /// The decision on an [`Entry`].
@@ -70,6 +73,8 @@ pub enum Admission {
     UsedUp,
     /// The invite is limited, and not stored.
     Unknown,
+    /// The device is in another group than the invite's.
+    OtherGroup,
 }
 
 /// The stored facts about the worker id of an [`Entry`].
@@ -118,7 +123,9 @@ impl AdmissionCheck {
     pub(super) const fn is_refusal(&self) -> bool {
         match self.admission {
             Admission::Noted | Admission::Open => false,
-            Admission::Foreign | Admission::UsedUp | Admission::Unknown => true,
+            Admission::Foreign | Admission::UsedUp | Admission::Unknown | Admission::OtherGroup => {
+                true
+            }
         }
     }
 

@@ -106,7 +106,7 @@ pub(crate) async fn here(
     if let Some(text) = app.dispatch.content(hash, session).await? {
         return Ok(Some(Content::Text(text)));
     }
-    if let Some(slice) = app.slices.get(hash) {
+    if let Some(slice) = app.slices.get(session, hash) {
         return Ok(Some(match slice.items.dataset() {
             Some(dataset) => Content::Items(dataset, slice.shards),
             None => Content::Text(

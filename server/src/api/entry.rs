@@ -7,6 +7,7 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use shared::api::WorkerEntry;
+use shared::group::GroupName;
 use shared::ids::{Digest32, WorkerId};
 use store::invite_state::Closed;
 use store::{Admission, Entry, EntryInvite};
@@ -29,30 +30,35 @@ pub(crate) async fn show(
 ) -> Json<WorkerEntry> {
     let name = query.iter().find(|(name, _)| name == "worker");
     let worker = name.and_then(|(_, worker)| worker.parse().ok());
-    let error = match (worker_token(&headers), worker) {
-        (None, _) => None,
+    let granted = match (worker_token(&headers), worker) {
+        (None, _) => Ok(None),
         (Some(token), Some(worker)) if !is_invite(token) => {
-            let is_over = !app.gateway.opens_again(token, &worker);
-            is_over.then_some(SESSION_OVER)
+            let claims = app.gateway.reopened_claims(token, &worker);
+            claims.map(|it| it.group).ok_or(SESSION_OVER)
         }
         (Some(invite), worker) => {
-            let error = invite_error(&app, invite, worker).await;
-            error.map(InviteError::reason)
+            let group = check_invite(&app, invite, worker).await;
+            group.map_err(InviteError::reason)
         }
     };
     Json(WorkerEntry {
-        refusal: error.map(str::to_owned),
+        refusal: granted.as_ref().err().map(|reason| (*reason).to_owned()),
+        group: granted.unwrap_or_default(),
         is_full: !app.gateway.has_capacity(caller),
     })
 }
 
-async fn invite_error(app: &App, invite: &str, worker: Option<WorkerId>) -> Option<InviteError> {
-    match app.invites.check_anywhere(invite, app.clock.wall()).await {
-        Err(error) => Some(error),
-        Ok(claims) => {
-            let is_used_up = is_used_up(app, claims, worker).await;
-            is_used_up.then_some(InviteError::Closed(Closed::UsedUp))
-        }
+/// Returns the group that an invite grants.
+async fn check_invite(
+    app: &App,
+    invite: &str,
+    worker: Option<WorkerId>,
+) -> Result<Option<GroupName>, InviteError> {
+    let claims = app.invites.check_anywhere(invite, app.clock.wall()).await?;
+    let group = claims.group.clone();
+    match is_used_up(app, claims, worker).await {
+        true => Err(InviteError::Closed(Closed::UsedUp)),
+        false => Ok(group),
     }
 }
 
@@ -68,6 +74,7 @@ async fn is_used_up(app: &App, claims: InviteClaims, worker: Option<WorkerId>) -
         invite: Some(EntryInvite {
             jti: claims.jti,
             is_limited: true,
+            group: None,
         }),
     };
     // A database error is ignored here, because joining repeats the check.

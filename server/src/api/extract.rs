@@ -11,6 +11,7 @@ use quota::QuotaError;
 use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
+use store::Viewer;
 use store::blobs::{Account, BlobError};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -23,7 +24,7 @@ use crate::http::problem::ApiError;
 use crate::limits::RequestPermit;
 use crate::net::proxy::Caller;
 
-/// A client with a valid key, which has read access to everything.
+/// A client with a valid key, which can read everything but other keys' private jobs.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiClient {
     holder: Holder,
@@ -64,6 +65,13 @@ impl ApiClient {
     /// key share them.
     pub(crate) fn owner(&self) -> String {
         self.holder.owner.clone()
+    }
+
+    pub(crate) fn viewer(&self) -> Viewer {
+        match self.role() {
+            KeyRole::Admin => Viewer::Admin,
+            KeyRole::Read | KeyRole::Submit => Viewer::Key(self.owner()),
+        }
     }
 
     pub(crate) const fn role(&self) -> KeyRole {
@@ -163,7 +171,8 @@ impl FromRequestParts<App> for SessionWorker {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         worker_token(&parts.headers)
-            .and_then(|token| app.tokens.check(token, app.clock.running()))
+            .map(shared::group::split_proof)
+            .and_then(|(token, secret)| app.tokens.check(token, secret, app.clock.running()))
             .filter(|claims| app.admin_actions.allow(claims))
             .inspect(|_| Requester::Worker.note(parts))
             .map(|claims| Self {

@@ -94,8 +94,8 @@ pub(crate) async fn show(
     request: Request,
 ) -> Result<Response, ApiError> {
     let hash = parse(hash)?;
-    // Every key may read results, and so the files in them.
-    if !app.storage.use_result_file(hash).await? {
+    // A key that may read a result may read the files in it.
+    if !app.storage.use_result_file(hash, client.viewer()).await? {
         let found = app.storage.use_file(hash, client.owner()).await?;
         found.ok_or(ApiError::UnknownFile)?;
     }

@@ -26,7 +26,7 @@ pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
 /// `GET /readyz`: whether the server accepts jobs, which needs a readable and writable database.
 pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiError> {
     let check = async {
-        app.store.newest_invite().await?;
+        app.store.invites(1).await?;
         app.store.check_writable().await
     };
     let outcome = tokio::time::timeout(STORE_TIMEOUT, check).await;

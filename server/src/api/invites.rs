@@ -1,5 +1,6 @@
 //! Routes that create, list and revoke worker invites.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
@@ -11,6 +12,8 @@ use serde_json::Value;
 use shared::api::{
     InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, IsoTime, NetworkLinks,
 };
+use shared::group::{GroupName, InvalidGroupName};
+use shared::job::resembles_group;
 use shared::time::UnixMillis;
 use store::ListedInvite;
 
@@ -46,6 +49,8 @@ pub(crate) async fn create(
         ttl_sec,
         label: params.label,
         max_uses: params.max_uses,
+        group: params.group.clone(),
+        omits_links: params.omits_links,
     };
     let (invites, now) = (Arc::clone(&app.invites), app.clock.wall());
     let issued = run_to_completion(async move {
@@ -70,6 +75,7 @@ pub(crate) async fn create(
     let mut created = response_body(&base, issued, ttl_sec);
     (created.network, created.other_networks) = (network, other_networks);
     created.max_uses = params.max_uses;
+    created.group = params.group;
     Ok((StatusCode::CREATED, Json(created)).into_response())
 }
 
@@ -104,6 +110,7 @@ fn response_body(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
         network: None,
         other_networks: Vec::new(),
         max_uses: None,
+        group: None,
     }
 }
 
@@ -111,10 +118,11 @@ fn response_body(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
 pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<InviteList>, ApiError> {
     let listed = app.invites.list().await?;
     let now = app.clock.wall();
-    let rows = listed.into_iter().enumerate();
-    let invites = rows.map(|(index, invite)| {
+    let mut groups = BTreeSet::new();
+    let invites = listed.into_iter().map(|invite| {
         let state = app.invites.state(&invite, now);
-        row(invite, index == 0, state)
+        let is_latest = groups.insert(invite.record.group.clone());
+        row(invite, is_latest, state)
     });
     Ok(Json(InviteList {
         invites: invites.collect(),
@@ -128,6 +136,7 @@ fn row(invite: ListedInvite, is_latest: bool, state: InviteState) -> InviteRow {
     InviteRow {
         jti: record.jti,
         label: record.label,
+        group: record.group,
         issued_at: time(record.issued_at_sec),
         expires_at: time(record.expires_at_sec),
         max_uses: record.max_uses,
@@ -172,6 +181,8 @@ pub(super) struct InviteParams {
     max_uses: Option<u32>,
     /// Create no invite if a usable one exists.
     is_only_if_none: bool,
+    group: Option<GroupName>,
+    omits_links: bool,
 }
 
 impl InviteParams {
@@ -198,17 +209,37 @@ impl InviteParams {
                 max_uses(value).ok_or_else(|| bad("maxUses must be an integer from 1 to 10000."))
             })
             .transpose()?;
-        let is_only_if_none = given("onlyIfNone")
+        let flag = |name: &str| {
+            let flag = given(name).map(|value| {
+                value
+                    .as_bool()
+                    .ok_or_else(|| bad(&format!("{name} must be true or false.")))
+            });
+            flag.transpose()
+        };
+        let group = given("group")
             .map(|value| {
-                let flag = value.as_bool();
-                flag.ok_or_else(|| bad("onlyIfNone must be true or false."))
+                let name = value.as_str().and_then(|name| name.parse().ok());
+                name.ok_or_else(|| bad(&format!("group {InvalidGroupName}")))
             })
             .transpose()?;
+        // Ignoring it would replace the public invite, and leave the devices outside their group.
+        if let Some(name) = fields
+            .keys()
+            .find(|it| *it != "group" && resembles_group(it))
+        {
+            let name: String = name.chars().take(MAX_LABEL_CHARS).collect();
+            return Err(bad(&format!(
+                "There is no field '{name}'; did you mean group?"
+            )));
+        }
         Ok(Self {
             ttl_sec,
             label,
             max_uses,
-            is_only_if_none: is_only_if_none.unwrap_or_default(),
+            is_only_if_none: flag("onlyIfNone")?.unwrap_or_default(),
+            group,
+            omits_links: flag("shortLinks")? == Some(false),
         })
     }
 }

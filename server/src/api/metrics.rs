@@ -8,7 +8,8 @@ use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerMetrics, WorkerStanding, WorkersMetrics};
-use shared::ids::WorkerId;
+use shared::ids::{Digest32, WorkerId};
+use store::Viewer;
 
 use crate::api::extract::{ApiClient, SessionWorker, worker_token};
 use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
@@ -29,45 +30,55 @@ pub(crate) async fn cluster(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let limit = query.get("limit").and_then(|limit| limit.parse().ok());
+    let viewer = client.viewer();
     if !wants_events(&headers) {
-        return Ok(Json(everywhere(&app, limit).await?).into_response());
+        return Ok(Json(everywhere(&app, limit, &viewer).await?).into_response());
     }
     let limit = limit.unwrap_or(usize::MAX);
     let open = async {
-        let kept = (app.clone(), client.list(&app)?);
+        let kept = (app.clone(), viewer.clone(), client.list(&app)?);
         Ok(Repeated::new(&app.streams, move || {
-            let (app, _permit) = &kept;
-            let app = app.clone();
+            let (app, viewer, _permit) = &kept;
+            let (app, viewer) = (app.clone(), viewer.clone());
             async move {
                 Ok(Snapshot::whole(
-                    &everywhere(&app, Some(limit)).await?,
+                    &everywhere(&app, Some(limit), &viewer).await?,
                     false,
                 ))
             }
         }))
     };
-    let subject = Subject::Cluster(limit);
+    let subject = Subject::Cluster(limit, viewer.owner().map(|it| Digest32::of(it.as_bytes())));
     // Serialise concurrent subscribers, so that they share one feed and are charged for one list.
     let _alone = app.feeds.opening.acquire(subject).await;
     follow(&app, &client, subject, open).await
 }
 
 /// Returns the cluster metrics, merged across all nodes.
-async fn everywhere(app: &App, limit: Option<usize>) -> Result<ClusterMetrics, ApiError> {
+async fn everywhere(
+    app: &App,
+    limit: Option<usize>,
+    viewer: &Viewer,
+) -> Result<ClusterMetrics, ApiError> {
     let most = limit.unwrap_or(usize::MAX);
-    let others = app.node_client.ask(&RpcRequest::Cluster(most)).await;
+    let others = app
+        .node_client
+        .ask(&RpcRequest::Cluster(most, viewer.clone()))
+        .await;
     let snapshot = app.dispatch.snapshot().await?;
     let mut cluster = match limit {
         None => snapshot.cluster.clone(),
         Some(limit) => truncated(&snapshot.cluster, limit),
     };
+    snapshot.redact(&mut cluster, viewer);
+    cluster.runtime.jobs.truncate(most);
     if !others.is_empty() {
         merge::add_clusters(&mut cluster, others, most);
     }
     Ok(cluster)
 }
 
-/// Copies the metrics with at most `limit` workers and jobs.
+/// Copies the metrics with at most `limit` workers.
 pub(crate) fn truncated(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
     let ClusterMetrics {
         now,
@@ -84,7 +95,7 @@ pub(crate) fn truncated(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
             totals: workers.totals,
         },
         runtime: RuntimeMetrics {
-            jobs: runtime.jobs.iter().take(limit).cloned().collect(),
+            jobs: runtime.jobs.clone(),
             active_worker_shard_contexts: BTreeMap::new(),
             ..*runtime
         },
@@ -170,7 +181,7 @@ fn without_opinion(standing: &WorkerStanding) -> WorkerStanding {
     WorkerStanding {
         refuted: 0,
         confirmed: 0,
-        ..*standing
+        ..standing.clone()
     }
 }
 

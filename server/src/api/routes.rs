@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use shared::api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
-    Controlled, DatasetItems, DatasetList, DatasetView, FileList, FileStored, Health,
+    Controlled, DatasetItems, DatasetList, DatasetView, FileList, FileStored, GroupList, Health,
     InviteCreated, InviteList, InviteRevoked, InviteWish, JobCreated, JobList, JobShards, JobState,
     KeyCreated, KeyList, KeyWish, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
     RunJsRequest, RunRequest, Stopped, WorkerList, WorkerOrdered,
@@ -12,11 +12,11 @@ use shared::job::Operands;
 
 use super::route::{Operation, Route, at};
 use super::{
-    connection, datasets, docs, files, health, invites, jobs, keys, metrics, nodes, packages,
-    workers,
+    connection, datasets, docs, files, groups, health, invites, jobs, keys, metrics, nodes,
+    packages, workers,
 };
 
-const UNKNOWN_JOB: &str = "no such job";
+const UNKNOWN_JOB: &str = "no such job, or it is private to another key";
 const NOT_YOURS: &str = "the job was submitted with another key";
 const FULL: &str = "the storage quota is reached";
 const EVENTS: &str = "text/event-stream";
@@ -248,6 +248,7 @@ fn control(description: &'static str) -> Operation {
             "job_not_found, not_sharded, or terminal (the job has ended)",
         )
         .error(403, NOT_YOURS)
+        .error(404, "the job is private to another key")
 }
 
 fn data() -> Vec<Route> {
@@ -404,6 +405,10 @@ fn devices() -> Vec<Route> {
             Operation::admin("Revokes an invite and disconnects the workers that used it")
                 .gives::<InviteRevoked>(200)
                 .error(404, "no such invite"),
+        ),
+        at("/api/groups").get(
+            groups::list,
+            Operation::read("Lists the device groups").gives::<GroupList>(200),
         ),
         at("/api/workers").get(
             workers::list,

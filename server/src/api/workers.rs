@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, WorkerState};
 use shared::ids::{SessionId, WorkerId};
-use store::SessionAction;
+use store::{SessionAction, Viewer};
 
 use super::run_to_completion;
 use crate::api::extract::{Admin, ApiClient};
@@ -22,10 +22,13 @@ const MAX_BANNED: usize = 1_000;
 /// `GET /api/workers`
 pub(crate) async fn list(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
 ) -> Result<Json<WorkerList>, ApiError> {
-    let mut rows = here(&app).await?;
-    let others: Vec<Vec<WorkerRow>> = app.node_client.ask(&RpcRequest::Workers).await;
+    let mut rows = here(&app, &client.viewer()).await?;
+    let others: Vec<Vec<WorkerRow>> = app
+        .node_client
+        .ask(&RpcRequest::Workers(client.viewer()))
+        .await;
     rows.extend(others.into_iter().flatten());
     rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
     let banned = match app.admin_actions.has_bans() {
@@ -44,9 +47,9 @@ pub(crate) async fn list(
 }
 
 /// Lists the workers connected to this node.
-pub(crate) async fn here(app: &App) -> Result<Vec<WorkerRow>, ApiError> {
+pub(crate) async fn here(app: &App, viewer: &Viewer) -> Result<Vec<WorkerRow>, ApiError> {
     let workers = app.dispatch.workers().await?;
-    Ok(workers.into_iter().map(row).collect())
+    Ok(workers.into_iter().map(|it| row(it, viewer)).collect())
 }
 
 type WorkerPath = Result<Path<String>, PathRejection>;
@@ -173,7 +176,10 @@ fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered>
 }
 
 /// Builds a worker's list entry. Its score is its slot count, because work is distributed by slots.
-fn row(worker: LiveWorker) -> WorkerRow {
+fn row(mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
+    if !viewer.sees(worker.job_private_to.as_deref()) {
+        worker.standing.current_job_id = None;
+    }
     let score = f64::from(worker.slots);
     let row = WorkerRow::new(
         worker.worker,

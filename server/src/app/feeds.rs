@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quota::KeyedSemaphore;
-use shared::ids::JobId;
+use shared::ids::{Digest32, JobId};
 use tokio::sync::watch;
 
 use crate::app::updates::{Snapshot, Update};
@@ -114,8 +114,8 @@ impl Drop for Poller {
 /// The subject of a change feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
-    /// Cluster metrics, with at most this many rows per list.
-    Cluster(usize),
+    /// Cluster metrics, with at most this many rows per list, as the key with this hash sees them; `None` for admins.
+    Cluster(usize, Option<Digest32>),
     /// A job's state.
     Job(JobId),
     /// A job's shards.

@@ -8,11 +8,13 @@ pub(crate) mod settings;
 mod token;
 mod urls;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use scheduler::Network;
 use shared::api::InviteState;
+use shared::group::GroupName;
 use shared::ids::Digest32;
 use shared::time::UnixMillis;
 use store::invite_state::{Closed, InviteUses, InviteValidity, Rank, is_over};
@@ -34,12 +36,15 @@ pub(crate) struct InviteTerms {
     pub label: Option<String>,
     /// Maximum workers that may join; `None` if unlimited.
     pub max_uses: Option<u32>,
+    pub group: Option<GroupName>,
+    /// The invite gets no short code and no phrase, which the list of invites would show.
+    pub omits_links: bool,
 }
 
 /// The operator's invite policy.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InviteRules {
-    /// Only the newest invite admits workers.
+    /// Only the newest invite of each group, and the newest without one, admit workers.
     pub require_latest: bool,
     /// Length of a short code, in characters.
     pub code_length: usize,
@@ -56,13 +61,21 @@ pub(crate) enum Destination {
     Unknown,
 }
 
+/// The newest invite of each group and the newest without one, with their serial numbers.
+type Newest = BTreeMap<Option<GroupName>, (u64, InviteRecord)>;
+
+async fn load_newest(store: &dyn Store) -> Result<Newest, StoreError> {
+    let invites = store.newest_invites().await?.into_iter();
+    Ok(invites.map(|it| (it.1.group.clone(), it)).collect())
+}
+
 /// Issues and validates invites.
 pub(crate) struct Invites {
     key: InviteKey,
     /// Id of the server's signing key, included in each invite.
     kid: String,
     rules: InviteRules,
-    newest: Mutex<Option<(u64, InviteRecord)>>,
+    newest: Mutex<Newest>,
     /// Held while issuing or reloading, so that concurrent `issue_if_none` calls create only one invite.
     making: tokio::sync::Mutex<()>,
     /// A worker has joined from a public address since startup.
@@ -78,7 +91,7 @@ impl std::fmt::Debug for Invites {
 }
 
 impl Invites {
-    /// Creates the registry, loading the newest invite from the database.
+    /// Creates the registry, loading the newest invites from the database.
     pub(crate) async fn load(
         store: Arc<dyn Store>,
         admin_actions: Arc<AdminActions>,
@@ -90,7 +103,7 @@ impl Invites {
             key,
             kid: kid.to_string(),
             rules,
-            newest: Mutex::new(store.newest_invite().await?),
+            newest: Mutex::new(load_newest(&*store).await?),
             making: tokio::sync::Mutex::default(),
             has_public_workers: AtomicBool::new(false),
             admin_actions,
@@ -98,10 +111,10 @@ impl Invites {
         })
     }
 
-    /// Reloads the id of the newest invite, which another node may have issued.
+    /// Reloads the newest invites, which another node may have issued.
     pub(crate) async fn reload(&self) -> Result<(), StoreError> {
         let _making = self.making.lock().await;
-        let newest = self.store.newest_invite().await?;
+        let newest = load_newest(&*self.store).await?;
         *self.newest() = newest;
         Ok(())
     }
@@ -116,7 +129,7 @@ impl Invites {
         self.make(now, terms).await
     }
 
-    /// Like [`Self::issue`], unless a usable invite exists, which the new one might replace.
+    /// Like [`Self::issue`], unless a usable invite of the same group exists, which the new one might replace.
     pub(crate) async fn issue_if_none(
         &self,
         now: UnixMillis,
@@ -124,7 +137,9 @@ impl Invites {
     ) -> Result<Option<Issued>, StoreError> {
         let _making = self.making.lock().await;
         let known = self.list().await?;
-        let is_open = |it| self.state(it, now) == InviteState::Open;
+        let is_open = |it: &ListedInvite| {
+            it.record.group == terms.group && self.state(it, now) == InviteState::Open
+        };
         if known.iter().any(is_open) {
             return Ok(None);
         }
@@ -141,25 +156,33 @@ impl Invites {
             expires_at_sec: issued_at_sec + terms.ttl_sec,
             label: terms.label,
             max_uses: terms.max_uses,
+            group: terms.group,
         };
         let token = self.key.token(&record, &self.kid);
         let expires_at = UnixMillis(record.expires_at_sec * 1000);
+        let (codes, phrases) = match terms.omits_links {
+            true => Default::default(),
+            false => (
+                links::codes(self.rules.code_length),
+                links::phrases(self.rules.phrase_words),
+            ),
+        };
         let recorded = self
             .store
             .record_invite(NewInvite {
                 record: record.clone(),
                 token: token.clone(),
-                codes: links::codes(self.rules.code_length),
-                phrases: links::phrases(self.rules.phrase_words),
+                codes,
+                phrases,
                 max_kept: self.rules.max_kept,
             })
             .await?;
         let mut newest = self.newest();
         if newest
-            .as_ref()
+            .get(&record.group)
             .is_none_or(|(known, _)| *known < recorded.serial)
         {
-            *newest = Some((recorded.serial, record));
+            newest.insert(record.group.clone(), (recorded.serial, record));
         }
         Ok(Issued {
             token,
@@ -171,7 +194,7 @@ impl Invites {
 
     /// Whether any invite is known, even one that has expired.
     pub(crate) fn any_issued(&self) -> bool {
-        self.newest().is_some()
+        !self.newest().is_empty()
     }
 
     /// Records that a worker was admitted.
@@ -181,10 +204,12 @@ impl Invites {
         }
     }
 
-    /// Whether anyone may join: the newest invite has no use limit.
+    /// Whether anyone may join: the newest invite without a group has no use limit.
     pub(crate) fn are_unlimited(&self) -> bool {
         let newest = self.newest();
-        newest.as_ref().is_some_and(|(_, it)| it.max_uses.is_none())
+        newest
+            .get(&None)
+            .is_some_and(|(_, it)| it.max_uses.is_none())
     }
 
     /// Whether anyone may join, and some workers have come over the internet.
@@ -209,7 +234,7 @@ impl Invites {
         let validity = InviteValidity {
             has_expired: is_over(record.expires_at_sec, now),
             is_revoked: invite.is_revoked,
-            rank: self.rank(&record.jti, record.issued_at_sec),
+            rank: self.rank(&record.group, &record.jti, record.issued_at_sec),
             places: record.max_uses.map_or(InviteUses::Free, limited),
         };
         match validity.objection() {
@@ -240,7 +265,7 @@ impl Invites {
         let validity = InviteValidity {
             has_expired: claims.exp.is_none_or(|exp| is_over(exp, now)),
             is_revoked: self.admin_actions.is_revoked(&claims.jti),
-            rank: self.rank(&claims.jti, claims.iat),
+            rank: self.rank(&claims.group, &claims.jti, claims.iat),
             places: InviteUses::Free,
         };
         match validity.objection() {
@@ -266,11 +291,11 @@ impl Invites {
         checked
     }
 
-    fn rank(&self, jti: &str, issued_at_sec: u64) -> Rank {
+    fn rank(&self, group: &Option<GroupName>, jti: &str, issued_at_sec: u64) -> Rank {
         if !self.rules.require_latest {
             return Rank::Counts;
         }
-        match &*self.newest() {
+        match self.newest().get(group) {
             None => Rank::NoneMade,
             Some((_, newest)) if newest.jti != jti || newest.issued_at_sec > issued_at_sec => {
                 Rank::Replaced
@@ -279,7 +304,7 @@ impl Invites {
         }
     }
 
-    fn newest(&self) -> MutexGuard<'_, Option<(u64, InviteRecord)>> {
+    fn newest(&self) -> MutexGuard<'_, Newest> {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

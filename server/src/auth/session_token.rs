@@ -3,13 +3,17 @@
 //! The format is `s1.<claims>.<mac>`: postcard and HMAC-SHA256, both in unpadded base64url, under a dedicated key
 //! derived from the invite secret. They expire by the server's running time (`clock`), so setting the wall clock
 //! neither shortens nor extends them. `gateway::admission` makes the other admission checks.
+//!
+//! A worker in a group gets `s1.<claims>.<mac>.<group>`. That MAC also covers the group and the digest of the device's
+//! secret, so a copy of the token alone opens nothing.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
-use shared::ids::{SessionId, WorkerId};
+use shared::group::GroupName;
+use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::limits::SESSION_TOKEN_TTL_SEC;
 use shared::time::UnixMillis;
 
@@ -25,6 +29,9 @@ pub(crate) struct SessionClaims {
     pub session: SessionId,
     /// Id of the invite with which the worker first joined.
     pub invite: String,
+    /// The group of that invite.
+    #[serde(skip)]
+    pub group: Option<GroupName>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -55,19 +62,28 @@ impl SessionTokens {
     }
 
     /// Issues a token that is valid for a day of running time.
-    pub(crate) fn issue(&self, claims: SessionClaims, now: UnixMillis) -> String {
+    pub(crate) fn issue(&self, claims: SessionClaims, secret: Digest32, now: UnixMillis) -> String {
         let stamped = Stamped {
             claims,
             expires_at_sec: now.0 / 1000 + SESSION_TOKEN_TTL_SEC,
         };
         let payload = postcard::to_stdvec(&stamped).expect("claims have no unserialisable part");
         let payload = BASE64URL.encode(payload);
-        let mac = mac_of(&self.mac, &payload).finalize().into_bytes();
-        format!("{VERSION}.{payload}.{}", BASE64URL.encode(mac))
+        let group = stamped.claims.group.as_ref();
+        let mac = mac_of(&self.mac, &payload, group.zip(Some(secret)))
+            .finalize()
+            .into_bytes();
+        let suffix = group.map_or_else(String::new, |group| format!(".{group}"));
+        format!("{VERSION}.{payload}.{}{suffix}", BASE64URL.encode(mac))
     }
 
-    /// Verifies a token's MAC and expiry, and returns its claims.
-    pub(crate) fn check(&self, token: &str, now: UnixMillis) -> Option<SessionClaims> {
+    /// Verifies a token's MAC and expiry, and returns its claims. Only a group's token needs the `secret`.
+    pub(crate) fn check(
+        &self,
+        token: &str,
+        secret: Option<Digest32>,
+        now: UnixMillis,
+    ) -> Option<SessionClaims> {
         if token.len() > MAX_SESSION_TOKEN_BYTES {
             return None;
         }
@@ -75,14 +91,22 @@ impl SessionTokens {
             .strip_prefix(VERSION)?
             .strip_prefix('.')?
             .split_once('.')?;
+        let (mac, member) = match mac.split_once('.') {
+            Some((mac, group)) => (mac, Some((group.parse::<GroupName>().ok()?, secret?))),
+            None => (mac, None),
+        };
         let mac = BASE64URL.decode(mac).ok()?;
-        let is_of = |key| mac_of(key, payload).verify_slice(&mac).is_ok();
+        let covered = member.as_ref().map(|(group, secret)| (group, *secret));
+        let is_of = |key| mac_of(key, payload, covered).verify_slice(&mac).is_ok();
         if !is_of(&self.mac) && !self.previous.as_ref().is_some_and(is_of) {
             return None;
         }
         let payload = BASE64URL.decode(payload).ok()?;
         let stamped: Stamped = postcard::from_bytes(&payload).ok()?;
-        (now.0 / 1000 <= stamped.expires_at_sec).then_some(stamped.claims)
+        (now.0 / 1000 <= stamped.expires_at_sec).then(|| SessionClaims {
+            group: member.map(|(group, _)| group),
+            ..stamped.claims
+        })
     }
 }
 
@@ -94,8 +118,13 @@ fn derived(invite_secret: &str) -> Hmac<Sha256> {
     Hmac::new_from_slice(&key).expect("HMAC takes keys of any length")
 }
 
-fn mac_of(mac: &Hmac<Sha256>, payload: &str) -> Hmac<Sha256> {
-    mac.clone().chain_update(payload)
+fn mac_of(
+    mac: &Hmac<Sha256>,
+    payload: &str,
+    member: Option<(&GroupName, Digest32)>,
+) -> Hmac<Sha256> {
+    let suffix = member.map_or_else(String::new, |(group, secret)| format!(".{group}.{secret}"));
+    mac.clone().chain_update(payload).chain_update(suffix)
 }
 
 #[cfg(test)]
@@ -103,35 +132,64 @@ mod tests {
     use super::*;
 
     const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
+    const SECRET: Digest32 = Digest32::from_bytes([1; 32]);
 
     fn claims() -> SessionClaims {
         SessionClaims {
             worker: "worker-ab12cd".parse().unwrap(),
             session: SessionId::from_bytes([7; 16]),
             invite: "5f0c".into(),
+            group: None,
         }
     }
 
     #[test]
     fn session_token_expires_after_a_day() {
         let tokens = SessionTokens::new("secret", None);
-        let token = tokens.issue(claims(), NOW);
+        let token = tokens.issue(claims(), SECRET, NOW);
         let day = SESSION_TOKEN_TTL_SEC * 1000;
-        assert_eq!(tokens.check(&token, NOW), Some(claims()));
-        assert_eq!(tokens.check(&token, NOW.plus(day)), Some(claims()));
-        assert_eq!(tokens.check(&token, NOW.plus(day + 1000)), None);
+        assert_eq!(tokens.check(&token, None, NOW), Some(claims()));
+        assert_eq!(tokens.check(&token, None, NOW.plus(day)), Some(claims()));
+        assert_eq!(tokens.check(&token, None, NOW.plus(day + 1000)), None);
+    }
+
+    #[test]
+    fn token_of_a_group_is_bound_to_its_group_and_device() {
+        let tokens = SessionTokens::new("secret", None);
+        let member = SessionClaims {
+            group: "lab.1".parse().ok(),
+            ..claims()
+        };
+        let token = tokens.issue(member.clone(), SECRET, NOW);
+        assert_eq!(tokens.check(&token, Some(SECRET), NOW), Some(member));
+        assert_eq!(tokens.check(&token, None, NOW), None);
+        assert_eq!(
+            tokens.check(&token, Some(Digest32::of(b"other")), NOW),
+            None
+        );
+        let public = tokens.issue(claims(), SECRET, NOW);
+        for forged in [
+            token.replace(".lab.1", ".lab"),
+            token.replace(".lab.1", ""),
+            format!("{public}.lab.1"),
+        ] {
+            assert_eq!(tokens.check(&forged, Some(SECRET), NOW), None, "{forged}");
+        }
     }
 
     #[test]
     fn foreign_or_tampered_tokens_are_rejected() {
         let tokens = SessionTokens::new("secret", None);
-        let token = tokens.issue(claims(), NOW);
-        assert_eq!(SessionTokens::new("other", None).check(&token, NOW), None);
-        let rotated = SessionTokens::new("other", Some("secret"));
-        assert_eq!(rotated.check(&token, NOW), Some(claims()));
-        let fresh = rotated.issue(claims(), NOW);
+        let token = tokens.issue(claims(), SECRET, NOW);
         assert_eq!(
-            tokens.check(&fresh, NOW),
+            SessionTokens::new("other", None).check(&token, None, NOW),
+            None
+        );
+        let rotated = SessionTokens::new("other", Some("secret"));
+        assert_eq!(rotated.check(&token, None, NOW), Some(claims()));
+        let fresh = rotated.issue(claims(), SECRET, NOW);
+        assert_eq!(
+            tokens.check(&fresh, None, NOW),
             None,
             "signed with the new secret"
         );
@@ -139,10 +197,10 @@ mod tests {
             let mut changed = token.clone().into_bytes();
             changed[index] = if changed[index] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
-            assert_eq!(tokens.check(&changed, NOW), None, "{changed}");
+            assert_eq!(tokens.check(&changed, None, NOW), None, "{changed}");
         }
         for cut in 0..token.len() {
-            assert_eq!(tokens.check(&token[..cut], NOW), None);
+            assert_eq!(tokens.check(&token[..cut], None, NOW), None);
         }
     }
 }

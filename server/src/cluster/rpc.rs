@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::Capacity;
-use store::Store;
 use store::nodes::{Node, NodeId};
+use store::{Store, Viewer};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::cluster::reputation_update::ReputationUpdate;
@@ -36,9 +36,9 @@ const MAX_OPEN: usize = 256;
 #[serde(rename_all = "camelCase")]
 pub(crate) enum RpcRequest {
     /// Response: `Vec<WorkerRow>`.
-    Workers,
+    Workers(Viewer),
     /// Response: `ClusterMetrics`, with at most this many workers and no jobs.
-    Cluster(usize),
+    Cluster(usize, Viewer),
     /// Response: `JobShards`.
     Shards(JobId),
     /// Response: `WorkerLocation`.

@@ -132,6 +132,9 @@ impl Dispatcher {
             Message::Capacity(reply) => {
                 let _ = reply.send(self.scheduler.capacity());
             }
+            Message::Groups(reply) => {
+                let _ = reply.send(self.effects.groups());
+            }
             Message::Workers(reply) => {
                 let _ = reply.send(self.effects.worker_rows(&self.scheduler.workers()));
             }
@@ -250,7 +253,13 @@ impl Dispatcher {
     async fn apply_changes(&mut self, changes: ChangeFeed, seen: Millis) -> Unsettled {
         let workers = changes.others.iter().map(|node| node.figures.workers);
         self.effects.note_others(workers.sum(), changes.ended);
-        for (job, elsewhere) in changes.changed {
+        for (job, mut elsewhere) in changes.changed {
+            if let Some((spec, _)) = self.effects.submitted(job)
+                && let Some(group) = spec.access().needed_group()
+            {
+                let nodes = changes.others.iter();
+                elsewhere.workers = nodes.filter_map(|it| it.figures.groups.get(group)).sum();
+            }
             let elsewhere = Box::new(elsewhere);
             let event = Event::JobChange {
                 job,

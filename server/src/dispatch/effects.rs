@@ -4,6 +4,7 @@
 mod long_shards;
 
 use super::long_shards::CheckpointIndex;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,6 +13,7 @@ use scheduler::{
     ShardResults, WorkerView,
 };
 use shared::envelope::{AssignLeaf, Leaf, LeafJob, TimeLeaf};
+use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::job::{JobSpec, Runtimes, SharedText};
 use shared::limits::INLINE_CONTENT_BYTES;
@@ -222,7 +224,13 @@ impl EffectRunner {
     pub(super) fn worker_rows(&self, views: &[WorkerView]) -> Vec<LiveWorker> {
         let is_draining = |session| self.is_draining(session);
         self.sessions
-            .rows(views, self.parts.clock.mono(), is_draining)
+            .rows(views, self.parts.clock.mono(), is_draining, |job| {
+                self.jobs.get(job)?.private_to()
+            })
+    }
+
+    pub(super) fn groups(&self) -> BTreeMap<GroupName, u64> {
+        self.sessions.groups()
     }
 
     pub(super) fn snapshot(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
@@ -486,6 +494,7 @@ impl EffectRunner {
             ended_at: now.wall,
             kept_from: now.running,
             name,
+            private_to: job.private_to().map(|it| it.to_string()),
             task,
             plan,
             completed,

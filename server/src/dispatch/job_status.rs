@@ -2,6 +2,7 @@
 
 use scheduler::{BlockedReason, Ending, JobProgress};
 use shared::api::{Checked, ControlState, JobStatus};
+use shared::job::Access;
 use shared::plan::Plan;
 
 /// Returns the status of an unfinished job. It counts as running while its result awaits a commit, as long as there is
@@ -29,6 +30,31 @@ const UNAVAILABLE: &str = "an available worker: those connected have paused, or 
 
 /// The reason why an unfinished job is blocked, as shown to clients.
 pub(crate) fn waiting_for(
+    progress: &JobProgress,
+    checked: Option<&Checked>,
+    access: &Access,
+    has_workers: bool,
+) -> Option<String> {
+    let Some(group) = access.needed_group() else {
+        return general_reason(progress, checked, has_workers);
+    };
+    let remedy = format!("resume one, or add one with `cluster invite --group {group}`");
+    match progress.blocked_reason {
+        Some(BlockedReason::Group) => Some(format!(
+            "a device of the group '{group}': none is connected and available; {remedy}"
+        )),
+        Some(BlockedReason::Verifiers) => Some(format!(
+            "a device of the group '{group}' to check results: none is connected and accepts the job; {remedy}"
+        )),
+        None | Some(BlockedReason::Store | BlockedReason::StorageQuota) => {
+            general_reason(progress, checked, has_workers)
+        }
+        Some(_) => general_reason(progress, checked, has_workers)
+            .map(|reason| format!("{reason} (in the group '{group}')")),
+    }
+}
+
+fn general_reason(
     progress: &JobProgress,
     checked: Option<&Checked>,
     has_workers: bool,
@@ -133,7 +159,13 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
         Some(BlockedReason::Refusals) => Some(REFUSED),
         Some(BlockedReason::Losses) => Some(LOST),
-        Some(BlockedReason::Voters(_) | BlockedReason::Unfit { .. }) | None => None,
+        Some(
+            BlockedReason::Voters(_)
+            | BlockedReason::Unfit { .. }
+            | BlockedReason::Group
+            | BlockedReason::Verifiers,
+        )
+        | None => None,
     }
 }
 

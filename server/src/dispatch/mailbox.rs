@@ -10,6 +10,7 @@ use store::nodes::NodeId;
 use store::{ListedCheckpoint, NewLines};
 
 use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation};
+use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
@@ -39,6 +40,7 @@ pub(super) enum Message {
     Workers(oneshot::Sender<Vec<LiveWorker>>),
     ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
     Capacity(oneshot::Sender<Capacity>),
+    Groups(oneshot::Sender<BTreeMap<GroupName, u64>>),
     Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
     Holds(SessionId, JobId, oneshot::Sender<bool>),

@@ -10,7 +10,9 @@ use scheduler::{Environment, JobAssignment, JobOutline};
 use shared::api::TaskBrief;
 use shared::envelope::{LeafJob, Task};
 use shared::ids::{Digest32, JobId, WorkerId};
-use shared::job::{JobSpec, Runtimes, SharedText, TaskContext, environment_id, file_list_id};
+use shared::job::{
+    Access, JobSpec, Runtimes, SharedText, TaskContext, environment_id, file_list_id,
+};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
 use store::blobs::items::Items;
@@ -130,6 +132,13 @@ impl RunningJobs {
         jobs.map(|(id, _)| *id).collect()
     }
 
+    /// Lists the private jobs with their owners.
+    pub(super) fn private(&self) -> impl Iterator<Item = (JobId, Arc<str>)> {
+        self.jobs
+            .iter()
+            .filter_map(|(id, job)| Some((*id, job.private_to()?)))
+    }
+
     /// Returns the code or args with this hash.
     pub(super) fn content(&self, hash: Digest32) -> Option<&SharedText> {
         self.contents.get(hash)
@@ -228,9 +237,18 @@ impl RunningJob {
         }
     }
 
+    /// Returns the owner if the job is private.
+    pub(super) fn private_to(&self) -> Option<Arc<str>> {
+        self.spec
+            .access()
+            .is_private
+            .then(|| Arc::clone(&self.owner))
+    }
+
     pub(super) fn brief(&self) -> Brief {
         Brief {
             name: self.spec.program().map(|program| program.name.clone()),
+            access: self.spec.access().clone(),
             task: (&*self.spec).into(),
             plan: self.spec.plan(),
             created_at: self.created_at,
@@ -243,6 +261,7 @@ impl RunningJob {
 #[derive(Debug, Clone)]
 pub(super) struct Brief {
     pub(super) name: Option<String>,
+    pub(super) access: Access,
     pub(super) task: TaskBrief,
     pub(super) plan: Plan,
     pub(super) created_at: UnixMillis,

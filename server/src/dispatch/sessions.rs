@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use scheduler::WorkerView;
 use shared::api::WorkerStanding;
-use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
+use shared::group::GroupName;
+use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::time::Millis;
 use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
 
@@ -28,6 +29,7 @@ struct Session {
     worker: WorkerId,
     /// Id of the invite with which the worker first joined.
     invite: String,
+    group: Option<GroupName>,
     /// Digest of the device's secret.
     secret: Digest32,
     device: Arc<DeviceFacts>,
@@ -75,6 +77,7 @@ impl Sessions {
         let session = Session {
             worker: join.worker,
             invite: join.invite,
+            group: join.group,
             secret: join.secret,
             device: join.device,
             last_seen: now,
@@ -164,6 +167,7 @@ impl Sessions {
         let socket = session.and_then(|session| session.socket.as_ref());
         WorkerStanding {
             draining: is_draining,
+            group: session.and_then(|it| it.group.clone()),
             current_job_id: view.job,
             round_trip_ms: socket.and_then(|socket| socket.round_trip_ms),
             refuted: view.strikes,
@@ -190,6 +194,16 @@ impl Sessions {
         {
             socket.outbox.dismiss(ByeReason::ShuttingDown);
         }
+    }
+
+    /// Counts the connected workers of each group.
+    pub(super) fn groups(&self) -> BTreeMap<GroupName, u64> {
+        let connected = self.known.values().filter(|it| it.socket.is_some());
+        let mut counts = BTreeMap::new();
+        for group in connected.filter_map(|it| it.group.clone()) {
+            *counts.entry(group).or_default() += 1;
+        }
+        counts
     }
 
     pub(super) fn has_sockets(&self) -> bool {
@@ -245,6 +259,7 @@ impl Sessions {
         views: &[WorkerView],
         now: Millis,
         is_draining: impl Fn(SessionId) -> bool,
+        private_to: impl Fn(JobId) -> Option<Arc<str>>,
     ) -> Vec<LiveWorker> {
         let mut rows: Vec<LiveWorker> = views
             .iter()
@@ -257,6 +272,7 @@ impl Sessions {
                     in_flight: view.in_flight,
                     last_seen_ms: now.since(session.last_seen),
                     standing: self.standing(view, is_draining(view.session)),
+                    job_private_to: view.job.and_then(&private_to),
                     device: Arc::clone(&session.device),
                     resources: view.resources,
                     is_out_of_data: view.is_out_of_data,

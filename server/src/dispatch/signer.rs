@@ -168,15 +168,16 @@ fn with_items(item: Item, slices: &Slices) -> Option<Item> {
             }
         };
         let hash = Digest32::of(text.as_bytes());
-        if let Leaf::Assign(leaf) = &mut assignment.leaf
-            && let Some(Task::Program(task)) = leaf.jobs.get_mut(index).map(|job| &mut job.task)
-        {
+        let Leaf::Assign(leaf) = &mut assignment.leaf else {
+            continue;
+        };
+        if let Some(Task::Program(task)) = leaf.jobs.get_mut(index).map(|job| &mut job.task) {
             task.items = Some(hash);
         }
         if text.len() <= INLINE_ITEMS_BYTES {
             assignment.contents.push(text);
         } else {
-            slices.keep(hash, slice);
+            slices.keep(leaf.session, hash, slice);
         }
     }
     Some(Item::Assign(assignment))

@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use scheduler::{HeldShard, Scheduler, WorkerView};
 use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardContext};
-use shared::ids::WorkerId;
+use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};
-use store::{EndedJobs, SessionAction};
+use store::{EndedJobs, SessionAction, Viewer};
 
 use super::moment::Moment;
 use super::running::RunningJobs;
@@ -41,6 +41,26 @@ pub(crate) struct ClusterSnapshot {
     pub cluster: ClusterMetrics,
     /// Memory of all changes that are not stored yet, in bytes.
     pub uncommitted_bytes: u64,
+    /// The owners of the private jobs in `cluster`.
+    private: BTreeMap<JobId, Arc<str>>,
+}
+
+impl ClusterSnapshot {
+    /// Removes the private jobs of other keys from a copy of the metrics. The totals still count them.
+    pub(crate) fn redact(&self, metrics: &mut ClusterMetrics, viewer: &Viewer) {
+        let sees = |job: &JobId| viewer.sees(self.private.get(job).map(|it| &**it));
+        metrics.runtime.jobs.retain(|it| sees(&it.job_id));
+        metrics
+            .runtime
+            .active_worker_shard_contexts
+            .retain(|_, shards| {
+                shards.retain(|it| sees(&it.parent_job_id));
+                !shards.is_empty()
+            });
+        for worker in &mut metrics.workers.workers {
+            worker.standing.current_job_id.take_if(|job| !sees(job));
+        }
+    }
 }
 
 /// The live state from which a snapshot is taken.
@@ -99,6 +119,7 @@ impl Stats {
                 activity: self.activity.view(at.mono),
             },
             uncommitted_bytes: live.scheduler.uncommitted_bytes() as u64,
+            private: live.jobs.private().chain(self.jobs.private()).collect(),
         });
         self.snapshot = Some((at.mono, Arc::clone(&snapshot)));
         snapshot

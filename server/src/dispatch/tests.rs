@@ -236,6 +236,7 @@ async fn fixture() -> Fixture {
 fn invite(jti: &str) -> NewInvite {
     NewInvite {
         record: InviteRecord {
+            group: None,
             jti: jti.into(),
             issued_at_sec: 0,
             expires_at_sec: 1,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
 use shared::api::WorkerStanding;
+use shared::group::GroupName;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{
     ByeReason, DeviceFacts, Held, Refused, ResultBatch, ShardUpdate, WorkerLimits, WorkerStatus,
@@ -24,6 +25,8 @@ pub(crate) struct LiveWorker {
     pub last_seen_ms: u64,
     /// Status and reputation.
     pub standing: WorkerStanding,
+    /// The owner of its current job, if that is private.
+    pub job_private_to: Option<Arc<str>>,
     pub device: Arc<DeviceFacts>,
     /// Memory and features, once the worker has reported them.
     pub resources: Option<Resources>,
@@ -74,6 +77,8 @@ pub(crate) struct Join {
     pub token: String,
     /// Id of the invite with which the worker first joined.
     pub invite: String,
+    /// The group of that invite.
+    pub group: Option<GroupName>,
     /// Digest of the device's secret.
     pub secret: Digest32,
     pub limits: WorkerLimits,
@@ -87,6 +92,7 @@ impl Join {
             profile: device_of(self.secret),
             network: self.network,
             class: 0,
+            group: self.group.as_ref().map(Into::into),
         }
     }
 }
@@ -179,6 +185,7 @@ impl Join {
             challenge: Nonce::from_bytes([0; 16]),
             token: "token".into(),
             invite: format!("invite-{number}"),
+            group: None,
             secret: Digest32::of(&[number]),
             limits: WorkerLimits {
                 max_result_bytes: 1,

@@ -2,7 +2,7 @@
 //!
 //! Invites and session tokens are the credentials. Worker ids belong to a device's secret, and each tab gets its own. A
 //! session token opens its own id. While that id is in use, another id counts as another use of the invite; if no use
-//! is left, the token takes its id over. So no member of a group can exceed the invite's limit. Tokens are in
+//! is left, the token takes its id over. So no holder of a shared invite can exceed the invite's limit. Tokens are in
 //! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
@@ -95,10 +95,11 @@ impl Gateway {
             worker: named.worker,
             session: named.session,
             invite: allowed.invite.jti,
+            group: allowed.invite.group,
         };
         Ok(Admitted {
             resumes,
-            token: self.issue(&claims),
+            token: self.issue(&claims, secret),
             claims,
             secret,
             _claim: named.claim,
@@ -108,11 +109,12 @@ impl Gateway {
     /// Issues a session token with a later expiry; `None` if the session is draining or ended.
     pub(super) fn renew(&self, me: &Admitted) -> Option<String> {
         let is_to_end = self.admin_actions.about(me.claims.session).is_some();
-        (!is_to_end).then(|| self.issue(&me.claims))
+        (!is_to_end).then(|| self.issue(&me.claims, me.secret))
     }
 
-    fn issue(&self, claims: &SessionClaims) -> String {
-        self.tokens.issue(claims.clone(), self.clock.running())
+    fn issue(&self, claims: &SessionClaims, secret: Digest32) -> String {
+        self.tokens
+            .issue(claims.clone(), secret, self.clock.running())
     }
 
     /// Extends a drain when its session gets a new token, which the drain must outlive.
@@ -151,6 +153,7 @@ impl Gateway {
         let is_live = match outcome {
             NameOutcome::Granted(named) => return Ok(named),
             NameOutcome::UsedUp => return Err(used_up()),
+            NameOutcome::OtherGroup => return Err(other_group()),
             NameOutcome::Foreign if allowed.is_bound_to_id() => {
                 return Err(ByeReason::ForeignWorkerId);
             }
@@ -193,13 +196,14 @@ impl Gateway {
                     invite: EntryInvite {
                         jti: claims.jti,
                         is_limited: claims.max_uses.is_some(),
+                        group: claims.group,
                     },
                     by: CredentialKind::Invite,
                 })
             }
             Credential::Session { token, resume } => {
                 let claims = self
-                    .session_of(token, &hello.worker)
+                    .session_of(token, Some(hello.secret.digest()), &hello.worker)
                     .filter(|claims| *resume || self.admin_actions.about(claims.session).is_none())
                     .ok_or(ByeReason::SessionUnknown)?;
                 // The token does not say whether its invite is limited, so an invite that is no longer stored
@@ -208,6 +212,7 @@ impl Gateway {
                     invite: EntryInvite {
                         jti: claims.invite,
                         is_limited: true,
+                        group: claims.group,
                     },
                     by: CredentialKind::Token {
                         resume: resume.then_some(claims.session),
@@ -217,16 +222,22 @@ impl Gateway {
         }
     }
 
-    fn session_of(&self, token: &str, worker: &WorkerId) -> Option<SessionClaims> {
-        let claims = self.tokens.check(token, self.clock.running())?;
+    fn session_of(
+        &self,
+        token: &str,
+        secret: Option<Digest32>,
+        worker: &WorkerId,
+    ) -> Option<SessionClaims> {
+        let claims = self.tokens.check(token, secret, self.clock.running())?;
         let is_allowed = claims.worker == *worker && self.admin_actions.allow(&claims);
         is_allowed.then_some(claims)
     }
 
-    /// Whether a session token would open a new session after a page reload.
-    pub(crate) fn opens_again(&self, token: &str, worker: &WorkerId) -> bool {
-        let claims = self.session_of(token, worker);
-        claims.is_some_and(|claims| self.admin_actions.about(claims.session).is_none())
+    /// Returns the claims of the session token in an HTTP header, if it would open a new session after a page reload.
+    pub(crate) fn reopened_claims(&self, header: &str, worker: &WorkerId) -> Option<SessionClaims> {
+        let (token, secret) = shared::group::split_proof(header);
+        let claims = self.session_of(token, secret, worker);
+        claims.filter(|claims| self.admin_actions.about(claims.session).is_none())
     }
 
     /// Claims a worker id that is not in use. The id is stored only after the admission check and the claim have
@@ -282,6 +293,7 @@ impl Gateway {
             match self.claim(entry, random_session_id(), connection).await? {
                 NameOutcome::Granted(named) => return Ok(Some(named)),
                 NameOutcome::UsedUp => return Ok(None),
+                NameOutcome::OtherGroup => return Err(other_group()),
                 NameOutcome::Foreign | NameOutcome::Live => {}
             }
         }
@@ -305,6 +317,8 @@ enum NameOutcome {
     Live,
     /// The invite has no uses left.
     UsedUp,
+    /// The device is in another group than the invite's.
+    OtherGroup,
 }
 
 impl NameOutcome {
@@ -312,9 +326,14 @@ impl NameOutcome {
         match admission {
             Admission::Noted | Admission::Open => None,
             Admission::Foreign => Some(Self::Foreign),
+            Admission::OtherGroup => Some(Self::OtherGroup),
             Admission::UsedUp | Admission::Unknown => Some(Self::UsedUp),
         }
     }
+}
+
+fn other_group() -> ByeReason {
+    ByeReason::Unauthorized("other_group".into())
 }
 
 fn used_up() -> ByeReason {

@@ -176,6 +176,7 @@ impl Connection {
             challenge: hello.challenge,
             token: admitted.token.clone(),
             invite: admitted.claims.invite.clone(),
+            group: admitted.claims.group.clone(),
             secret: admitted.secret,
             limits: self.gateway.settings.limits,
             outbox: self.outbox.clone(),

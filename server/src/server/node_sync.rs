@@ -170,7 +170,9 @@ impl Follower {
     }
 
     async fn beat(&self) -> Result<(), StoreError> {
-        let Ok(capacity) = self.app.dispatch.capacity().await else {
+        let dispatch = &self.app.dispatch;
+        let Ok((capacity, groups)) = tokio::try_join!(dispatch.capacity(), dispatch.groups())
+        else {
             return Ok(());
         };
         let figures = NodeFigures {
@@ -178,6 +180,7 @@ impl Follower {
             version: env!("CARGO_PKG_VERSION").into(),
             workers: capacity.workers,
             slots: capacity.slots,
+            groups,
             answers: true,
         };
         self.app.store.beat(figures).await

@@ -62,11 +62,12 @@ async fn handle_message(app: App, from: NodeId, message: Message) {
 
 async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>, ApiError> {
     Ok(match request {
-        RpcRequest::Workers => to_json(&workers::here(app).await?),
-        RpcRequest::Cluster(limit) => {
+        RpcRequest::Workers(viewer) => to_json(&workers::here(app, &viewer).await?),
+        RpcRequest::Cluster(limit, viewer) => {
             let snapshot = app.dispatch.snapshot().await?;
             let mut cluster = metrics::truncated(&snapshot.cluster, limit);
             cluster.runtime.jobs.clear();
+            snapshot.redact(&mut cluster, &viewer);
             to_json(&cluster)
         }
         RpcRequest::Shards(job) => to_json(&jobs::shards::here(app, job).await?),

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::IsoTime;
+use crate::group::GroupName;
 
 /// The body of `POST /api/invites/worker`. All fields are optional.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -18,9 +19,15 @@ pub struct InviteWish {
     /// Maximum number of workers that may join with it, up to 10,000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
-    /// Create no invite if a usable one already exists.
+    /// Create no invite if a usable one of the same group already exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only_if_none: Option<bool>,
+    /// The group that its devices join. The invite replaces only the previous one of this group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
+    /// If false, the invite gets no short code and no phrase, so that only this response contains a credential.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub short_links: Option<bool>,
 }
 
 /// `POST /api/invites/worker`.
@@ -51,6 +58,9 @@ pub struct InviteCreated {
     /// Maximum number of workers that may join with it, if limited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
+    /// The group that its devices join.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
     /// Links for other devices on the network, if the caller reached the server by a loopback name such as `localhost`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<NetworkLinks>,
@@ -128,6 +138,9 @@ pub struct InviteRow {
     pub jti: String,
     /// The label given at creation.
     pub label: Option<String>,
+    /// The group that its devices join.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
     /// Creation time.
     pub issued_at: IsoTime,
     /// Expiry time.
@@ -138,7 +151,7 @@ pub struct InviteRow {
     pub uses: u64,
     /// Whether the invite is revoked, also for the workers that joined with it.
     pub revoked: bool,
-    /// Whether this is the newest invite.
+    /// Whether this is the newest invite of its group, or the newest without one.
     pub latest: bool,
     /// Whether it admits new workers.
     pub state: InviteState,
@@ -177,6 +190,7 @@ mod tests {
 
     fn invite() -> InviteCreated {
         InviteCreated {
+            group: None,
             invite_token: "v1.secret.secret".into(),
             invite_url: "https://host/base/worker?invite=v1.secret.secret".into(),
             short_code: Some("k7m2xqa".into()),
@@ -239,6 +253,7 @@ mod tests {
         InviteRow {
             jti: "5f0c".into(),
             label: None,
+            group: None,
             issued_at: IsoTime(UnixMillis(1_767_225_600_000)),
             expires_at: IsoTime(UnixMillis(1_767_229_200_000)),
             max_uses: Some(2),

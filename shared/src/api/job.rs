@@ -9,6 +9,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::submit::ExecutionModel;
 use super::{Checked, IsoTime, ReducedResult, ReducerView, RunEnvelope};
+use crate::group::GroupName;
 use crate::ids::JobId;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::spec::kinds::RunJs;
@@ -327,6 +328,15 @@ pub struct RunJsTask {
     /// The Python packages that devices load, with their dependencies. An uploaded wheel is listed by its hash.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
+    /// The only group whose devices run the job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
+    /// The group that checks the results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verify_on: Option<GroupName>,
+    /// Whether only its own key and admin keys can see the job; omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub private: bool,
 }
 
 /// The division of a job into shards.
@@ -425,6 +435,9 @@ impl RunJsTask {
             name: None,
             items: None,
             packages: Vec::new(),
+            group: run.access.group.clone(),
+            verify_on: run.access.verify_on.clone(),
+            private: run.access.is_private,
         }
     }
 }

@@ -8,6 +8,7 @@ use super::ReducerView;
 use super::command::CommandFields;
 use super::submit::Args;
 use crate::features::Feature;
+use crate::group::GroupName;
 use crate::plan::RandomMode;
 use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Priority};
@@ -82,6 +83,9 @@ pub struct Requires {
     /// WebAssembly features.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<Feature>,
+    /// The only group whose devices run the job, which is then private.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
 }
 
 super::choice::names!(
@@ -184,6 +188,12 @@ pub struct RunRequest {
     /// The minimum that a device must offer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requires: Option<Requires>,
+    /// The group that checks other devices' results, and whose own are final. `redundancy` then defaults to `adaptive`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify_on: Option<GroupName>,
+    /// Only this key and admin keys can see the job.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub private: Option<bool>,
     /// Display name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{IsoTime, KeyRole};
+use crate::group::GroupName;
 use crate::ids::Digest32;
 
 /// `GET /health`.
@@ -65,6 +66,9 @@ pub struct WorkerEntry {
     pub refusal: Option<String>,
     /// This client has reached the connection limit.
     pub is_full: bool,
+    /// The group that a valid invite or session token grants.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
 }
 
 /// `GET /api/connection`: how a request reached the server, for setting up reverse proxies.

@@ -11,7 +11,9 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::ReducerView;
+use crate::group::GroupName;
 use crate::plan::{Plan, RandomMode, Sharding};
+use crate::spec::access::Access;
 use crate::spec::policy::{OnShardError, Priority};
 
 /// The body of `POST /api/jobs/run-js`. `R` is the reducer, either as requested or as parsed by the server.
@@ -66,6 +68,10 @@ pub struct RunJsRequest<R = ReducerView> {
     /// Whether a shard that takes far longer than the others gets a second worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
+    /// The fields `requires.group` and `private`.
+    #[serde(flatten, serialize_with = "access_fields")]
+    #[cfg_attr(feature = "schema", schemars(with = "AccessFields"))]
+    pub access: Access,
 }
 
 impl RunJsRequest {
@@ -83,6 +89,7 @@ impl RunJsRequest {
             priority: None,
             on_shard_error: None,
             speculation: None,
+            access: Access::default(),
         }
     }
 }
@@ -164,6 +171,31 @@ fn plan_members<S: Serializer>(plan: &Option<Plan>, serializer: S) -> Result<S::
         shard_config: plan.sharding(),
     });
     members.serialize(serializer)
+}
+
+#[derive(Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+struct AccessFields {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    requires: Option<RequiredGroup>,
+    /// Only this key and admin keys can see the job.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    private: Option<bool>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+struct RequiredGroup {
+    /// The only group whose devices run the job, which is then private.
+    group: GroupName,
+}
+
+fn access_fields<S: Serializer>(access: &Access, serializer: S) -> Result<S::Ok, S::Error> {
+    let fields = AccessFields {
+        requires: access.group.clone().map(|group| RequiredGroup { group }),
+        private: access.is_private.then_some(true),
+    };
+    fields.serialize(serializer)
 }
 
 /// Serialises a seed as a string, because JavaScript rounds JSON numbers above 2^53.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{IsoTime, JsNumber};
 use crate::features::Feature;
+use crate::group::GroupName;
 use crate::ids::{JobId, WorkerId};
 use crate::wire::DeviceFacts;
 
@@ -71,6 +72,9 @@ pub struct WorkerStanding {
     /// Whether the worker gets no new shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
+    /// The group of its invite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
     /// The job of which it holds the most shards.
     #[serde(
         default,
@@ -257,6 +261,7 @@ mod tests {
         let mut row = row(0);
         row.standing = WorkerStanding {
             draining: true,
+            group: None,
             current_job_id: Some(JobId::from_random([1; 16])),
             round_trip_ms: Some(12),
             refuted: 1,

@@ -1,5 +1,6 @@
 //! Validation errors of job requests.
 
+use super::access::AccessError;
 use crate::limits::MAX_ADD_OPERAND;
 use crate::reduce::ReducerRequestError;
 use crate::spec::policy::Priority;
@@ -48,4 +49,6 @@ pub enum JobRequestError {
     AllowDowngrade,
     #[error("{0} is not supported by this server.")]
     NotSupported(&'static str),
+    #[error(transparent)]
+    Access(#[from] AccessError),
 }

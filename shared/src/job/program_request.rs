@@ -26,7 +26,7 @@ use crate::spec::program::{
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 36] = [
+const FIELDS: [&str; 38] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -46,6 +46,7 @@ const FIELDS: [&str; 36] = [
     "onShardError",
     "packages",
     "priority",
+    "private",
     "program",
     "quorum",
     "random",
@@ -63,6 +64,7 @@ const FIELDS: [&str; 36] = [
     "tolerance",
     "units",
     "unitsPerShard",
+    "verifyOn",
 ];
 
 /// Default number of matching results for a quorum.
@@ -126,6 +128,8 @@ pub enum ProgramRequestError {
     Name,
     #[error("redundancy must be 'none', 'quorum' or 'adaptive'.")]
     Redundancy,
+    #[error("verifyOn checks results, so redundancy cannot be 'none'. Omit one of them.")]
+    Unverified,
     #[error(
         "quorum must be an integer from 2 to 5 (the matching results needed), and requires redundancy 'quorum'."
     )]
@@ -232,6 +236,7 @@ impl ProgramRequest {
         limits: &JobLimits,
     ) -> Result<Self, ProgramRequestError> {
         let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
+        super::access::reject_misspelt(fields).map_err(JobRequestError::from)?;
         reject_unknown(fields)?;
         let language = request::choice(fields, "language", ProgramRequestError::Language)?;
         let language = language.unwrap_or_default();
@@ -529,7 +534,11 @@ fn read_units(fields: &Fields) -> Result<Option<Sharding>, ProgramRequestError> 
 
 fn read_redundancy(fields: &Fields) -> Result<Redundancy, ProgramRequestError> {
     let name = request::choice(fields, "redundancy", ProgramRequestError::Redundancy)?;
-    let name = name.unwrap_or_default();
+    let name = match (name, given(fields, "verifyOn")) {
+        (Some(RedundancyName::None), Some(_)) => return Err(ProgramRequestError::Unverified),
+        (None, Some(_)) => RedundancyName::Adaptive,
+        (name, _) => name.unwrap_or_default(),
+    };
     let number = |name, otherwise| match given(fields, name) {
         None => Ok(None),
         Some(value) => value.as_f64().map(Some).ok_or(otherwise),

@@ -7,12 +7,14 @@ use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeOwned, IntoDeserializer};
 use serde_json::{Map, Value};
 
+use super::access::{self, AccessError};
 use super::error::JobRequestError;
 use super::number;
 use crate::api::submit::{Args, ExecutionModel, RunJsRequest};
 use crate::limits::MAX_ADD_OPERAND;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
+use crate::spec::access::Access;
 use crate::spec::kinds::{Operands, RunJs};
 use crate::spec::policy::{Policy, Priority};
 use crate::task::JobSpec;
@@ -36,6 +38,9 @@ pub struct JobLimits {
 /// Reads the body of `POST /api/jobs`.
 pub fn parse_add(body: &Value) -> Result<JobSpec, JobRequestError> {
     let fields = body.as_object().ok_or(JobRequestError::AddNotAnObject)?;
+    if access::read(fields)? != Access::default() {
+        return Err(AccessError::Route("A group or private job").into());
+    }
     let operand = |name| match fields.get(name) {
         Some(Value::Number(number)) => number::from_number(number)
             .filter(|operand| operand.abs() <= MAX_ADD_OPERAND)
@@ -56,6 +61,9 @@ pub fn parse_run_js(
 ) -> Result<JobSpec, JobRequestError> {
     let fields = body.as_object().ok_or(JobRequestError::NotAnObject)?;
     let parsed = read(fields, limits)?;
+    if parsed.access.verify_on.is_some() {
+        return Err(AccessError::Route("verifyOn").into());
+    }
     Ok(JobSpec::RunJs(Box::new(understood(parsed, limits, seed))))
 }
 
@@ -99,6 +107,7 @@ pub(super) fn read_with(
         priority: parse_priority(fields)?,
         on_shard_error: choice(fields, "onShardError", JobRequestError::OnShardError)?,
         speculation: flag(fields, "speculation", JobRequestError::Speculation)?,
+        access: access::read(fields)?,
     })
 }
 
@@ -120,6 +129,7 @@ pub(super) fn understood(
         priority,
         on_shard_error,
         speculation,
+        access,
     } = parsed;
     let defaults = Policy::default();
     let plan = plan.unwrap_or(Plan::Single);
@@ -137,6 +147,7 @@ pub(super) fn understood(
             on_shard_error: on_shard_error.unwrap_or(defaults.on_shard_error),
             speculation: speculation.unwrap_or(defaults.speculation),
         },
+        access,
     }
 }
 

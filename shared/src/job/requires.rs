@@ -13,7 +13,7 @@ pub const MAX_MEMORY_MB: u32 = 16_384;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequiresError {
     #[error(
-        "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"]}}, with no other field."
+        "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"], \"group\": \"lab\"}}, with no other field."
     )]
     Shape,
     #[error(
@@ -35,7 +35,8 @@ pub(super) fn read(
     let fields = requires.map(|it| it.as_object().ok_or(RequiresError::Shape));
     for (name, value) in fields.transpose()?.into_iter().flatten() {
         match (name.as_str(), value) {
-            ("memoryMb" | "gpu" | "features", Value::Null) => {}
+            // `access` reads the group.
+            ("group", _) | ("memoryMb" | "gpu" | "features", Value::Null) => {}
             ("memoryMb", value) => {
                 let megabytes = value.as_u64().and_then(|it| u32::try_from(it).ok());
                 let megabytes = megabytes.filter(|it| (1..=MAX_MEMORY_MB).contains(it));

@@ -103,6 +103,7 @@ fn code_alone_is_a_single_run_with_the_defaults() {
             random: RandomMode::Seeded,
             allow_downgrade: true,
             policy: Policy::default(),
+            access: Access::default(),
         }
     );
 }
@@ -112,6 +113,7 @@ fn full_request() -> RunJsRequest {
     RunJsRequest {
         code: "return 1".into(),
         args: Some(json!({"x": [1, null]}).into()),
+        access: Access::default(),
         timeout_ms: Some(500),
         plan: Some(Plan::Sharded(Sharding::new(95, 10).unwrap())),
         reducer: Some(ReducerView::new("collect")),
@@ -149,6 +151,7 @@ fn every_request_field_is_serialised_and_parsed() {
             seed: u64::MAX,
             random: RandomMode::System,
             allow_downgrade: false,
+            access: Access::default(),
             policy: Policy {
                 priority: Priority::new(7).unwrap(),
                 on_shard_error: OnShardError::Skip,

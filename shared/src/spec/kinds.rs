@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::access::Access;
 use super::policy::Policy;
 use super::text::SharedText;
 use crate::plan::{Plan, RandomMode, Sharding};
@@ -38,6 +39,7 @@ pub struct RunJs {
     /// was downgraded.
     pub allow_downgrade: bool,
     pub policy: Policy,
+    pub access: Access,
 }
 
 impl RunJs {

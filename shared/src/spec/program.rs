@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::access::Access;
 use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
 use crate::features::FeatureSet;
@@ -133,9 +134,12 @@ impl Program {
         let wheels: Vec<_> = wheels.map(|(_, file)| file.hash).collect();
         let has_gpu = self.features.has_gpu();
         let identity = (owner, session, self.language, runtime, wheels, has_gpu);
-        Some(Digest32::of(
-            &postcard::to_stdvec(&identity).expect("strings and hashes serialise"),
-        ))
+        let mut identity = postcard::to_stdvec(&identity).expect("strings and hashes serialise");
+        // An executor keeps data of earlier jobs, which a job that more keys or devices see must not find.
+        if self.run.access != Access::default() {
+            identity.extend(postcard::to_stdvec(&self.run.access).expect("names serialise"));
+        }
+        Some(Digest32::of(&identity))
     }
 
     /// Formats the file list for workers: one `HASH BYTES NAME` line per file, with `runtime` first. Returns `None` if

@@ -13,12 +13,23 @@ pub(super) fn tidy(text: &str) -> &str {
 
 /// Returns the id of the signing key that an invite names, if any.
 pub(super) fn key_id(invite: &str) -> Option<String> {
-    #[derive(serde::Deserialize)]
-    struct Claims {
-        kid: String,
-    }
+    claims(invite)?.kid
+}
+
+/// Returns the group that an invite names, if any.
+pub(super) fn group(invite: &str) -> Option<String> {
+    claims(invite)?.group
+}
+
+#[derive(serde::Deserialize)]
+struct Claims {
+    kid: Option<String>,
+    group: Option<String>,
+}
+
+fn claims(invite: &str) -> Option<Claims> {
     let payload = URL_SAFE_NO_PAD.decode(invite.split('.').nth(1)?).ok()?;
-    Some(serde_json::from_slice::<Claims>(&payload).ok()?.kid)
+    serde_json::from_slice(&payload).ok()
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 use shared::ids::{Nonce, WorkerId, WorkerSecret};
 use shared::wire::Credential;
 
+use crate::page::invite;
 use crate::settings::Settings;
 
 const WORKER: &str = "cluster_worker_id";
@@ -123,11 +124,21 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// Returns the stored session token of `worker`, or else the invite.
+    /// Returns the stored session token of `worker`, or else the invite. An invite to a group that the token does not
+    /// grant comes first, or a volunteer could never be added to one.
     pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
-        match token_in(&self.tab).or_else(|| token_in(&self.device)) {
+        let invited_to = self.invite().and_then(|it| invite::group(&it));
+        let suffices = |token: &String| {
+            invited_to
+                .as_deref()
+                .is_none_or(|it| shared::group::of_token(token) == Some(it))
+        };
+        match token_in(&self.tab)
+            .or_else(|| token_in(&self.device))
+            .filter(suffices)
+        {
             Some(token) => Some(Credential::Session {
                 token,
                 resume: false,
@@ -137,6 +148,7 @@ impl<S: KeyValueStore> PersistedState<S> {
     }
 
     /// Stores the id and session token for this tab, and for the device unless that has a session under another id.
+    /// A session in a group replaces one without, so that new tabs are in the group too.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
         let keep = |store: &S| {
             store.set(WORKER, worker.as_str());
@@ -144,7 +156,13 @@ impl<S: KeyValueStore> PersistedState<S> {
         };
         keep(&self.tab);
         let is_same = self.device.get(WORKER).as_deref() == Some(worker.as_str());
-        if is_same || self.device.get(TOKEN).is_none() {
+        let is_member = |token: &str| shared::group::of_token(token).is_some();
+        if is_same
+            || self
+                .device
+                .get(TOKEN)
+                .is_none_or(|kept| is_member(token) && !is_member(&kept))
+        {
             keep(&self.device);
         }
     }

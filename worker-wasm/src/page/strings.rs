@@ -181,6 +181,9 @@ fn unauthorized(why: &str) -> &'static str {
         "stale_token" => "The invite was replaced by a newer one. Ask for the new link.",
         "no_active_invite" => "No invite is active at the moment. Ask for a new link.",
         "revoked_token" => "The invite was withdrawn. Ask whoever sent you here.",
+        "other_group" => {
+            "This device is already in another group. To move it, have that invite withdrawn, or clear this site's data in the browser."
+        }
         "used_up_token" => "The invite has been used up. Ask for a new link.",
         "unknown_link" => {
             "No invite matches these words or this code. Check them, or ask for a new link."

@@ -63,13 +63,13 @@ impl Download {
     pub(super) fn new(
         scope: &DedicatedWorkerGlobalScope,
         contents_url: &str,
-        token: Option<&str>,
+        token: &str,
         hash: Digest32,
     ) -> Self {
         Self {
             scope: scope.clone(),
             url: format!("{contents_url}{hash}"),
-            token: token.unwrap_or_default().to_owned(),
+            token: token.to_owned(),
             hash,
         }
     }

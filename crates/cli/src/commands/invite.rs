@@ -6,8 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::Host;
 use serde_json::{Map, Value};
+use shared::group::GroupName;
 use shared::qr;
 
+use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::terminal::failure::Failure;
@@ -25,6 +27,9 @@ pub(crate) struct InviteArgs {
     /// Maximum number of workers that can use it [default: unlimited]
     #[arg(long, value_name = "N")]
     max_uses: Option<String>,
+    /// Put the devices that use it into this group; it replaces only that group's previous invite
+    #[arg(long, value_name = "NAME")]
+    group: Option<GroupName>,
     /// Print a QR code
     #[arg(long, value_parser = flags::truthy)]
     qr: Option<bool>,
@@ -37,7 +42,11 @@ pub(crate) struct InviteArgs {
 
 pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let body = request(args)?;
-    let invite: Value = args.server.client()?.invite(&body)?;
+    let client = args.server.client()?;
+    if args.group.is_some() {
+        groups::list(&client)?;
+    }
+    let invite: Value = client.invite(&body)?;
     for (label, field) in [
         ("Invite URL", "inviteUrl"),
         ("Worker Phrase", "phraseCode"),
@@ -46,6 +55,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         ("Expires At", "expiresAt"),
         ("TTL Seconds", "ttlSec"),
         ("Max Uses", "maxUses"),
+        ("Group", "group"),
     ] {
         let value = &invite[field];
         if let Some(text) = value.as_str() {
@@ -111,6 +121,9 @@ fn request(args: &InviteArgs) -> Result<Value, Failure> {
     }
     if let Some(label) = args.label.as_deref() {
         body.insert("workerLabel".into(), label.into());
+    }
+    if let Some(group) = &args.group {
+        body.insert("group".into(), group.as_str().into());
     }
     Ok(Value::Object(body))
 }

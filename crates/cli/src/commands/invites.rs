@@ -27,12 +27,16 @@ fn columns(row: &Value) -> Vec<String> {
         None => format!("{} used", row["uses"]),
         Some(max) => format!("{}/{max} used", row["uses"]),
     };
+    let notes = [
+        row["label"].as_str().map(str::to_owned),
+        row["group"].as_str().map(|it| format!("group {it}")),
+    ];
     vec![
         text(&row["jti"]).into(),
         text(&row["state"]).into(),
         uses,
         format!("until {}", text(&row["expiresAt"])),
-        text(&row["label"]).into(),
+        notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
 }
 

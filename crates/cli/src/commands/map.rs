@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::discovery::{self, Library};
@@ -57,6 +58,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
+    groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;
     let incremental = args
         .incremental

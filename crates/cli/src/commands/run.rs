@@ -1,5 +1,6 @@
 //! `cluster run`: runs a program, once or in shards.
 
+use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::job::delivery::{Destination, OutputArgs, Screening};
@@ -46,6 +47,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         destination.check_single_result()?;
     }
     let client = args.server.checked_client()?;
+    groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;
     discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;
     let bookmark = Bookmark::new(&client, &program.request, "");

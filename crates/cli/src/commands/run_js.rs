@@ -2,6 +2,7 @@
 
 mod submission;
 
+use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::job::waiting::{self, Wait, WaitArgs};
 use crate::terminal::failure::Failure;
@@ -22,6 +23,7 @@ pub(super) fn run(args: &RunJsArgs) -> Result<(), Failure> {
     let body = submission::read(&args.script)?;
     let wait = Wait::until_limit(&args.wait)?;
     let client = args.server.client()?;
+    groups::confirm(&client, &body.access)?;
     if let Some(note) = submission::ignored(&args.script) {
         output::err(&note);
     }

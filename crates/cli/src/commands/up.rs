@@ -26,6 +26,8 @@ use crate::terminal::{interrupt, output};
 
 /// The longest lifetime that the server allows.
 const INVITE_TTL_SEC: u64 = 86_400;
+/// The group of this machine's worker.
+const LOCAL_GROUP: &str = "local";
 const SERVER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]
@@ -87,6 +89,9 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         // Cancel leftover jobs: the program that submitted them has exited.
         client.stop_all::<IgnoredAny>()?;
     }
+    let own_link = (!args.no_worker)
+        .then(|| own_link(&server, &client))
+        .transpose()?;
     let links = Links::new(&server, &client)?;
     let _published = match args.managed {
         true => None,
@@ -94,10 +99,10 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
     };
     thread::scope(|scope| {
         let (joined, has_joined) = mpsc::channel();
-        let (data, link) = (&data, &links.local_invite);
-        scope.spawn(move || match args.no_worker {
-            true => drop(joined),
-            false => run_worker(data, link, args.threads, &joined),
+        let data = &data;
+        scope.spawn(move || match own_link {
+            None => drop(joined),
+            Some(link) => run_worker(data, &link, args.threads, &joined),
         });
         let worker_error = has_joined.recv().unwrap_or_default();
         if !interrupt::is_requested() {
@@ -125,6 +130,21 @@ fn new_key() -> Result<String, Failure> {
     getrandom::fill(&mut bytes)
         .map_err(|error| Failure::message(format!("Cannot generate a key: {error}")))?;
     Ok(Digest32::of(&bytes).to_string())
+}
+
+/// Creates the link by which this machine's worker joins its group. It is never shown, and has no short code that the
+/// list of invites could show.
+fn own_link(server: &Server, client: &Client) -> Result<String, Failure> {
+    let invite: InviteCreated = client.invite(&InviteWish {
+        ttl_sec: Some(INVITE_TTL_SEC),
+        group: Some(LOCAL_GROUP.parse().expect("a valid group name")),
+        short_links: Some(false),
+        ..InviteWish::default()
+    })?;
+    Ok(format!(
+        "{}/worker?invite={}",
+        server.host, invite.invite_token
+    ))
 }
 
 /// Runs this machine's worker until an interrupt. `joined` receives `None` once it has joined, or why it could not.

@@ -37,6 +37,7 @@ fn columns(row: &Value) -> Vec<String> {
         state => state,
     };
     let notes = [
+        row["group"].as_str().map(|it| format!("group {it}")),
         Some(refuted(row)).filter(|it| !it.is_empty()),
         row["memoryMb"].as_u64().map(|mb| format!("{mb} MB")),
         (row["gpu"] == true).then(|| "GPU".to_owned()),

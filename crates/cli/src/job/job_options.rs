@@ -2,7 +2,8 @@
 
 use serde::de::DeserializeOwned;
 use shared::api::{Feature, Requires, RunRequest};
-use shared::job::{JobRequestError, Priority};
+use shared::group::GroupName;
+use shared::job::{Access, JobRequestError, Priority};
 
 use crate::flags;
 use crate::terminal::failure::Failure;
@@ -36,9 +37,26 @@ pub(crate) struct JobOptions {
     /// Reuse the loaded runtime, packages and models of earlier jobs with this session name
     #[arg(long, value_name = "NAME")]
     session: Option<String>,
+    /// Run only on the devices of this group; implies --private
+    #[arg(long, value_name = "NAME")]
+    group: Option<GroupName>,
+    /// Let every device compute, and have this group check the results; its own results are final
+    #[arg(long, value_name = "GROUP", conflicts_with = "group")]
+    verify_on: Option<GroupName>,
+    /// Hide the job from other keys, except admin keys
+    #[arg(long)]
+    private: bool,
 }
 
 impl JobOptions {
+    pub(crate) fn access(&self) -> Access {
+        Access {
+            group: self.group.clone(),
+            verify_on: self.verify_on.clone(),
+            is_private: self.private,
+        }
+    }
+
     pub(crate) fn apply(&self, request: &mut RunRequest) -> Result<(), Failure> {
         request.seed = seed(self.seed.as_deref())?.map(|seed| seed.to_string());
         request.random = word("random", self.random.as_deref(), &["seeded", "system"])?;
@@ -47,10 +65,13 @@ impl JobOptions {
         request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
         request.speculation = self.no_speculation.then_some(false);
         request.session.clone_from(&self.session);
+        request.verify_on.clone_from(&self.verify_on);
+        request.private = self.private.then_some(true);
         let requires = Requires {
             memory_mb: self.memory_mb,
             gpu: self.gpu,
             features: self.feature.clone(),
+            group: self.group.clone(),
         };
         request.requires = (requires != Requires::default()).then_some(requires);
         Ok(())

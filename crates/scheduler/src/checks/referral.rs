@@ -30,6 +30,7 @@ impl Checks {
                 profile,
                 network,
                 class,
+                ..
             } = it.voter;
             let (worker, excerpt) = (it.worker.clone(), it.excerpt.clone());
             (
@@ -56,6 +57,7 @@ impl Checks {
                 profile: Profile(profile),
                 network: Network(network),
                 class,
+                group: None,
             },
             keeper: None,
             digest,

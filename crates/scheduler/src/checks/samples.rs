@@ -29,7 +29,7 @@ impl Checks {
         else {
             return None;
         };
-        if self.outvoted.contains(&from.voter.profile) {
+        if self.outvoted.contains(&from.voter.profile) || self.is_verifier(from.voter) {
             return None;
         }
         let trust_scope = self.trust_scope(from.voter);

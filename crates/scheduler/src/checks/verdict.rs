@@ -38,7 +38,9 @@ impl Checks {
         }
         let networks = || vote_set.iter().map(|it| it.voter.network);
         let has_neighbour = |(position, own)| networks().take(position).any(|it| it == own);
-        self.shown.in_one_network += u64::from(networks().enumerate().any(has_neighbour));
+        let is_in_one_network =
+            self.verifiers.is_none() && networks().enumerate().any(has_neighbour);
+        self.shown.in_one_network += u64::from(is_in_one_network);
         for vote in &vote_set {
             let DeviceIdentity { profile, class, .. } = vote.voter;
             let trust_scope = self.trust_scope(vote.voter);
@@ -68,6 +70,9 @@ impl Checks {
                 // The device reports another numeric class, so it gets no blame. A liar could report that too, so it
                 // loses its trust in this scope.
                 trust.doubt(trust_scope);
+                if self.verifiers.is_some() {
+                    self.stats.refuted(profile, vote.is_sample);
+                }
                 self.discard(profile, &mut follows.dropped);
             } else {
                 self.leave_open(vote, true);
@@ -82,7 +87,7 @@ impl Checks {
         follows.to_settle = to_settle.collect();
         // Only early disagreement stops the checks. Otherwise a few devices could stop them for a job that has proved
         // deterministic.
-        let is_early = self.shown.checked <= FIRST_CHECKS;
+        let is_early = self.shown.checked <= FIRST_CHECKS && self.verifiers.is_none();
         let is_odd = agreed.is_none()
             || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread);
         match (agreed, self.wanted.rule) {
@@ -106,8 +111,9 @@ impl Checks {
             return Vec::new();
         }
         let judged = std::mem::replace(&mut self.judged, self.refuted.len());
+        // One verifier outvotes every honest device if the program is non-deterministic.
         if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
-            && self.dissent.is_widespread
+            && (self.dissent.is_widespread || self.verifiers.is_some())
         {
             return Vec::new();
         }

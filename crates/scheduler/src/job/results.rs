@@ -99,10 +99,12 @@ impl Job {
         };
         self.track_crashes(worker, slot.shard, &result, active);
         if is_retried {
-            if self
-                .pending_shards
-                .fail(slot.shard, by, (worker, from.voter))
-            {
+            if self.pending_shards.fail(
+                slot.shard,
+                by,
+                (worker, from.voter),
+                self.exclusions.verifiers.is_some(),
+            ) {
                 self.contribution(worker).failed += 1;
             }
             return Reply::AtOnce(Disposition::Stale);
@@ -147,7 +149,7 @@ impl Job {
             attempt,
         };
         let exclusions = &self.exclusions;
-        let candidates = Candidates { active, exclusions };
+        let candidates = Candidates::new(active, exclusions);
         // A worker that was given the shard before its first vote may not be independent enough to vote now.
         if self
             .pending_shards
@@ -175,7 +177,10 @@ impl Job {
                     (result, follows)
                 }
             };
-        self.follow(*follows);
+        let mut follows = *follows;
+        // A verifier can outvote its own earlier result, from before it joined the group.
+        follows.refuted.retain(|it| it != from.worker);
+        self.follow(follows);
         if self.is_ending {
             return Err(self.defer_disposition(by.session, by.attempt, Disposition::Stale));
         }
@@ -308,13 +313,17 @@ impl Job {
         if result.has_returned() {
             return false;
         }
-        let candidates = self.candidates(active);
+        if self.exclusions.needs_verifier(from.voter) {
+            return true;
+        }
+        let candidates = self.candidates(active).for_checks();
         let (failures, tried) = self
             .pending_shards
             .failures_with(slot.shard, attempt, from.worker);
         let voters = self.pending_shards.voters(slot.shard);
         let witnesses = [self.pending_shards.witnesses(slot.shard), &[from.voter]].concat();
         let is_doubted = self.is_checked()
+            && self.exclusions.verifiers.is_none()
             && failures.attempts < MAX_WITNESSES
             && !candidates.believe(&witnesses, voters);
         let is_sharded = matches!(self.plan, Plan::Sharded(_)) && self.reducer.is_some();
@@ -332,6 +341,9 @@ impl Job {
         active: &Active,
     ) -> bool {
         self.refused_by(worker);
+        if self.exclusions.verifiers.is_some() {
+            return !self.exclusions.needs_verifier(voter);
+        }
         self.compile_error.get_or_insert_with(|| error.to_owned());
         let known = &self.uncompiled;
         let is_new = voter.is_apart_from(known)
@@ -415,6 +427,7 @@ impl Job {
         if shards.len() == MAX_CRASHED_SHARDS
             && self
                 .candidates(active)
+                .for_checks()
                 .has_other(std::slice::from_ref(worker))
         {
             self.refused_by(worker);

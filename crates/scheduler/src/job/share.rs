@@ -221,11 +221,11 @@ impl Job {
             return Vec::new();
         };
         let workers = usize::try_from(shared.elsewhere.workers).unwrap_or(usize::MAX);
-        if workers == 0 || self.is_ending {
+        if workers == 0 || self.is_ending || self.exclusions.verifiers.is_some() {
             return Vec::new();
         }
         let exclusions = &self.exclusions;
-        let candidates = Candidates { active, exclusions };
+        let candidates = Candidates::new(active, exclusions);
         let goes = |voters: &[DeviceIdentity]| {
             !candidates.has_voter(voters)
                 && voters.len() < workers.saturating_add(candidates.devices())
@@ -325,7 +325,12 @@ impl Job {
         if let Some(checks) = &mut self.checks {
             waiting = checks.let_go(None);
             shared.checked.merge(checks.view());
-            self.checks = Checks::new(shared.redundancy, &shared.known, shared.language);
+            self.checks = Checks::new(
+                shared.redundancy,
+                &shared.known,
+                shared.language,
+                self.exclusions.verifiers,
+            );
         }
         self.pending_shards =
             PendingShards::resumed(0, self.pending_shards.cursor(), RangeSetBlaze::new());

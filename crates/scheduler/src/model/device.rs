@@ -17,6 +17,7 @@ const NOBODY: DeviceIdentity = DeviceIdentity {
     profile: Profile(0),
     network: Network(0),
     class: 0,
+    group: None,
 };
 
 /// A message from the server.

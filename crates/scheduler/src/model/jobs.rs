@@ -9,7 +9,7 @@ use shared::reduce::{Collect, Reducer, ReducerState, Sum};
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::rng::{Rng, mix};
-use crate::{Environment, JobEnd, JobKind, JobOutline, SchedulerConfig};
+use crate::{Environment, Group, JobEnd, JobKind, JobOutline, SchedulerConfig};
 
 /// Maximum shards of a job in a cluster with a mute device, since each shard may time out on it.
 const MUTE_SHARDS: u64 = 40;
@@ -46,6 +46,8 @@ pub(super) struct Spec {
     pub(super) kills: u32,
     pub(super) policy: Policy,
     pub(super) redundancy: Redundancy,
+    pub(super) group: Option<Group>,
+    pub(super) verifiers: Option<Group>,
     /// Time limit of a shard in milliseconds; 0 for none.
     pub(super) timeout_ms: u64,
     salt: u64,
@@ -108,6 +110,8 @@ impl Spec {
                 speculation: rng.percent(80),
             },
             redundancy: Redundancy::default(),
+            group: None,
+            verifiers: None,
             timeout_ms: if rng.percent(30) { run_ms + 1_000 } else { 0 },
             salt: rng.next(),
         }
@@ -134,9 +138,35 @@ impl Spec {
         self
     }
 
+    /// Has a group check the job. An `add` job cannot be checked, so it runs in that group.
+    pub(super) fn verified_on(self, group: Group, rng: &mut Rng) -> Self {
+        let is_checked = self.nature != Nature::Add;
+        Self {
+            verifiers: is_checked.then_some(group),
+            group: (!is_checked).then_some(group),
+            ..self.checked(rng)
+        }
+    }
+
+    /// Whether the job can finish with devices of this group alone.
+    pub(super) fn relies_on(&self, group: Option<Group>) -> bool {
+        self.group
+            .or(self.verifiers)
+            .is_none_or(|needed| group == Some(needed))
+    }
+
+    /// Asserts I9 for a device that is given the job, or access to its data.
+    pub(super) fn assert_may_reach(&self, group: Option<Group>) {
+        assert!(
+            self.group.is_none() || self.group == group,
+            "I9: {self:?} reached a device of {group:?}"
+        );
+    }
+
     /// Returns the number of willing devices that the job needs if one of them lies.
     pub(super) fn devices(&self) -> usize {
         match self.redundancy.rule {
+            _ if self.verifiers.is_some() => 1,
             CheckRule::None => 1,
             CheckRule::Adaptive(_) => 3,
             CheckRule::Quorum(equal) => usize::from(equal) + 1,
@@ -272,6 +302,8 @@ impl Spec {
             start_ms: [0, 0, 200, 5_000][(self.salt >> 4) as usize % 4],
             memory_mb: [0, 600][(self.salt >> 6) as usize % 2],
             features: Default::default(),
+            group: self.group,
+            verifiers: self.verifiers,
             seq: 0,
             completed: RangeSetBlaze::new(),
             failed_shards: 0,

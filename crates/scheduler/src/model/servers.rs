@@ -16,8 +16,9 @@ use shared::wire::{self, Held, ResultBatch, ResultRow, Stage};
 use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
-    Claim, Command, Delta, DeviceIdentity, Effect, Ending, Event, Granted, JobAssignment, JobEnd,
-    JobOutline, JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig, Share,
+    Claim, Command, Delta, DeviceIdentity, Effect, Ending, Event, Granted, Group, JobAssignment,
+    JobEnd, JobOutline, JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig,
+    Share,
 };
 
 /// Interval at which a node polls the store, in milliseconds.
@@ -133,6 +134,12 @@ impl Cluster {
         let mut to_submit: Vec<Spec> = (0..self.rng.in_range(1, 4))
             .map(|_| Spec::random(&mut self.rng))
             .collect();
+        for spec in to_submit
+            .iter_mut()
+            .filter(|it| it.job.as_bytes()[0] % 3 == 0)
+        {
+            spec.group = Some(Group::named("lab"));
+        }
         for _ in 0..self.rng.in_range(50, 400) {
             match self.rng.below(100) {
                 0..4 => to_submit.pop().into_iter().for_each(|it| self.submit(it)),
@@ -212,8 +219,13 @@ impl Cluster {
                         .zip(0..)
                         .map(|((job, shard), index)| (nonce, index, job, shard))
                         .collect();
-                    let mut workers = self.workers.iter_mut();
-                    if let Some(worker) = workers.find(|it| it.session == session) {
+                    let mut workers = self.workers.iter_mut().enumerate();
+                    if let Some((number, worker)) = workers.find(|(_, it)| it.session == session) {
+                        for assignment in &jobs {
+                            self.rows[&assignment.job]
+                                .spec
+                                .assert_may_reach(voter(number).group);
+                        }
                         worker.held.extend(given);
                         worker.tickets.insert(nonce, jobs);
                     }
@@ -465,11 +477,13 @@ impl Cluster {
     }
 }
 
-const fn voter(worker: usize) -> DeviceIdentity {
+/// Every second worker is in the group, and so is the only worker of a small cluster.
+fn voter(worker: usize) -> DeviceIdentity {
     DeviceIdentity {
         profile: Profile(worker as u128),
         network: Network(worker as u128),
         class: 0,
+        group: worker.is_multiple_of(2).then(|| Group::named("lab")),
     }
 }
 

@@ -16,8 +16,8 @@ use super::jobs::{ENVIRONMENTS, Spec};
 use super::rng::Rng;
 use super::store::{Rejection, Store};
 use crate::{
-    Command, DeviceIdentity, Effect, Environment, Event, JobView, Network, Profile, Scheduler,
-    SchedulerConfig, WorkerStatus,
+    Command, DeviceIdentity, Effect, Environment, Event, Group, JobView, Network, Profile,
+    Scheduler, SchedulerConfig, WorkerStatus,
 };
 
 /// Steps between two checks of the scheduler's invariants.
@@ -107,6 +107,7 @@ impl World {
                 profile: Profile(place),
                 network: Network(place * u128::from(topology_rng.below(2))),
                 class: 0,
+                group: None,
             };
             device.is_hidden = topology_rng.percent(20);
         }
@@ -118,6 +119,9 @@ impl World {
         if devices.len() > 1 && rng.percent(10) {
             devices[0].is_mute = true;
             to_submit = to_submit.into_iter().map(Spec::limited).collect();
+        }
+        if has_reports {
+            to_submit = form_groups(seed, &mut devices, to_submit);
         }
         Self {
             devices,
@@ -243,12 +247,34 @@ impl World {
             &self.scheduler,
             &self.config,
         );
+        self.check_confinement(&effects);
         self.steps += 1;
         if self.steps.is_multiple_of(LOOK_EVERY) {
             self.scheduler.check_invariants();
         }
         for effect in effects {
             self.carry_out(effect);
+        }
+    }
+
+    /// Asserts I9: no device outside a job's group gets an assignment, or the right to fetch code, files or checkpoints.
+    fn check_confinement(&self, effects: &[Effect]) {
+        for device in &self.devices {
+            let Some(session) = device.session else {
+                continue;
+            };
+            for spec in self.specs.values().filter(|it| it.group.is_some()) {
+                let assigns = |effect: &Effect| {
+                    matches!(effect, Effect::Assign { session: to, jobs, .. }
+                        if *to == session && jobs.iter().any(|it| it.job == spec.job))
+                };
+                if effects.iter().any(assigns)
+                    || self.scheduler.was_given(session, spec.job)
+                    || self.scheduler.holds(session, spec.job)
+                {
+                    spec.assert_may_reach(device.voter.group);
+                }
+            }
         }
     }
 
@@ -672,8 +698,11 @@ impl World {
         let jobs: Vec<JobId> = self.specs.keys().copied().collect();
         for job in jobs {
             let devices = self.devices.iter();
-            let willing =
-                devices.filter(|device| !device.is_mute && !device.unwanted.contains(&job));
+            let willing = devices.filter(|device| {
+                !device.is_mute
+                    && !device.unwanted.contains(&job)
+                    && self.specs[&job].relies_on(device.voter.group)
+            });
             let command = if willing.count() >= self.specs[&job].devices() {
                 Command::Resume
             } else {
@@ -750,4 +779,31 @@ impl World {
             && !self.store.is_busy()
             && self.devices.iter().all(is_quiet)
     }
+}
+
+/// In two schedules of five, puts devices into groups. Then either jobs run in one group, or one group checks them and
+/// most other devices lie.
+fn form_groups(seed: u64, devices: &mut [Device], mut specs: Vec<Spec>) -> Vec<Spec> {
+    let mut rng = Rng::new(seed.rotate_left(48));
+    let (lab, kind) = (Group::named("lab"), rng.below(5));
+    let groups = [None, Some(lab), Some(lab), Some(Group::named("office"))];
+    if kind > 1 {
+        return specs;
+    }
+    for device in &mut *devices {
+        device.voter.group = rng.pick(&groups);
+    }
+    if kind == 0 {
+        for spec in &mut specs {
+            spec.group = rng.pick(&groups);
+        }
+        return specs;
+    }
+    for device in devices {
+        device.is_lying = device.voter.group != Some(lab) && rng.percent(70);
+    }
+    specs
+        .into_iter()
+        .map(|it| it.verified_on(lab, &mut rng))
+        .collect()
 }

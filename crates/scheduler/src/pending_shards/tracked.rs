@@ -73,6 +73,8 @@ pub(super) struct Tracked {
     pub(super) copies: u32,
     /// Devices that have voted on the shard, sorted.
     pub(super) voters: Vec<DeviceIdentity>,
+    /// The shard has failed in a job with verifiers, and is now left to them.
+    pub(super) awaits_verifier: bool,
     /// Attempts that workers hold. While there are any, the shard is in no queue.
     pub(super) holders: Vec<Holder>,
 }
@@ -101,6 +103,22 @@ impl Tracked {
         }
     }
 
+    /// Returns the devices whose results or failures wait for a check; empty if there are none.
+    pub(super) fn unverified(&self) -> &[DeviceIdentity] {
+        match self.voters.is_empty() && self.awaits_verifier {
+            true => &self.witnesses,
+            false => &self.voters,
+        }
+    }
+
+    /// Narrows the job's candidates to its verifiers, if it has any and something about the shard is to be decided.
+    pub(super) fn candidates<'a>(&self, all: Candidates<'a>) -> Candidates<'a> {
+        match self.unverified().is_empty() && !self.is_suspect() {
+            true => all,
+            false => all.for_checks(),
+        }
+    }
+
     pub(super) const fn is_suspect(&self) -> bool {
         !self.lost_on.is_empty() || self.losses >= ODD_LOSSES
     }
@@ -115,7 +133,8 @@ impl Tracked {
     /// Whether the shard is reserved for a device on a network without losses, and such a device is available.
     fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
         let may_try = |it: DeviceIdentity| self.is_last_resort(it);
-        self.lost_on.len() >= DEADLY_WORKERS && candidates.untried(&self.tried).any(may_try)
+        self.lost_on.len() >= DEADLY_WORKERS
+            && candidates.for_checks().untried(&self.tried).any(may_try)
     }
 
     /// Whether the shard has taken down `DEADLY_WORKERS` workers, none on this device's network, and the device has not
@@ -144,7 +163,8 @@ impl Tracked {
         worker: (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
     ) -> bool {
-        candidates.may_get(worker, &self.tried, &self.voters)
+        self.candidates(candidates)
+            .may_get(worker, &self.tried, &self.voters)
     }
 
     /// Whether the worker may get this suspect shard to run alone.
@@ -157,6 +177,7 @@ impl Tracked {
         let is_backoff_over =
             self.backoff_until <= now || self.ever_tried.binary_search(worker.0).is_err();
         is_backoff_over
+            && !candidates.needs_verifier(worker.1)
             && match self.is_kept_for_others(candidates) {
                 true => {
                     self.is_last_resort(worker.1)

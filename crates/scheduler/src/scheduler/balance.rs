@@ -139,10 +139,12 @@ impl Scheduler {
 
     /// Whether `taker` may run a shard that another worker holds.
     pub(super) fn may_take(&self, taker: &Session, job: &Job, shard: u64) -> bool {
-        let voters = job.pending_shards.voters(shard);
         let candidates = job.candidates(&self.queues.active);
         !job.excludes(taker)
             && !job.pending_shards.was_tried_by(shard, &taker.worker)
-            && candidates.may_get(taker.identity(), &[], voters)
+            && job.allowance(taker, &self.trust) > 0
+            && job
+                .pending_shards
+                .may_get(shard, taker.identity(), &[], candidates)
     }
 }

@@ -34,7 +34,7 @@ impl Scheduler {
             let slots = if self.queues.cannot_run(job) {
                 0
             } else {
-                self.queues.slots
+                self.queues.slots_for(job)
             };
             let sizing = (self.config.reserve_block, slots);
             let closed = job.close_batch(sizing, &mut self.uncommitted, self.now);

@@ -15,6 +15,7 @@ use super::filling::{Filling, capacity, wanted};
 use super::queues::Queues;
 use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::pending_shards::Holder;
+use crate::resources::Resources;
 use crate::rounds::JobsRound;
 
 /// Divisor of `config.looks` for the cheaper scans: refilling busy workers, and jobs with requirements.
@@ -47,19 +48,26 @@ impl Scheduler {
         if self.queues.demanding.is_empty() {
             return;
         }
-        let looks = self.config.looks;
-        let jobs = looks.div_ceil(WANTING_PART);
+        let jobs = self.config.looks.div_ceil(WANTING_PART);
         for id in self.demanding_round.look(&self.queues.demanding, jobs) {
-            let required = self.jobs[&id].exclusions.required;
-            loop {
-                let suitable = self.queues.affinity.idle_by_resources.covering(required);
-                let mut is_taken = false;
-                for worker in suitable.take(looks).collect::<Vec<_>>() {
-                    is_taken |= self.jobs[&id].has_work() && self.serve_session(worker);
-                }
-                if !is_taken {
-                    break;
-                }
+            let exclusions = &self.jobs[&id].exclusions;
+            let (required, for_checks) = (exclusions.required, exclusions.required_for_checks());
+            self.serve_covering(id, for_checks);
+            if required != for_checks && required != Resources::default() {
+                self.serve_covering(id, required);
+            }
+        }
+    }
+
+    fn serve_covering(&mut self, id: JobId, required: Resources) {
+        loop {
+            let suitable = self.queues.affinity.idle_by_resources.covering(required);
+            let mut is_taken = false;
+            for worker in suitable.take(self.config.looks).collect::<Vec<_>>() {
+                is_taken |= self.jobs[&id].has_work() && self.serve_session(worker);
+            }
+            if !is_taken {
+                break;
             }
         }
     }
@@ -166,7 +174,8 @@ impl Scheduler {
             return false;
         };
         let capacity = capacity(session, job, &self.trust);
-        let count = wanted(session, job, capacity, filling, self.queues.slots);
+        let count = wanted(session, job, capacity, filling, self.queues.slots_for(job))
+            .min(job.allowance(session, &self.trust));
         if count == 0 || filling.jobs.len() == MAX_JOBS_PER_LEAF {
             return false;
         }

@@ -245,8 +245,7 @@ impl Scheduler {
             && let Some(job) = self.jobs.change(job)
             && let Some(session) = self.sessions.get(&holder.session)
         {
-            let lost = (session.as_lost(), &self.queues.active);
-            job.lose(shard, holder, lost, self.now);
+            job.lose(shard, holder, (session, &self.queues.active), self.now);
         }
     }
 

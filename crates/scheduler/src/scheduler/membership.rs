@@ -47,7 +47,7 @@ impl Scheduler {
     ) {
         self.forgive(&worker);
         match self.sessions.change(id) {
-            Some(session) if session.worker == worker => {
+            Some(session) if session.worker == worker && session.voter.group == voter.group => {
                 session.is_connected = true;
                 session.is_suspended = false;
                 session.voter = voter;

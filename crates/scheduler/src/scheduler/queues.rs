@@ -1,12 +1,13 @@
 //! Worker and job queues, which set the order of dispatch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::{JobId, SessionId};
 
 use crate::affinity::Affinity;
 use crate::candidates::Active;
 use crate::fair_queue::{FairQueue, move_entry};
+use crate::group::Group;
 use crate::job::Job;
 use crate::resources::Resources;
 use crate::session::{QueuePositions, Session};
@@ -41,6 +42,8 @@ pub(crate) struct Queues {
     pub(super) reserved: usize,
     /// Slots of all workers that may be given work.
     pub(super) slots: u64,
+    /// The part of `slots` that each group has.
+    group_slots: BTreeMap<Group, u64>,
     /// The workers that may be given work.
     pub(super) active: Active,
     pub(super) affinity: Affinity,
@@ -55,7 +58,25 @@ impl Queues {
     /// Whether a multi-node job must be left to other nodes, because of the limits of this node's workers.
     pub(super) fn cannot_run(&self, job: &Job) -> bool {
         let candidates = job.candidates(&self.active);
-        job.is_shared() && !candidates.has_other(&[]) && candidates.unfit().is_some()
+        job.is_shared()
+            && (candidates.lack_group()
+                || job.is_verified_elsewhere(&self.active)
+                || (!candidates.has_other(&[]) && candidates.unfit().is_some()))
+    }
+
+    /// Returns the slots of the workers in the job's group, or of all if it has none.
+    pub(super) fn slots_for(&self, job: &Job) -> u64 {
+        let of_group = |group| self.group_slots.get(&group).copied().unwrap_or(0);
+        job.exclusions.required.group.map_or(self.slots, of_group)
+    }
+
+    fn replace_slots(&mut self, group: Option<Group>, old: u32, new: u32) {
+        let replace = |sum: &mut u64| *sum = *sum + u64::from(new) - u64::from(old);
+        replace(&mut self.slots);
+        if let Some(group) = group.filter(|_| old != new) {
+            replace(self.group_slots.entry(group).or_default());
+            self.group_slots.retain(|_, slots| *slots > 0);
+        }
     }
 
     pub(super) fn remove_job(&mut self, job: &Job) {
@@ -76,7 +97,7 @@ impl Queues {
         self.note_clearing(id, false);
         self.jobs.replace_loads(&positions.loads, &[]);
         self.reserved -= usize::from(positions.is_reserved);
-        self.slots -= u64::from(positions.counted_slots);
+        self.replace_slots(session.voter.group, positions.counted_slots, 0);
         if positions.limits.is_some() {
             self.active.remove(&session.worker);
         }
@@ -94,13 +115,13 @@ impl Queues {
         } else {
             self.suspected.remove(&job.id);
         }
-        if job.exclusions.required != Resources::default() {
+        if job.exclusions.required_for_checks() != Resources::default() {
             match job.has_work() {
                 true => self.demanding.insert(job.id),
                 false => self.demanding.remove(&job.id),
             };
         }
-        if job.wants_shards(self.slots) {
+        if job.wants_shards(self.slots_for(job)) {
             self.claimable.insert(job.id);
         } else if job.is_shared() {
             self.claimable.remove(&job.id);
@@ -154,7 +175,7 @@ impl Queues {
         self.note_clearing(id, session.is_clearing);
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
-        self.slots = self.slots + u64::from(new.counted_slots) - u64::from(old.counted_slots);
+        self.replace_slots(session.voter.group, old.counted_slots, new.counted_slots);
         match new.limits {
             _ if new.limits == old.limits => {}
             Some(limits) => self

@@ -147,7 +147,9 @@ impl Scheduler {
             session.is_idle()
                 && (!is_suspect || (session.is_free() && self.may_reserve()))
                 && !job.excludes(session)
-                && candidates.may_get(session.identity(), &tried, job.pending_shards.voters(shard))
+                && job
+                    .pending_shards
+                    .may_get(shard, session.identity(), &tried, candidates)
         };
         let others = idle
             .iter()

@@ -27,6 +27,7 @@ mod contributions;
 mod control;
 mod draining;
 mod failures;
+mod groups;
 mod happy_path;
 mod hostile;
 mod late_results;
@@ -426,6 +427,7 @@ fn voter(name: u8) -> DeviceIdentity {
         profile: Profile(name.into()),
         network: network(name),
         class: 0,
+        group: None,
     }
 }
 
@@ -452,6 +454,8 @@ fn sharded(name: u8, shards: u64) -> JobOutline {
         start_ms: 0,
         memory_mb: 0,
         features: Default::default(),
+        group: None,
+        verifiers: None,
         is_paused: false,
         high_water: SchedulerConfig::default().first_high_water(shards),
         reclaim: false,

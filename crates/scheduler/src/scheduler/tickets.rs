@@ -61,6 +61,11 @@ impl Scheduler {
         let Some(held) = session.unproved.batches.remove(&nonce) else {
             return;
         };
+        // Restoring an attempt would let the session fetch the job's files and checkpoints.
+        let mut known = jobs.iter().filter_map(|it| self.jobs.get(&it.job));
+        if !known.all(|it| it.exclusions.required.admits(session.voter.group)) {
+            return self.revoke_unknown(id, &held);
+        }
         let (_, serial) = self.nonces.peek();
         self.nonces.advance();
         let (batch, numbers) = read_ticket(AssignmentBatch::new(serial, self.now, false), jobs);

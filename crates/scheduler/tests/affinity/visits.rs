@@ -105,6 +105,7 @@ impl World {
                 profile: Profile(number),
                 network: Network(number),
                 class: 0,
+                group: None,
             },
             slots: 1,
             credit: 2_048,

@@ -65,6 +65,8 @@ impl Store {
             start_ms: 0,
             memory_mb: 0,
             features: Default::default(),
+            group: None,
+            verifiers: None,
             reducer: matches!(row.plan, Plan::Sharded(_)).then(reducer),
             seq: row.seq,
             completed: row.completed.clone(),

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{
-    DeviceIdentity, Effect, Event, JobAssignment, JobEnd, JobKind, JobOutline, Network, Profile,
-    Scheduler, SchedulerConfig,
+    DeviceIdentity, Effect, Event, Group, JobAssignment, JobEnd, JobKind, JobOutline, Network,
+    Profile, Scheduler, SchedulerConfig,
 };
 use shared::api::{Language, WrongResults};
 use shared::ids::{AttemptId, JobId, Nonce, SessionId};
@@ -29,6 +29,7 @@ const SPREAD: u64 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Habit {
     Always,
+    Never,
     /// Lies after twenty honest results.
     OnceTrusted,
     /// Lies on one shard in fifty.
@@ -62,12 +63,36 @@ struct Run {
     number: u32,
 }
 
-/// Spreads the liars evenly over the range of device speeds.
-const fn is_liar(device: u8) -> bool {
-    device % (DEVICES / LIARS) == 3
+/// The roles of the hundred devices, spread evenly over the range of device speeds. Each has its own network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Population {
+    TenLiars,
+    /// Eighty liars, and five honest devices in a group, which does the checks if `verifies`.
+    EightyLiars {
+        verifies: bool,
+    },
+}
+
+impl Population {
+    const fn is_liar(self, device: u8) -> bool {
+        match self {
+            Self::TenLiars => device % (DEVICES / LIARS) == 3,
+            Self::EightyLiars { .. } => !device.is_multiple_of(5),
+        }
+    }
+
+    fn verifiers(self) -> Option<Group> {
+        let name = "lab".parse().expect("a name");
+        (self == Self::EightyLiars { verifies: true }).then(|| Group::from(&name))
+    }
+}
+
+const fn is_in_group(device: u8) -> bool {
+    device % 20 == 10
 }
 
 struct Cluster {
+    population: Population,
     scheduler: Scheduler,
     now: Millis,
     habit: Habit,
@@ -89,7 +114,17 @@ struct Cluster {
 
 /// Runs a job to its end. Equal seeds give equal outcomes.
 pub(crate) fn run(redundancy: Redundancy, habit: Habit, seed: u32) -> Outcome {
+    run_in(Population::TenLiars, redundancy, habit, seed)
+}
+
+pub(crate) fn run_in(
+    population: Population,
+    redundancy: Redundancy,
+    habit: Habit,
+    seed: u32,
+) -> Outcome {
     let mut cluster = Cluster {
+        population,
         scheduler: Scheduler::new([seed as u8; 32], SchedulerConfig::default()),
         now: Millis(1),
         habit,
@@ -113,12 +148,16 @@ pub(crate) fn run(redundancy: Redundancy, habit: Habit, seed: u32) -> Outcome {
                 profile: Profile(device.into()),
                 network: Network(device.into()),
                 class: 0,
+                group: population.verifiers().filter(|_| is_in_group(device)),
             },
             slots: 1,
             credit: 4096,
         });
     }
-    cluster.step(Event::JobReady(Box::new(job(redundancy))));
+    cluster.step(Event::JobReady(Box::new(JobOutline {
+        verifiers: population.verifiers(),
+        ..job(redundancy)
+    })));
     while cluster.ended.is_none() {
         cluster.go_on();
     }
@@ -161,6 +200,8 @@ fn job(redundancy: Redundancy) -> JobOutline {
         start_ms: 0,
         memory_mb: 0,
         features: Default::default(),
+        group: None,
+        verifiers: None,
         seq: 0,
         completed: RangeSetBlaze::new(),
         failed_shards: 0,
@@ -195,7 +236,7 @@ impl Cluster {
                     .checkpoint_access(session, job_id(), finished.shard)
         {
             let checkpoint = (finished.shard, access.device);
-            if is_liar(device) && finished.shard % 10 == 0 {
+            if self.population.is_liar(device) && finished.shard % 10 == 0 {
                 self.forged.insert(checkpoint);
                 let refusals = vec![Refused {
                     range: Some(AttemptRange::one(attempt)),
@@ -236,10 +277,10 @@ impl Cluster {
         let answers = &mut self.answers[usize::from(device)];
         *answers += 1;
         let is_rare = shard % 50 == 7;
-        let lies = is_liar(device)
+        let lies = self.population.is_liar(device)
             && match self.habit {
                 Habit::Always => true,
-                Habit::ForgesCheckpoints => false,
+                Habit::Never | Habit::ForgesCheckpoints => false,
                 Habit::OnceTrusted => *answers > 20,
                 Habit::Rarely => is_rare,
                 Habit::Together if number == 1 => is_rare,
@@ -278,7 +319,7 @@ impl Cluster {
                 Effect::Struck { worker, .. } => {
                     let device = worker.as_str().rsplit('-').next();
                     let device = device.and_then(|it| it.parse().ok());
-                    self.framed += u64::from(!is_liar(device.expect("a number")));
+                    self.framed += u64::from(!self.population.is_liar(device.expect("a number")));
                 }
                 Effect::Welcome { .. }
                 | Effect::Dispose { .. }

@@ -2,7 +2,7 @@
 
 mod cluster;
 
-use cluster::{Habit, run};
+use cluster::{Habit, Population, run, run_in};
 use shared::job::{CheckRule, Redundancy};
 
 fn checked(rule: CheckRule) -> Redundancy {
@@ -82,5 +82,36 @@ fn forged_checkpoints_reach_no_honest_device_of_a_checked_job() {
     for rule in [CheckRule::USUAL, CheckRule::Quorum(2)] {
         let outcome = run(checked(rule), Habit::ForgesCheckpoints, 1);
         assert_eq!((outcome.wrong, outcome.framed), (0, 0), "{rule:?}");
+    }
+}
+
+mod verifiers {
+    use super::*;
+
+    #[test]
+    fn five_verifiers_hold_against_eighty_colluders() {
+        let simulate = |verifies, habit, seed| {
+            run_in(
+                Population::EightyLiars { verifies },
+                checked(CheckRule::USUAL),
+                habit,
+                seed,
+            )
+        };
+        assert!(simulate(false, Habit::Always, 1).wrong > 1_000);
+        for seed in 1..=3 {
+            let outcome = simulate(true, Habit::Always, seed);
+            assert_eq!((outcome.wrong, outcome.framed), (0, 0), "{outcome:?}");
+            for habit in [Habit::OnceTrusted, Habit::Rarely, Habit::Together] {
+                let outcome = simulate(true, habit, seed);
+                let bound = outcome.judged.unwrap().at_most.0;
+                assert!(
+                    outcome.wrong as f64 <= bound && outcome.framed == 0,
+                    "{habit:?} {outcome:?}"
+                );
+            }
+        }
+        let honest = simulate(true, Habit::Never, 1);
+        assert!(honest.work < 1.25, "{honest:?}");
     }
 }

@@ -10,6 +10,7 @@ use super::draft::FileDraft;
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use crate::blobs::directory::in_blocks;
+use crate::viewer::Viewer;
 use crate::{IdempotencyRecord, NewFile, Page, Removal, StoreError, Stored};
 
 /// Far below the time for which a use protects a file from eviction.
@@ -83,9 +84,13 @@ impl BlobStore {
         self.changed.notify_one();
     }
 
-    /// Returns whether a file is part of a result, and if so copies it to this node.
-    pub async fn use_result_file(self: &Arc<Self>, hash: Digest32) -> Result<bool, StoreError> {
-        let is_known = self.store.is_result_file(hash).await?;
+    /// Returns whether a file is part of a result that `viewer` may see, and if so copies it to this node.
+    pub async fn use_result_file(
+        self: &Arc<Self>,
+        hash: Digest32,
+        viewer: Viewer,
+    ) -> Result<bool, StoreError> {
+        let is_known = self.store.is_result_file(hash, viewer).await?;
         if is_known {
             self.bring_if_it_can(Stored::File(hash)).await;
         }

@@ -22,6 +22,7 @@ use super::usage::{Account, UsageByKey};
 use crate::blobs::directory::BlobDir;
 use crate::clock::Clock;
 use crate::data_dir::{DataDir, DataDirError};
+use crate::viewer::Viewer;
 use crate::{OwnedBlob, Removability, Store, StoreError, Stored, StoredDataset};
 
 /// Once this many datasets are open, those without a reader are closed.
@@ -151,9 +152,13 @@ impl BlobStore {
         .await
     }
 
-    /// Returns a dataset, regardless of its owner.
-    pub async fn dataset(&self, dataset: DatasetId) -> Result<Option<DatasetView>, StoreError> {
-        let stored = self.store.dataset(dataset).await?;
+    /// Returns a dataset of any owner, unless a private job has used it that `viewer` may not see.
+    pub async fn dataset(
+        &self,
+        dataset: DatasetId,
+        viewer: Viewer,
+    ) -> Result<Option<DatasetView>, StoreError> {
+        let stored = self.store.dataset(dataset, viewer).await?;
         Ok(stored.map(|stored| self.view(stored)))
     }
 

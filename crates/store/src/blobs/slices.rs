@@ -1,13 +1,13 @@
 //! The dataset items of an assignment. They are read when it is signed and sent inline or, if large, remembered until
 //! the worker fetches them.
 //!
-//! The worker fetches by the hash in its assignment, which nobody else knows.
+//! The worker fetches by the hash in its assignment. Other sessions cannot, or they could confirm a guess of the items.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use shared::ids::{Digest32, ShardIndex};
+use shared::ids::{Digest32, SessionId, ShardIndex};
 
 use super::items::Items;
 
@@ -43,21 +43,21 @@ impl Slice {
     }
 }
 
-/// Slices by the hash of their text. Above `MAX_SLICES` the oldest is evicted.
+/// Slices by their session and the hash of their text. Above `MAX_SLICES` the oldest is evicted.
 #[derive(Debug, Default)]
 pub struct Slices(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    by_hash: HashMap<Digest32, Slice>,
-    order: VecDeque<Digest32>,
+    by_hash: HashMap<(SessionId, Digest32), Slice>,
+    order: VecDeque<(SessionId, Digest32)>,
 }
 
 impl Slices {
-    pub fn keep(&self, hash: Digest32, slice: Slice) {
+    pub fn keep(&self, session: SessionId, hash: Digest32, slice: Slice) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if kept.by_hash.insert(hash, slice).is_none() {
-            kept.order.push_back(hash);
+        if kept.by_hash.insert((session, hash), slice).is_none() {
+            kept.order.push_back((session, hash));
         }
         if kept.order.len() > MAX_SLICES
             && let Some(oldest) = kept.order.pop_front()
@@ -66,9 +66,9 @@ impl Slices {
         }
     }
 
-    pub fn get(&self, hash: Digest32) -> Option<Slice> {
+    pub fn get(&self, session: SessionId, hash: Digest32) -> Option<Slice> {
         let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.by_hash.get(&hash).cloned()
+        kept.by_hash.get(&(session, hash)).cloned()
     }
 }
 

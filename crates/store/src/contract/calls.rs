@@ -119,7 +119,11 @@ pub(crate) async fn a_job_outlives_its_acknowledged_results(location: &dyn Store
     let freed = acknowledge(4).await.unwrap();
     assert_eq!((freed.is_complete, freed.files), (true, vec![file]));
     assert!(usage(&*store).await < empty + 20_000);
-    let listed = store.jobs(None, 10).await.unwrap().remove(0);
+    let listed = store
+        .jobs(crate::Viewer::Admin, None, 10)
+        .await
+        .unwrap()
+        .remove(0);
     let items = listed.spec.program().unwrap().item_totals();
     assert_eq!((listed.progress.completed, items), (4, Some((4, 3))));
     assert_eq!(store.awaits_receipt(job).await, Ok(false));
@@ -152,7 +156,10 @@ pub(crate) async fn failed_job_keeps_files_until_its_last_result_is_acknowledged
         let acknowledge = |seq| store.acknowledge(job, String::new(), Receipt::Through(seq));
         let freed = acknowledge(1).await.unwrap();
         assert_eq!((freed.is_complete, freed.files), (false, Vec::new()));
-        assert_eq!(store.is_result_file(file).await, Ok(true));
+        assert_eq!(
+            store.is_result_file(file, crate::Viewer::Admin).await,
+            Ok(true)
+        );
         let freed = acknowledge(2).await.unwrap();
         assert_eq!((freed.is_complete, freed.files), (true, vec![file]));
     }

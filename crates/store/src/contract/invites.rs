@@ -1,8 +1,11 @@
+use shared::group::GroupName;
+use shared::ids::{DatasetId, Digest32, JobId};
+use shared::job::{JobLimits, parse_run_js};
 use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, entry, invite, named};
-use crate::Admission;
 use crate::invites::{InviteLink, InviteToken, LinkedInvite, ListedInvite, RecordedInvite};
+use crate::{Admission, Entry, EntryInvite, NewJob, Viewer};
 
 fn code(text: &str) -> InviteLink {
     InviteLink::Code(text.into())
@@ -13,7 +16,7 @@ pub(crate) async fn newest_invite_survives_reopening(location: &dyn StoreLocatio
     newest.record.label = Some("class".into());
     let serial = {
         let store = location.open();
-        assert_eq!(store.newest_invite().await, Ok(None));
+        assert_eq!(store.newest_invites().await, Ok(Vec::new()));
         let first = store.record_invite(invite("first", &[], &[])).await;
         let second = store.record_invite(newest.clone()).await.unwrap().serial;
         assert!(second > first.unwrap().serial);
@@ -21,8 +24,8 @@ pub(crate) async fn newest_invite_survives_reopening(location: &dyn StoreLocatio
         second
     };
     assert_eq!(
-        location.open().newest_invite().await,
-        Ok(Some((serial, newest.record)))
+        location.open().newest_invites().await,
+        Ok(vec![(serial, newest.record)])
     );
 }
 
@@ -129,4 +132,94 @@ pub(crate) async fn invite_list_includes_uses_and_revocation(location: &dyn Stor
     ];
     assert_eq!(store.invites(10).await, Ok(listed.to_vec()));
     assert_eq!(store.invites(1).await, Ok(listed[..1].to_vec()));
+}
+
+pub(crate) async fn device_stays_in_one_group_until_its_invite_is_revoked(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
+    let group = |name: &str| name.parse::<GroupName>().unwrap();
+    let record = async |jti: &str, name: Option<&str>| {
+        let mut new = invite(jti, &[], &[]);
+        new.record.group = name.map(group);
+        store.record_invite(new).await.unwrap();
+    };
+    let admit = async |worker: &str, jti: &str| {
+        let invite = EntryInvite {
+            jti: jti.into(),
+            is_limited: false,
+            group: Some(group(jti)),
+        };
+        let entry = Entry {
+            worker: worker.parse().unwrap(),
+            secret: Digest32::of(b"device"),
+            invite: Some(invite),
+        };
+        store.admit_worker(entry).await.unwrap()
+    };
+    record("lab", Some("lab")).await;
+    assert_eq!(admit("first-tab", "lab").await, Admission::Noted);
+    // Only three invites are kept, but not at the cost of one with members.
+    for jti in ["public-1", "public-2", "public-3"] {
+        record(jti, None).await;
+    }
+    record("office", Some("office")).await;
+    let newest = store.newest_invites().await.unwrap();
+    let newest: Vec<_> = newest.iter().map(|(_, it)| it.jti.as_str()).collect();
+    assert_eq!(newest, ["lab", "public-3", "office"]);
+    assert_eq!(
+        store.groups().await,
+        Ok(vec![group("lab"), group("office")])
+    );
+    assert_eq!(admit("second-tab", "office").await, Admission::OtherGroup);
+
+    store
+        .revoke_invite("lab".into(), UnixMillis(u64::from(u32::MAX) << 12))
+        .await
+        .unwrap();
+    assert_eq!(store.groups().await, Ok(vec![group("office")]));
+    assert_eq!(admit("second-tab", "office").await, Admission::Noted);
+}
+
+pub(crate) async fn private_job_is_visible_to_its_owner_and_admins(location: &dyn StoreLocation) {
+    let store = location.open();
+    let limits = JobLimits {
+        max_code_bytes: 9,
+        max_args_bytes: 9,
+        default_timeout_ms: 0,
+        max_collect_bytes: 9,
+    };
+    let [public, private] = [1, 2].map(|number| JobId::from_random([number; 16]));
+    for job in [public, private] {
+        let body = serde_json::json!({"code": "1", "private": job == private});
+        let spec = parse_run_js(&body, &limits, 0).unwrap();
+        let new = NewJob {
+            job,
+            owner: "ada".into(),
+            answer: None,
+            created_at: UnixMillis(1),
+            spec,
+            high_water: 1,
+            is_acknowledged: false,
+        };
+        store.insert_job(new).await.unwrap();
+    }
+    assert_eq!(store.private_to(public).await, Ok(None));
+    assert_eq!(store.private_to(private).await, Ok(Some("ada".into())));
+    for (viewer, expected) in [
+        (Viewer::Admin, vec![private, public]),
+        (Viewer::Key("ada".into()), vec![private, public]),
+        (Viewer::Key("ben".into()), vec![public]),
+    ] {
+        let listed = store.jobs(viewer.clone(), None, 10).await.unwrap();
+        assert_eq!(Vec::from_iter(listed.iter().map(|it| it.job)), expected);
+        assert_eq!(
+            store
+                .is_result_file(Digest32::of(b""), viewer.clone())
+                .await,
+            Ok(false)
+        );
+        let dataset = store.dataset(DatasetId::from_bytes([0; 16]), viewer).await;
+        assert!(dataset.unwrap().is_none());
+    }
 }

@@ -140,6 +140,7 @@ pub(crate) fn entry(worker: WorkerId, secret: &[u8], invite: Option<(&str, bool)
         invite: invite.map(|(jti, is_limited)| EntryInvite {
             jti: jti.into(),
             is_limited,
+            group: None,
         }),
     }
 }
@@ -154,6 +155,7 @@ pub(crate) fn invite(jti: &str, codes: &[&str], phrases: &[&str]) -> NewInvite {
             expires_at_sec: 2000,
             label: None,
             max_uses: None,
+            group: None,
         },
         token: InviteToken(format!("token of {jti}")),
         codes: texts(codes),

@@ -18,7 +18,7 @@ use crate::{Store, nobody};
 
 /// Dumps the data that clients can read from a store, for comparison.
 async fn snapshot(store: &dyn Store) -> String {
-    let mut jobs = store.jobs(None, 100).await.unwrap();
+    let mut jobs = store.jobs(crate::Viewer::Admin, None, 100).await.unwrap();
     // The two databases track the high-water mark differently.
     jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
     let mut snapshot = format!("{jobs:?}");

@@ -15,19 +15,25 @@ use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::sql::number;
 use crate::tables::{blob_refs, deletion};
+use crate::viewer::Viewer;
 
 impl ArchiveStore for PostgresStore {
-    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
+    fn jobs(
+        &self,
+        viewer: Viewer,
+        after: Option<JobId>,
+        limit: usize,
+    ) -> StoreFuture<Vec<StoredJob>> {
         self.read(move |session| {
             let sql = format!(
                 "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} \
                  WHERE outcome IS DISTINCT FROM $1 \
                  AND ($2::bytea IS NULL OR serial < (SELECT serial FROM jobs WHERE id = $2)) \
-                 ORDER BY serial DESC LIMIT $3"
+                 AND (private = 0 OR jobs.owner = coalesce($4::text, jobs.owner)) ORDER BY serial DESC LIMIT $3"
             );
             let after = after.as_ref().map(|after| after.as_bytes().as_slice());
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-            session.all(&sql, &[&REMOVED, &after, &limit], stored_job)
+            session.all(&sql, &[&REMOVED, &after, &limit, &viewer.owner()], stored_job)
         })
     }
 

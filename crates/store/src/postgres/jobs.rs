@@ -69,6 +69,13 @@ impl JobStore for PostgresStore {
         })
     }
 
+    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
+        self.read(move |session| {
+            let sql = "SELECT owner FROM jobs WHERE id = $1 AND private <> 0";
+            session.first(sql, &[&job.as_bytes().as_slice()], |row| row.value("owner"))
+        })
+    }
+
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {
         let node = self.node;
         self.read(move |session| unfinished_jobs(session, node))
@@ -231,7 +238,7 @@ fn ended_jobs(session: &mut Session, newest: usize) -> Result<EndedJobs, Postgre
     for (outcome, jobs, completed) in counts {
         ended.count(outcome, jobs, completed)?;
     }
-    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, completed, failed_shards, outcome \
+    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome \
                FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
                ORDER BY ended_ms DESC LIMIT $2";
     let most = i64::try_from(newest).unwrap_or(i64::MAX);
@@ -248,7 +255,7 @@ pub(super) fn ended_since(
         return Ok(Vec::new());
     }
     // The bound on `ended_ms`, an hour before the latest end, only serves to use the index.
-    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, completed, failed_shards, outcome \
+    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome \
                FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
                AND ended_ms > (SELECT max(ended_ms) - 3600000 FROM job_states WHERE outcome IS NOT NULL) \
                AND changed >= $2::text::xid8 ORDER BY ended_ms";
@@ -263,6 +270,11 @@ fn ended_job(row: &Row) -> Result<EndedJob, PostgresError> {
         ended_at: row.time("updated_ms")?,
         kept_from: row.time("ended_ms")?,
         name: spec.program().map(|program| program.name.clone()),
+        private_to: spec
+            .access()
+            .is_private
+            .then(|| row.value("owner"))
+            .transpose()?,
         task: TaskBrief::from(&spec),
         plan: spec.plan(),
         completed: row.count("completed")?,

@@ -467,7 +467,7 @@ async fn schema_1_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
     let own = TestNode::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
-    let jobs = store.jobs(None, 10).await.unwrap();
+    let jobs = store.jobs(crate::Viewer::Admin, None, 10).await.unwrap();
     let seen: Vec<_> = jobs
         .iter()
         .map(|job| {
@@ -551,7 +551,11 @@ async fn schema_2_dump_migrates_without_data_loss() {
         (elsewhere.free, folded.fields[0].nearest),
         (970, Some(435.0))
     );
-    let ended = store.jobs(None, 10).await.unwrap().remove(1);
+    let ended = store
+        .jobs(crate::Viewer::Admin, None, 10)
+        .await
+        .unwrap()
+        .remove(1);
     let rows = store.rows(ended.job, shared::ids::ShardIndex(0)).await;
     assert_eq!(rows.unwrap().len(), 20);
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shared::group::GroupName;
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{self, JobSpec};
 use shared::reduce::Reducer;
@@ -28,6 +29,12 @@ pub(super) struct Run {
     random: RandomMode,
     allow_downgrade: bool,
     policy: Option<Policy>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<GroupName>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    verify_on: Option<GroupName>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    private: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -158,6 +165,9 @@ impl From<&job::RunJs> for Run {
                 on_shard_error: run.policy.on_shard_error.into(),
                 speculation: run.policy.speculation,
             }),
+            group: run.access.group.clone(),
+            verify_on: run.access.verify_on.clone(),
+            private: run.access.is_private,
         }
     }
 }
@@ -191,6 +201,11 @@ impl TryFrom<Run> for job::RunJs {
             random: run.random.into(),
             allow_downgrade: run.allow_downgrade,
             policy,
+            access: job::Access {
+                group: run.group,
+                verify_on: run.verify_on,
+                is_private: run.private,
+            },
         })
     }
 }

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use shared::api::Language;
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{
-    CheckRule, Data, JobFile, KnownResult, OnShardError, Operands, Policy, Priority, Program,
-    Redundancy, RunJs,
+    Access, CheckRule, Data, JobFile, KnownResult, OnShardError, Operands, Policy, Priority,
+    Program, Redundancy, RunJs,
 };
 use shared::plan::{Plan, RandomMode, Sharding};
 use shared::reduce::Reducer;
@@ -43,6 +43,7 @@ fn script() -> RunJs {
         random: RandomMode::Seeded,
         allow_downgrade: true,
         policy: Policy::default(),
+        access: Access::default(),
     }
 }
 
@@ -136,6 +137,26 @@ fn specs_of_every_version_decode() {
             ..program()
         };
         check(name, JobSpec::Program(program.into()));
+    }
+}
+
+#[test]
+fn specs_with_groups_and_seeds_by_item_decode() {
+    let check = |name: &str, run: RunJs| {
+        assert_golden(name, &JobSpec::RunJs(run.into()), encode_spec, decode_spec);
+    };
+    let lab = Some("lab".parse().unwrap());
+    let access = Access {
+        group: lab.clone(),
+        verify_on: lab,
+        is_private: true,
+    };
+    check("group", RunJs { access, ..script() });
+    for (name, random) in [
+        ("seeded-by-item", RandomMode::SeededByItem),
+        ("deterministic-by-item", RandomMode::DeterministicByItem),
+    ] {
+        check(name, RunJs { random, ..script() });
     }
 }
 

@@ -17,13 +17,19 @@ use crate::jobs::{StoredJob, UnfinishedJob};
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
 use crate::tables::{blob_refs, deletion};
+use crate::viewer::Viewer;
 
 /// After this time, or an error, the sweeper deletes the remaining rows of a deleted job.
 const MAX_DELETION_TIME: Duration = Duration::from_secs(10);
 
 impl ArchiveStore for SqliteStore {
-    fn jobs(&self, after: Option<JobId>, limit: usize) -> StoreFuture<Vec<StoredJob>> {
-        self.read(move |connection| jobs(connection, after, limit))
+    fn jobs(
+        &self,
+        viewer: Viewer,
+        after: Option<JobId>,
+        limit: usize,
+    ) -> StoreFuture<Vec<StoredJob>> {
+        self.read(move |connection| jobs(connection, &viewer, after, limit))
     }
 
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
@@ -59,18 +65,19 @@ impl ArchiveStore for SqliteStore {
 
 fn jobs(
     connection: &Connection,
+    viewer: &Viewer,
     after: Option<JobId>,
     limit: usize,
 ) -> rusqlite::Result<Vec<StoredJob>> {
     let sql = format!(
         "SELECT {JOB_COLUMNS} FROM jobs JOIN job_states ON job = id \
          WHERE outcome IS NOT ?1 AND (?2 IS NULL OR jobs.rowid < (SELECT rowid FROM jobs WHERE id = ?2)) \
-         ORDER BY jobs.rowid DESC LIMIT ?3"
+         AND (private = 0 OR owner = coalesce(?4, owner)) ORDER BY jobs.rowid DESC LIMIT ?3"
     );
     let mut statement = connection.prepare_cached(&sql)?;
     let after = after.as_ref().map(JobId::as_bytes);
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    let jobs = statement.query_map(params![REMOVED, after, limit], stored_job)?;
+    let jobs = statement.query_map(params![REMOVED, after, limit, viewer.owner()], stored_job)?;
     jobs.collect()
 }
 

@@ -69,6 +69,16 @@ impl JobStore for SqliteStore {
         })
     }
 
+    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
+        self.read(move |connection| {
+            let sql = "SELECT owner FROM jobs WHERE id = ?1 AND private <> 0";
+            let mut statement = connection.prepare_cached(sql)?;
+            statement
+                .query_row([job.as_bytes()], |row| row.get(0))
+                .optional()
+        })
+    }
+
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {
         self.read(unfinished_jobs)
     }
@@ -148,7 +158,7 @@ const ENDED_COUNTS: &str = "SELECT outcome, count(*), sum(completed) \
      GROUP BY outcome";
 
 const ENDED_NEWEST: &str = "SELECT id, created_ms, updated_ms, ended_ms, spec, completed, failed_shards, \
-     outcome FROM job_states INDEXED BY ended_jobs JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> 5 \
+     outcome, owner FROM job_states INDEXED BY ended_jobs JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> 5 \
      ORDER BY updated_ms DESC LIMIT ?1";
 
 fn ended_jobs(connection: &Connection, newest: usize) -> rusqlite::Result<EndedJobs> {
@@ -174,6 +184,11 @@ fn ended_job(row: &Row<'_>) -> rusqlite::Result<EndedJob> {
         ended_at: UnixMillis(row.get("updated_ms")?),
         kept_from: UnixMillis(row.get("ended_ms")?),
         name: spec.program().map(|program| program.name.clone()),
+        private_to: spec
+            .access()
+            .is_private
+            .then(|| row.get("owner"))
+            .transpose()?,
         task: TaskBrief::from(&spec),
         plan: spec.plan(),
         completed: row.get("completed")?,

@@ -318,6 +318,15 @@ const MIGRATIONS: &[&str] = &[
     ALTER TABLE client_keys ADD COLUMN owner TEXT NOT NULL DEFAULT '';
     UPDATE client_keys SET owner = name;
     ",
+    "
+    -- Specs may now name device groups, which earlier releases would ignore, and seed by item, which they cannot read.
+    ALTER TABLE invites ADD COLUMN device_group TEXT;
+    CREATE INDEX invites_of_groups ON invites (device_group, serial);
+
+    -- 1 if only its owner and admins may see the job, or use the dataset.
+    ALTER TABLE jobs ADD COLUMN private INTEGER NOT NULL DEFAULT 0;
+    ALTER TABLE datasets ADD COLUMN private INTEGER NOT NULL DEFAULT 0;
+    ",
 ];
 
 /// Creates the tables, or migrates them to the current version.

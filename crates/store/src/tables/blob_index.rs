@@ -12,6 +12,7 @@ use crate::blob_index::{
 use crate::error::StoreFuture;
 use crate::sql::{Row, Sql, SqlResult};
 use crate::tables::blob_refs;
+use crate::viewer::Viewer;
 
 /// The limit on blobs deleted in one transaction.
 const MAX_REMOVED: i64 = 256;
@@ -47,8 +48,8 @@ impl<S: SqlStore> BlobIndex for S {
         })
     }
 
-    fn is_result_file(&self, file: Digest32) -> StoreFuture<bool> {
-        self.query(move |db| files::is_in_result(db, file))
+    fn is_result_file(&self, file: Digest32, viewer: Viewer) -> StoreFuture<bool> {
+        self.query(move |db| files::is_in_result(db, file, &viewer))
     }
 
     fn job_usage(&self) -> StoreFuture<JobUsage> {
@@ -71,8 +72,8 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| datasets::add(tx, &dataset))
     }
 
-    fn dataset(&self, dataset: DatasetId) -> StoreFuture<Option<StoredDataset>> {
-        self.query(move |db| datasets::find(db, dataset))
+    fn dataset(&self, dataset: DatasetId, viewer: Viewer) -> StoreFuture<Option<StoredDataset>> {
+        self.query(move |db| datasets::find(db, dataset, &viewer))
     }
 
     fn use_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Option<StoredDataset>> {

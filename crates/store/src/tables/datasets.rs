@@ -6,6 +6,7 @@ use super::backend::Tx;
 use super::{files, idempotency};
 use crate::blob_index::{NewDataset, Page, Removal, StoredDataset};
 use crate::sql::{Row, Sql, SqlResult};
+use crate::viewer::Viewer;
 
 const SELECT: &str = "SELECT serial, id, created_ms, used_ms, understood, 0 AS datasets, \
                       (SELECT count(*) FROM job_needs WHERE dataset = d.id) AS jobs FROM datasets d";
@@ -48,8 +49,13 @@ pub(super) fn add(tx: &mut Tx<'_>, new: &NewDataset) -> SqlResult<Vec<Digest32>>
     Ok(missing)
 }
 
-pub(super) fn find(db: &mut dyn Sql, id: DatasetId) -> SqlResult<Option<StoredDataset>> {
-    db.first(&format!("{SELECT} WHERE id = $1"), &[id.as_bytes()], stored)
+pub(super) fn find(
+    db: &mut dyn Sql,
+    id: DatasetId,
+    viewer: &Viewer,
+) -> SqlResult<Option<StoredDataset>> {
+    let sql = format!("{SELECT} WHERE id = $1 AND (private = 0 OR owner = coalesce($2, owner))");
+    db.first(&sql, &[id.as_bytes(), &viewer.owner()], stored)
 }
 
 pub(super) fn mark_used(
@@ -63,7 +69,7 @@ pub(super) fn mark_used(
         .execute(sql, &[id.as_bytes(), &owner, &tx.running.0])?
     {
         0 => Ok(None),
-        _ => find(tx.db, id),
+        _ => find(tx.db, id, &Viewer::Admin),
     }
 }
 

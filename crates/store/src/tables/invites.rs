@@ -1,6 +1,7 @@
 //! The tables of invites and of the workers that they admitted.
 
-use shared::ids::WorkerId;
+use shared::group::GroupName;
+use shared::ids::{Digest32, WorkerId};
 
 use super::backend::{INVITES, SqlStore, Tx};
 use crate::error::StoreFuture;
@@ -12,17 +13,29 @@ use crate::invites::{
 use crate::sql::{Params, Row, Sql, SqlResult};
 use crate::workers::EntryInvite;
 
+/// Selects the invites `i` whose devices are in a group. Expiry does not end that.
+const GRANTS_GROUP: &str = "i.device_group IS NOT NULL AND NOT EXISTS (SELECT 1 FROM revoked_invites r WHERE r.jti = i.jti)";
+
 impl<S: SqlStore> InviteStore for S {
     fn record_invite(&self, invite: NewInvite) -> StoreFuture<RecordedInvite> {
         self.update(move |tx| record(tx, &invite))
     }
 
-    fn newest_invite(&self) -> StoreFuture<Option<(u64, InviteRecord)>> {
+    fn newest_invites(&self) -> StoreFuture<Vec<(u64, InviteRecord)>> {
         self.query(|db| {
-            let sql = "SELECT serial, jti, issued_sec, expires_sec, label, max_uses FROM invites \
-                       ORDER BY serial DESC LIMIT 1";
-            db.first(sql, &[], |row| {
+            let sql = "SELECT serial, jti, issued_sec, expires_sec, label, max_uses, device_group FROM invites \
+                       WHERE serial IN (SELECT max(serial) FROM invites GROUP BY device_group) ORDER BY serial";
+            db.all(sql, &[], |row| {
                 Ok((row.get("serial")?, invite_record(row)?))
+            })
+        })
+    }
+
+    fn groups(&self) -> StoreFuture<Vec<GroupName>> {
+        self.query(|db| {
+            let sql = format!("SELECT DISTINCT device_group FROM invites i WHERE {GRANTS_GROUP}");
+            db.all(&format!("{sql} ORDER BY device_group"), &[], |row| {
+                Ok(row.get::<String>("device_group")?.parse()?)
             })
         })
     }
@@ -33,7 +46,7 @@ impl<S: SqlStore> InviteStore for S {
 
     fn invites(&self, limit: usize) -> StoreFuture<Vec<ListedInvite>> {
         self.query(move |db| {
-            let sql = "SELECT jti, issued_sec, expires_sec, label, max_uses, code, phrase, \
+            let sql = "SELECT jti, issued_sec, expires_sec, label, max_uses, device_group, code, phrase, \
                        (SELECT count(*) FROM invite_uses u WHERE u.jti = i.jti) AS uses, \
                        EXISTS (SELECT 1 FROM revoked_invites r WHERE r.jti = i.jti) AS revoked \
                        FROM invites i ORDER BY serial DESC LIMIT $1";
@@ -51,7 +64,8 @@ impl<S: SqlStore> InviteStore for S {
 }
 
 /// Above the limit, invites that expired before this one was issued are deleted first, then the oldest. The clock
-/// alone never deletes one, because it may be wrong.
+/// alone never deletes one, because it may be wrong. Invites that keep devices in a group go last, as an operator needs
+/// them to end that.
 fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
     let record = &invite.record;
     tx.announce(INVITES)?;
@@ -62,14 +76,17 @@ fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
         })?;
     let excess = (count.unwrap_or_default() + 1).saturating_sub(invite.max_kept);
     if excess > 0 {
-        let sql = "DELETE FROM invites WHERE serial IN \
-                   (SELECT serial FROM invites ORDER BY expires_sec >= $2, serial LIMIT $1)";
-        tx.db.execute(sql, &[&excess, &record.issued_at_sec])?;
+        let sql = format!(
+            "DELETE FROM invites WHERE serial IN (SELECT serial FROM invites i ORDER BY \
+             ({GRANTS_GROUP} AND EXISTS (SELECT 1 FROM invite_uses u WHERE u.jti = i.jti)), \
+             expires_sec >= $2, serial LIMIT $1)"
+        );
+        tx.db.execute(&sql, &[&excess, &record.issued_at_sec])?;
     }
     let code = first_free(tx.db, &invite.codes, InviteLink::Code)?;
     let phrase = first_free(tx.db, &invite.phrases, InviteLink::Phrase)?;
-    let sql = "INSERT INTO invites (jti, issued_sec, expires_sec, label, token, code, phrase, max_uses) \
-               VALUES ($1, $2, $3, $4, $5, $6, $7, $8) RETURNING serial";
+    let sql = "INSERT INTO invites (jti, issued_sec, expires_sec, label, token, code, phrase, max_uses, device_group) \
+               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) RETURNING serial";
     let values: Params<'_> = &[
         &record.jti,
         &record.issued_at_sec,
@@ -79,6 +96,7 @@ fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
         &code,
         &phrase,
         &record.max_uses,
+        &record.group.as_ref().map(GroupName::as_str),
     ];
     let serial = tx.db.first(sql, values, |row| row.get("serial"))?;
     Ok(RecordedInvite {
@@ -108,6 +126,10 @@ fn invite_record(row: &Row<'_>) -> SqlResult<InviteRecord> {
         expires_at_sec: row.get("expires_sec")?,
         label: row.text("label")?,
         max_uses: row.get("max_uses")?,
+        group: row
+            .get::<Option<String>>("device_group")?
+            .map(GroupName::try_from)
+            .transpose()?,
     })
 }
 
@@ -149,4 +171,17 @@ pub(super) fn uses(
         Some((false, None, _)) => Some(InviteUses::Free),
         Some((false, Some(most), taken)) => Some(InviteUses::Limited { taken, most }),
     })
+}
+
+/// Whether the device with this secret is in a group other than `group`.
+pub(super) fn is_in_other_group(
+    db: &mut dyn Sql,
+    secret: Digest32,
+    group: &GroupName,
+) -> SqlResult<bool> {
+    let sql = format!(
+        "SELECT 1 FROM invites i JOIN invite_uses u ON u.jti = i.jti JOIN workers w ON w.id = u.worker \
+         WHERE w.secret_digest = $1 AND i.device_group <> $2 AND {GRANTS_GROUP} LIMIT 1"
+    );
+    db.has(&sql, &[secret.as_bytes(), &group.as_str()])
 }

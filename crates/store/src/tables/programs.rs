@@ -21,10 +21,24 @@ pub(crate) fn insert_job(db: &mut dyn Sql, job: &NewJob) -> SqlResult<()> {
         }
         program = Some(hash);
     }
-    let sql = "INSERT INTO jobs (id, created_ms, spec, owner, program) VALUES ($1, $2, $3, $4, $5)";
+    let is_private = job.spec.access().is_private;
+    if let Some(data) = job
+        .spec
+        .program()
+        .and_then(|it| it.data)
+        .filter(|_| is_private)
+    {
+        let sql = "UPDATE datasets SET private = 1 WHERE id = $1 AND owner = $2";
+        db.execute(sql, &[data.dataset.as_bytes(), &job.owner])?;
+    }
+    let sql = "INSERT INTO jobs (id, created_ms, spec, owner, program, private) VALUES ($1, $2, $3, $4, $5, $6)";
+    let private = i64::from(is_private);
     let (id, spec) = (job.job.as_bytes(), encode_spec(&spec));
-    db.execute(sql, &[id, &job.created_at.0, &spec, &job.owner, &program])
-        .map(drop)
+    db.execute(
+        sql,
+        &[id, &job.created_at.0, &spec, &job.owner, &program, &private],
+    )
+    .map(drop)
 }
 
 /// Decodes a spec with the `data` of its job's program, if it has one.

@@ -50,7 +50,13 @@ fn admission_check(db: &mut dyn Sql, entry: &Entry) -> SqlResult<AdmissionCheck>
         Some(invite) => invites::uses(db, invite, &entry.worker)?,
         None => None,
     };
-    Ok(AdmissionCheck::new(known, uses))
+    let mut check = AdmissionCheck::new(known, uses);
+    if let Some(group) = entry.invite.as_ref().and_then(|it| it.group.as_ref())
+        && invites::is_in_other_group(db, entry.secret, group)?
+    {
+        check.admission = Admission::OtherGroup;
+    }
+    Ok(check)
 }
 
 fn admit(tx: &mut Tx<'_>, entry: &Entry) -> SqlResult<Admission> {

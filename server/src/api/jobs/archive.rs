@@ -96,14 +96,14 @@ impl ListQuery {
 /// `GET /api/jobs`
 pub(crate) async fn list(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<JobList>, ApiError> {
     let params = ListQuery::read(&query)?;
     let (mut jobs, mut after, mut looked_at) = (Vec::new(), params.after, 0);
     loop {
         let most = params.limit.min(READ_AT_ONCE);
-        let page = app.store.jobs(after, most).await?;
+        let page = app.store.jobs(client.viewer(), after, most).await?;
         let is_last = page.len() < most;
         looked_at += page.len();
         for stored in page {
@@ -155,7 +155,7 @@ pub(crate) async fn remove(
     client: Submitter,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     lookup::check_owner(&app, &client, job).await?;
     delete(app, job).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -183,7 +183,7 @@ pub(crate) async fn retry(
     client: Submitter,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Json<JobCreated>, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     lookup::check_owner(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     if app.store.receipt(job).await?.is_some() {

@@ -62,6 +62,7 @@ pub(crate) async fn calls(
         received: cursors(&request.received)?,
     };
     let permit = client.stream(&app)?;
+    let viewer = client.viewer();
 
     // A client that only cleans up can wait. Otherwise the quota may depend on it, so it is not skipped if the
     // submission fails.
@@ -85,7 +86,7 @@ pub(crate) async fn calls(
         accepted = Some(Ok(format!("{line}\n").into()));
         follow.entry(job_id).or_insert(0);
     }
-    let lines = stream::iter(accepted).chain(results::follow(&app, follow));
+    let lines = stream::iter(accepted).chain(results::follow(&app, &viewer, follow));
     // The connection is aborted, and the client follows its jobs again.
     let lines = lines.map_err(|error| format!("{error:?}"));
     let headers = [

@@ -1,9 +1,10 @@
 //! The `JOB_REDUNDANCY` policy, which adds a note or result verification to a job.
 //!
-//! It never rejects a job. A job that cannot be verified runs unverified, and its owner gets a note.
+//! It never rejects a job. A job that cannot be verified runs unverified, and its owner gets a note. Jobs for a
+//! group are exempt, since not anyone can join one.
 
 use serde_json::Value;
-use shared::job::{CheckRule, Program, Redundancy};
+use shared::job::{Access, CheckRule, Program, Redundancy};
 use shared::plan::RandomMode;
 
 use crate::app::App;
@@ -16,7 +17,7 @@ const SCRIPT: &str = "The results are not checked, although this server requires
 
 /// Enables result verification for a program if this server requires it. Returns a note for its owner.
 pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Option<&'static str> {
-    if program.redundancy.rule != CheckRule::None {
+    if program.redundancy.rule != CheckRule::None || program.run.access.group.is_some() {
         return None;
     }
     match app.jobs.checking {
@@ -38,7 +39,7 @@ pub(super) fn of_program(app: &App, body: &Value, program: &mut Program) -> Opti
 }
 
 /// Returns the note for the owner of a script, whose results cannot be verified.
-pub(super) fn of_script(app: &App) -> Option<&'static str> {
+pub(super) fn of_script(app: &App, access: &Access) -> Option<&'static str> {
     let is_required = app.jobs.checking == Checking::Require && app.invites.are_unlimited();
-    is_required.then_some(SCRIPT)
+    (is_required && access.group.is_none()).then_some(SCRIPT)
 }

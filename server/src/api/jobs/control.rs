@@ -81,6 +81,9 @@ async fn known(
     job: Result<Path<String>, PathRejection>,
 ) -> Result<JobState, ApiError> {
     let state = match lookup::job_id(job) {
+        Ok(job) if !lookup::is_visible(app, &client.viewer(), job).await? => {
+            return Err(ApiError::UnknownJob);
+        }
         Ok(job) => {
             lookup::check_owner(app, client, job).await?;
             lookup::progress(app, job).await

@@ -16,7 +16,7 @@ pub(super) async fn note(
 ) -> Result<Option<String>, ApiError> {
     let (wheels, files) = program.file_bytes();
     let items = program.item_totals().map_or(0, |(_, bytes)| bytes) + item_file_bytes;
-    if wheels + files + items < MB {
+    if wheels + files + items < MB || program.run.access.group.is_some() {
         return Ok(None);
     }
     let Some((devices, left)) = app.dispatch.data_left().await? else {

@@ -84,11 +84,11 @@ pub(crate) struct Events {
 /// `GET /api/jobs/<id>/events`
 pub(crate) async fn events(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<Events>, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     let query = EventsQuery(query);
     let (after, limit) = (query.after(), query.limit());
     // The order matters: if the job ends between two of these reads, the later ones see that.

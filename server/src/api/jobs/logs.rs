@@ -32,7 +32,7 @@ pub(crate) async fn logs(
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     let (after, follows) = (number(&query, "after", 0)?, flag(&query, "follow")?);
     lookup::find(&app, job).await?;
     let permit = client.stream(&app)?;

@@ -4,18 +4,40 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use shared::api::JobState;
 use shared::ids::JobId;
-use store::StoredJob;
+use store::{StoredJob, Viewer};
 
 use super::state::{self, Detail};
-use crate::api::extract::Submitter;
+use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::dispatch::LiveJob;
 use crate::http::problem::ApiError;
 
-/// Parses the job id in a path.
+/// Parses the job id in a path. Routes for API keys use [`visible_job`].
 pub(in crate::api) fn job_id(job: Result<Path<String>, PathRejection>) -> Result<JobId, ApiError> {
     let Path(job) = job.map_err(|_| ApiError::UnknownJob)?;
     job.parse().map_err(|_| ApiError::UnknownJob)
+}
+
+/// Parses the job id in a path, and treats another key's private job as unknown.
+pub(super) async fn visible_job(
+    app: &App,
+    client: &ApiClient,
+    job: Result<Path<String>, PathRejection>,
+) -> Result<JobId, ApiError> {
+    let job = job_id(job)?;
+    let is_visible = is_visible(app, &client.viewer(), job).await?;
+    is_visible.then_some(job).ok_or(ApiError::UnknownJob)
+}
+
+/// Returns false only for another key's private job. A running job needs no database, which may be unreachable.
+pub(super) async fn is_visible(app: &App, viewer: &Viewer, job: JobId) -> Result<bool, ApiError> {
+    if *viewer == Viewer::Admin {
+        return Ok(true);
+    }
+    Ok(match app.dispatch.job(job).await? {
+        Some(live) => viewer.sees(live.spec.access().is_private.then_some(&*live.owner)),
+        None => viewer.sees(app.store.private_to(job).await?.as_deref()),
+    })
 }
 
 /// Fails unless the client may modify the job. An unknown job has no owner.

@@ -21,6 +21,8 @@ const OF_JOB: &[&str] = &[
     "speculation",
     "redundancy",
     "tolerance",
+    "requires",
+    "private",
 ];
 /// Fields of `shardConfig`.
 const OF_SHARDS: &[&str] = &["totalUnits", "unitsPerShard"];

@@ -14,10 +14,10 @@ use crate::http::problem::ApiError;
 /// `GET /api/jobs/<id>/request`
 pub(crate) async fn request(
     State(app): State<App>,
-    _: ApiClient,
+    client: ApiClient,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Json<RunRequest>, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     match &stored.spec {
         JobSpec::Add(_) => Err(ApiError::BadRequest(
@@ -50,6 +50,12 @@ fn of_script(run: &RunJs) -> RunRequest {
         priority: Some(run.policy.priority),
         on_shard_error: Some(run.policy.on_shard_error),
         speculation: Some(run.policy.speculation),
+        requires: run.access.group.clone().map(|group| Requires {
+            group: Some(group),
+            ..Requires::default()
+        }),
+        verify_on: run.access.verify_on.clone(),
+        private: run.access.is_private.then_some(true),
         ..RunRequest::default()
     }
 }
@@ -79,6 +85,7 @@ fn of_program(program: &Program) -> RunRequest {
             memory_mb: program.memory_mb,
             gpu: program.features.has_gpu(),
             features: program.features.wasm().collect(),
+            group: program.run.access.group.clone(),
         })
         .filter(|it| *it != Requires::default()),
         ..request

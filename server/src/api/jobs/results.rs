@@ -148,7 +148,7 @@ pub(crate) async fn results(
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     let params = Params::read(&query)?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
@@ -170,7 +170,7 @@ pub(crate) async fn results(
     }
     let permit = client.stream(&app)?;
     if !matches!(params.format, Format::Ndjson | Format::Json) {
-        let export = Export::new(app, client.owner());
+        let export = Export::new(app, &client);
         return download(export, &stored, params, query.get("name"), permit).await;
     }
     let watch = match params.follow {

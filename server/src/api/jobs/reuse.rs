@@ -1,7 +1,8 @@
 //! The `reuse` field of a submission: which results of an earlier job the new one takes over.
 //!
 //! The client says which items are the same. The server guards what the client cannot know: failed results are computed
-//! again, and a job whose results are checked takes only those that were checked in the same way.
+//! again, and a job whose results are checked takes only those that were checked in the same way. Results
+//! neither enter a group from other devices nor leave a private job.
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::{Digest32, JobId};
@@ -33,8 +34,17 @@ pub(super) async fn plan(
     let Some(done) = done else {
         return none("the earlier job has not finished with a result for each item");
     };
+    let (access, earlier_access) = (&program.run.access, &done.run.access);
+    if access.group.is_some() && access.group != earlier_access.group {
+        return none("the earlier job did not run on this job's group alone");
+    }
+    if earlier_access.is_private && !access.is_private {
+        return none("the earlier job is private, and this one is not");
+    }
     let were_checks_dropped = (earlier.checked.as_ref()).is_some_and(|it| it.is_unrepeatable);
-    let is_checked_alike = program.redundancy == done.redundancy && !were_checks_dropped;
+    let is_checked_alike = program.redundancy == done.redundancy
+        && !were_checks_dropped
+        && (access.verify_on.is_none() || access.verify_on == earlier_access.verify_on);
     if program.redundancy.rule != CheckRule::None && !is_checked_alike {
         return none("the earlier results were not checked as this job requires");
     }

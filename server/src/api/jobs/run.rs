@@ -92,7 +92,7 @@ async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result
     };
     packages::find(app, client, &request.packages, &mut found).await?;
     if let Some(dataset) = request.items {
-        let view = app.storage.dataset(dataset).await?;
+        let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {
             ApiError::BadRequest(format!(
                 "Dataset {dataset} was not found; upload the data with POST /api/datasets first."

@@ -26,7 +26,7 @@ pub(crate) async fn shards(
     job: Result<Path<String>, PathRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     if !wants_events(&headers) {
         return Ok(Json(seen(&app, job).await?).into_response());
     }

@@ -8,7 +8,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 
 use super::collected;
-use super::lookup::{Found, find, job_id};
+use super::lookup::{Found, find, visible_job};
 use super::state::{self, Detail};
 use crate::api::extract::ApiClient;
 use crate::app::App;
@@ -21,7 +21,7 @@ pub(crate) async fn show(
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<Vec<(String, String)>>,
 ) -> Result<Response, ApiError> {
-    let job = job_id(job)?;
+    let job = visible_job(&app, &client, job).await?;
     let without_result = ("result".to_owned(), "none".to_owned());
     let detail = if query.contains(&without_result) {
         Detail::WithoutResult

@@ -42,6 +42,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.waiting = job_status::waiting_for(
         &live.view.progress,
         state.checks.as_deref(),
+        live.spec.access(),
         live.has_workers,
     );
     state

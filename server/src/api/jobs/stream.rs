@@ -27,7 +27,7 @@ pub(crate) async fn stream(
     client: ApiClient,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Response, ApiError> {
-    let job = lookup::job_id(job)?;
+    let job = lookup::visible_job(&app, &client, job).await?;
     let open = async {
         // Subscribe before the first read, so that no change is missed.
         let watch = app.dispatch.watch(job).await?;

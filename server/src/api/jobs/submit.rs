@@ -12,7 +12,7 @@ use store::{NewJob, ReusedResults, Reusing, random};
 
 use super::{checking, misspelt};
 use crate::api::idempotency::{Origin, Submission};
-use crate::api::run_to_completion;
+use crate::api::{groups, run_to_completion};
 use crate::app::App;
 use crate::dispatch::{JobPermit, ReadyJob};
 use crate::http::problem::ApiError;
@@ -22,6 +22,7 @@ pub(crate) async fn submit_add(
     State(app): State<App>,
     Submission { body, origin }: Submission,
 ) -> Result<(StatusCode, Json<AddCreated>), ApiError> {
+    groups::check_not_ignored(&app, &body).await?;
     let created = |job_id, status| AddCreated { job_id, status };
     accept(&app, origin, parse_add(&body)?, None, created).await
 }
@@ -34,7 +35,8 @@ pub(crate) async fn submit_run_js(
     let limits = app.jobs.limits();
     let seed = u64::from_le_bytes(random::bytes());
     let mut spec = parse_run_js(&body, &limits, seed)?;
-    let unchecked = checking::of_script(&app).map(str::to_owned);
+    groups::check_not_ignored(&app, &body).await?;
+    let unchecked = checking::of_script(&app, spec.access()).map(str::to_owned);
     let notes = [
         adjust(&app, &mut spec).await?,
         misspelt::note(&body),
@@ -72,6 +74,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     reused: Option<ReusedResults>,
     respond: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
+    groups::check_exists(app, spec.access()).await?;
     let claim = app.client_keys.claim_to_submit(origin.client.owner());
     check_share(app, &claim.key).await?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;

@@ -44,7 +44,7 @@ fn terms(ttl_sec: u64, label: Option<&str>) -> InviteTerms {
     InviteTerms {
         ttl_sec,
         label: label.map(Into::into),
-        max_uses: None,
+        ..InviteTerms::default()
     }
 }
 

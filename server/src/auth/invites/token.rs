@@ -5,6 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
+use shared::group::GroupName;
 use store::invite_state::Closed;
 use store::{InviteRecord, InviteToken};
 
@@ -33,6 +34,9 @@ pub(crate) struct InviteClaims {
     /// Maximum workers that may join; `None` if unlimited.
     #[serde(default, rename = "maxUses", skip_serializing_if = "Option::is_none")]
     pub max_uses: Option<u32>,
+    /// The group that its devices join.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupName>,
 }
 
 fn lenient<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
@@ -95,6 +99,7 @@ impl InviteKey {
             label: record.label.clone(),
             kid: Some(kid.into()),
             max_uses: record.max_uses,
+            group: record.group.clone(),
         };
         let json = serde_json::to_vec(&claims).expect("claims have no unserialisable part");
         InviteToken(self.sign(&json))

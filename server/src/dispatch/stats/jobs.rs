@@ -5,6 +5,7 @@
 //! snapshot is taken.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use scheduler::{Ending, JobProgress};
 use shared::api::{IsoTime, JobCounters, JobMetrics, JobStatus, ShardProgress};
@@ -32,6 +33,8 @@ pub(in crate::dispatch) struct JobStats {
 #[derive(Debug)]
 struct Ended {
     line: JobMetrics,
+    /// The job's owner, if it is private.
+    private_to: Option<Arc<str>>,
     /// Start of the retention period, on the running-time clock.
     kept_from: UnixMillis,
 }
@@ -72,6 +75,13 @@ impl JobStats {
     /// Returns whether a job is in the list of recently finished ones.
     pub(in crate::dispatch) fn lists(&self, job: JobId) -> bool {
         self.ended.iter().any(|ended| ended.line.job_id == job)
+    }
+
+    /// Lists the private ones of the recently finished jobs, with their owners.
+    pub(in crate::dispatch) fn private(&self) -> impl Iterator<Item = (JobId, Arc<str>)> {
+        self.ended
+            .iter()
+            .filter_map(|it| Some((it.line.job_id, it.private_to.clone()?)))
     }
 
     /// Removes a finished job from the counts and the list.
@@ -176,7 +186,7 @@ impl Brief {
             assigned_worker_id: assigned,
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
-            waiting: job_status::waiting_for(progress, None, has_workers),
+            waiting: job_status::waiting_for(progress, None, &self.access, has_workers),
             shards: shards(self.plan, progress.completed, progress.failed),
         }
     }
@@ -186,6 +196,7 @@ impl From<EndedJob> for Ended {
     fn from(job: EndedJob) -> Self {
         Self {
             kept_from: job.kept_from,
+            private_to: job.private_to.as_deref().map(Arc::from),
             line: line_of_ended(job),
         }
     }
@@ -243,6 +254,7 @@ mod tests {
 
     fn brief(plan: Plan, updated_at: u64) -> Brief {
         Brief {
+            access: Default::default(),
             name: None,
             task: TaskBrief::RunJs { timeout_ms: 0 },
             plan,
@@ -253,6 +265,7 @@ mod tests {
 
     fn done(number: u64, plan: Plan, at: u64) -> EndedJob {
         EndedJob {
+            private_to: None,
             job: job(number),
             created_at: UnixMillis(1),
             ended_at: UnixMillis(at),

@@ -184,6 +184,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         route("/api/keys/{name}", "DELETE", Auth::Bearer, 404),
         page("/api/openapi.json"),
         page("/api/docs"),
+        get("/api/groups", 200),
         get("/api/workers", 200),
         order("/api/workers/{worker}/drain", 404),
         order("/api/workers/{worker}/disconnect", 404),

@@ -178,9 +178,12 @@ impl Client {
 
     /// Opens a job's event stream, which starts with a snapshot.
     pub(crate) async fn stream(&self, id: &str) -> Follower {
-        let mut request = self
-            .agent
-            .get(format!("{}/api/jobs/{id}/stream", self.base));
+        self.events(&format!("/api/jobs/{id}/stream")).await
+    }
+
+    pub(crate) async fn events(&self, path: &str) -> Follower {
+        let request = self.agent.get(format!("{}{path}", self.base));
+        let mut request = request.header("accept", "text/event-stream");
         if let Some(key) = &self.key {
             request = request.header("authorization", format!("Bearer {key}"));
         }

@@ -44,9 +44,11 @@ impl Host {
     /// a failed connection, because browsers do not reveal why a WebSocket failed.
     pub(super) fn check_entry(&self) {
         match self.credential() {
-            Some(Credential::Session { token: pass, .. } | Credential::Invite(pass)) => {
-                self.check_entry_with(&pass);
+            Some(Credential::Session { token, .. }) => {
+                let secret = self.persisted.secret(self.random16());
+                self.check_entry_with(&shared::group::with_proof(&token, &secret));
             }
+            Some(Credential::Invite(invite)) => self.check_entry_with(&invite),
             None => {}
         }
     }
@@ -70,6 +72,9 @@ impl Host {
             has_responded,
             is_full,
         });
+        if let Some(entry) = &entry {
+            self.show_group(entry.group.as_ref().map(|it| it.as_str()));
+        }
         let refusal = entry.and_then(|entry| entry.refusal);
         let Some(reason) = refusal.filter(|_| !self.is_working) else {
             return;
@@ -81,6 +86,11 @@ impl Host {
                 self.block_invite(reason);
             }
         }
+    }
+
+    pub(super) fn show_group(&self, group: Option<&str>) {
+        self.dom.set_text("group-name", group.unwrap_or_default());
+        self.dom.set_hidden("group", group.is_none());
     }
 
     pub(super) fn block_invite(&mut self, reason: String) {

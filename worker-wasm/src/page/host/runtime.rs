@@ -58,6 +58,7 @@ impl Host {
                 signing_key,
             } => {
                 self.persisted.joined(worker, token);
+                self.show_group(shared::group::of_token(token));
                 self.persisted.save_signing_key(signing_key);
                 self.signing_key = Some(signing_key.clone());
             }
@@ -67,6 +68,9 @@ impl Host {
                 let is_online = device::property(&self.window.navigator(), "onLine");
                 self.state
                     .apply(Event::Online(is_online != Some(JsValue::FALSE)));
+                if matches!(status.link, LinkView::Dismissed(_)) {
+                    self.show_group(None);
+                }
                 if matches!(status.link, LinkView::Left | LinkView::Dismissed(_)) {
                     self.end_work();
                 }

@@ -82,9 +82,10 @@ impl Runtime {
         else {
             return results;
         };
+        let token = session.http_token();
         let destination = Destination {
             contents_url: &join_request.contents_url,
-            token: session.token().unwrap_or_default(),
+            token: &token,
             max_json_bytes: self.max_result_bytes() / 10 * 9,
         };
         let (mut complete, mut over_limit) = (Vec::new(), Vec::new());

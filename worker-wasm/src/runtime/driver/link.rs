@@ -111,9 +111,9 @@ impl Runtime {
     fn download(&self, hash: Digest32) -> Option<Download> {
         let (url, token) = (
             &self.join_request.as_ref()?.contents_url,
-            self.session.as_ref()?.token(),
+            self.session.as_ref()?.http_token(),
         );
-        Some(Download::new(self.platform.scope(), url, token, hash))
+        Some(Download::new(self.platform.scope(), url, &token, hash))
     }
 
     fn fetch_file(&self, now: Reading, hash: Digest32) {

@@ -169,7 +169,7 @@ impl Runtime {
         };
         let (attempt, requests) = (live.update.attempt, Requests::new());
         let (url, token) = self.checkpoint_address(live.job, live.shard);
-        let sent = send_checkpoint(&url, token, &requests.0.signal(), &data);
+        let sent = send_checkpoint(&url, &token, &requests.0.signal(), &data);
         self.emit_when(sent, move |it| Event::CheckpointSent {
             attempt,
             is_new: it.as_bool(),
@@ -198,7 +198,7 @@ impl Runtime {
     pub(super) fn resume(&mut self, work: Work) {
         let (shard, requests) = (work.shards[0], Requests::new());
         let (url, token) = self.checkpoint_address(work.job, shard.shard);
-        let fetched = fetch_checkpoint(&url, token, &requests.0.signal());
+        let fetched = fetch_checkpoint(&url, &token, &requests.0.signal());
         self.emit_when(fetched, move |it| Event::CheckpointFetched {
             attempt: shard.attempt,
             data: it.dyn_into().ok(),
@@ -255,9 +255,9 @@ impl Runtime {
     }
 
     /// Returns the checkpoint's URL and the session token.
-    fn checkpoint_address(&self, job: JobId, shard: u64) -> (String, &str) {
+    fn checkpoint_address(&self, job: JobId, shard: u64) -> (String, String) {
         let base = self.join_request.as_ref().map_or("", |it| &it.contents_url);
-        let token = self.session.as_ref().and_then(|it| it.token());
+        let token = self.session.as_ref().map(|it| it.http_token());
         (
             format!("{base}checkpoints/{job}/{shard}"),
             token.unwrap_or_default(),

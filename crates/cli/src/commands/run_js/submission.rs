@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
-use shared::job::JobRequestError;
+use shared::group::GroupName;
+use shared::job::{Access, JobRequestError};
 use shared::plan::{Plan, PlanError, Sharding};
 use shared::reduce;
 
@@ -62,6 +63,12 @@ pub(super) struct ScriptArgs {
     /// Do not run a duplicate of a slow shard on a second worker
     #[arg(long, value_parser = flags::truthy)]
     no_speculation: Option<bool>,
+    /// Run only on the devices of this group; implies --private
+    #[arg(long, value_name = "NAME")]
+    group: Option<GroupName>,
+    /// Hide the job from other keys, except admin keys
+    #[arg(long, value_parser = flags::truthy)]
+    private: Option<bool>,
 }
 
 fn reducer_help() -> String {
@@ -133,6 +140,11 @@ pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
             false => None,
         },
         speculation: (is_sharded && args.no_speculation == Some(true)).then_some(false),
+        access: Access {
+            group: args.group.clone(),
+            verify_on: None,
+            is_private: args.private == Some(true),
+        },
     })
 }
 

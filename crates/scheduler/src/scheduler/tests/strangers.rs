@@ -10,7 +10,7 @@ use super::*;
 const ATTACKER: u8 = 9;
 
 impl Bench {
-    fn join_as(&mut self, name: u8, voter: DeviceIdentity) -> SessionId {
+    pub(super) fn join_as(&mut self, name: u8, voter: DeviceIdentity) -> SessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,

@@ -248,7 +248,10 @@ async fn deleted_job_stays_a_cursor_while_the_file_shrinks() {
         .await
         .unwrap();
     for number in 2..=4 {
-        let next_page = store.jobs(Some(job_id(number)), 10).await.unwrap();
+        let next_page = store
+            .jobs(crate::Viewer::Admin, Some(job_id(number)), 10)
+            .await
+            .unwrap();
         assert_eq!(next_page.len(), 1, "after job {number}");
     }
 }

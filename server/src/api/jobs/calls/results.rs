@@ -5,14 +5,15 @@ use std::io::Write;
 use std::time::Duration;
 
 use axum::body::Bytes;
-use futures_util::{Stream, StreamExt, stream};
-use serde_json::json;
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use serde_json::{Value, json};
 use shared::api::CallsProgress;
 use shared::ids::JobId;
 use shared::wire::buffers;
-use store::{Arrival, Outcome, Receipt, StoreError};
+use store::{Arrival, Outcome, Receipt, StoreError, Viewer};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::api::jobs::lookup;
 use crate::api::jobs::results::lines;
 use crate::app::App;
 use crate::dispatch::{Watch, job_status};
@@ -37,6 +38,7 @@ const ADOPTION: Duration = Duration::from_millis(500);
 /// Follows each job after the given `seq`, until all have ended or the server stops.
 pub(super) fn follow(
     app: &App,
+    viewer: &Viewer,
     jobs: BTreeMap<JobId, u64>,
 ) -> impl Stream<Item = Result<Bytes, ApiError>> + use<> {
     let followers = jobs.into_iter().map(|(job, after)| {
@@ -48,7 +50,19 @@ pub(super) fn follow(
             progress: None,
             progress_due: Instant::now() + FIRST_PROGRESS,
         };
-        stream::try_unfold(Some(follower), Follower::next).boxed()
+        let viewer = viewer.clone();
+        let lines = async move {
+            Ok::<_, ApiError>(
+                match lookup::is_visible(&follower.app, &viewer, job).await? {
+                    true => stream::try_unfold(Some(follower), Follower::next).boxed(),
+                    false => {
+                        stream::iter([Ok(end_line(job, &json!({"status": "unknown"})).into())])
+                            .boxed()
+                    }
+                },
+            )
+        };
+        stream::once(lines).try_flatten().boxed()
     });
     stream::unfold(stream::select_all(followers), async |mut chunks| {
         let next = timeout(KEEP_ALIVE, chunks.next()).await;
@@ -172,6 +186,7 @@ impl Follower {
                 waiting: job_status::waiting_for(
                     progress,
                     live.view.checked.as_deref(),
+                    live.spec.access(),
                     live.has_workers,
                 )
                 .or_else(|| progress.is_paused.then(|| PAUSED.to_owned())),
@@ -199,9 +214,10 @@ impl Follower {
             Some(Some(Outcome::Failed(error))) => json!({"status": "failed", "error": error}),
             Some(Some(Outcome::Cancelled)) => json!({"status": "cancelled"}),
         };
-        Ok(Some(format!(
-            "{}\n",
-            json!({"jobId": self.job.to_string(), "end": end})
-        )))
+        Ok(Some(end_line(self.job, &end)))
     }
+}
+
+fn end_line(job: JobId, end: &Value) -> String {
+    format!("{}\n", json!({"jobId": job.to_string(), "end": end}))
 }

@@ -11,11 +11,12 @@ use shared::api::ItemError;
 use shared::ids::{Digest32, JobId, ShardIndex};
 use shared::outputs::{json_file, json_text};
 use shared::wire::ShardResult;
-use store::StoreError;
 use store::blobs::items::Items;
 use store::blobs::slices::Slice;
+use store::{StoreError, Viewer};
 use tokio::sync::OnceCell;
 
+use crate::api::extract::ApiClient;
 use crate::app::App;
 
 /// Size limit of a JSON value that is read from a stored file into memory.
@@ -26,15 +27,17 @@ const MAX_JSON_BYTES: u64 = 256 << 20;
 pub(super) struct Export {
     pub(super) app: App,
     key: String,
+    viewer: Viewer,
     /// Held until the last clone is dropped.
     permit: Arc<OnceCell<Permit<String>>>,
 }
 
 impl Export {
-    pub(super) fn new(app: App, key: String) -> Self {
+    pub(super) fn new(app: App, client: &ApiClient) -> Self {
         Self {
             app,
-            key,
+            key: client.owner(),
+            viewer: client.viewer(),
             permit: Arc::default(),
         }
     }
@@ -52,7 +55,7 @@ impl Export {
         hash: Digest32,
     ) -> Result<Result<(File, u64), String>, StoreError> {
         let storage = &self.app.storage;
-        let is_readable = storage.use_result_file(hash).await?
+        let is_readable = storage.use_result_file(hash, self.viewer.clone()).await?
             || storage.use_file(hash, self.key.clone()).await?.is_some();
         let file = is_readable.then(|| storage.open_file(hash).ok()).flatten();
         let file = file.and_then(|file| file.metadata().ok().map(|it| (file, it.len())));
