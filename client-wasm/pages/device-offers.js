@@ -1,5 +1,5 @@
 // @ts-check
-// The memory, GPU and data limit of connected devices, which the stream of metrics does not have.
+// The group, memory, GPU and data limit of connected devices.
 
 import { call, watch } from '{{sibling:calls.js}}';
 import { make } from '{{sibling:dom.js}}';
@@ -7,9 +7,10 @@ import { count } from '{{sibling:words.js}}';
 
 const EVERY_MS = 5000;
 
-/** @param {{ memoryMb?: number, gpu?: boolean, dataLimitReached?: boolean }} worker */
-const offerOf = ({ memoryMb, gpu, dataLimitReached }) =>
-  [memoryMb && `${count(memoryMb)} MB for a job`, gpu && 'GPU', dataLimitReached && 'daily data limit reached'].filter(Boolean).join(' · ');
+/** @param {{ group?: string, memoryMb?: number, gpu?: boolean, dataLimitReached?: boolean }} worker */
+const offerOf = ({ group, memoryMb, gpu, dataLimitReached }) =>
+  [group && `group ${group}`, memoryMb && `${count(memoryMb)} MB for a job`, gpu && 'GPU', dataLimitReached && 'daily data limit reached']
+    .filter(Boolean).join(' · ');
 
 /**
  * Returns a function that describes a worker by its id.

@@ -31,7 +31,7 @@ const recall = () => {
 /**
  * Creates an invite and remembers it. Resolves with false if `onlyIfNone` was set and one is already active.
  * @param {Host} host
- * @param {{ workerLabel?: string, ttlSec?: number, maxUses?: number, onlyIfNone?: boolean }} options
+ * @param {{ workerLabel?: string, group?: string, ttlSec?: number, maxUses?: number, onlyIfNone?: boolean }} options
  */
 const create = async (host, options) => {
   const created = await call(host, 'invites/worker', 'POST', options);
@@ -50,7 +50,8 @@ const create = async (host, options) => {
  * @param {Host} host
  */
 export const joinHere = async (host) => {
-  const token = recall()?.created.inviteToken;
+  // A group's invite is for the machines that it was made for.
+  const token = recall()?.created.group ? undefined : made?.created.inviteToken;
   const entry = token && await (await ask(host, 'worker/entry', {}, { 'x-worker-token': token })).json();
   if (entry?.refusal !== null && !(await create(host, { onlyIfNone: true }))) {
     const detail = 'An invite that was created elsewhere is active. By default, a new one replaces it. '
@@ -153,14 +154,16 @@ const card = (invite) => {
   const ways = make('div', {}, ...waysOf(all[0]));
   const choice = make('select', { id: 'invite-host', onchange: () => ways.replaceChildren(...waysOf(all[choice.selectedIndex])) },
     ...all.map(({ host }) => make('option', {}, host)));
+  const { group } = invite.created;
   const title = invite.label ? `Invite for ${invite.label}` : 'Open this on another device';
   return make('div.card', { id: 'invite', role: 'group', 'aria-labelledby': 'invite-title' },
     make('div.heading', {}, make('h3', { id: 'invite-title' }, title), make('a.button', { id: 'show-room', href: to('room') }, 'Show to a room')),
     make('p.hint', { id: 'invite-left', role: 'timer' }),
+    group && make('p', { id: 'invite-grants' }, 'Whoever opens this joins the group ', make('b', {}, group), ' and gets its private jobs.'),
     all.length > 1 && make('label', { htmlFor: 'invite-host' }, 'Address of this computer (try another if a device cannot open the link)'),
     all.length > 1 && choice,
     ways,
-    make('p.hint', {}, 'By default, the next invite replaces this one.'));
+    make('p.hint', {}, `By default, the next invite ${group ? 'to this group' : 'without a group'} replaces this one.`));
 };
 
 /** `59:32`, `1:02:03`
@@ -182,6 +185,7 @@ const clock = (ms) => {
  */
 export const inviting = (host, isAtOnce, onMade) => {
   const label = make('input', { id: 'invite-label', maxLength: 64, autocomplete: 'off' });
+  const group = make('input', { id: 'invite-group', maxLength: 64, autocomplete: 'off', autocapitalize: 'none', spellcheck: false });
   const times = [900, 3600, 28800, 86400].map((value) => make('option', { value }, lifetime(value)));
   const ttl = make('select', { id: 'invite-ttl' }, make('option', { value: '' }, 'Server default'), ...times);
   const uses = make('input', { id: 'invite-uses', type: 'number', min: 1, max: MAX_USES, placeholder: 'any number', autocomplete: 'off' });
@@ -191,6 +195,7 @@ export const inviting = (host, isAtOnce, onMade) => {
   const form = make('form', { onsubmit: (/** @type {Event} */ event) => { event.preventDefault(); invite(); } },
     make('div.row', {},
       make('div', {}, make('label', { htmlFor: 'invite-label' }, 'Label (optional)'), label),
+      make('div', {}, make('label', { htmlFor: 'invite-group' }, 'Group (optional)'), group),
       make('div', {}, make('label', { htmlFor: 'invite-ttl' }, 'Valid for'), ttl),
       make('div', {}, make('label', { htmlFor: 'invite-uses' }, 'Device limit (optional)'), uses),
       make('div', {}, button)),
@@ -216,7 +221,9 @@ export const inviting = (host, isAtOnce, onMade) => {
     put(wrong, '');
     try {
       const workerLabel = label.value.trim() || undefined;
-      const options = { workerLabel, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone };
+      const options = {
+        workerLabel, group: group.value.trim() || undefined, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone,
+      };
       if (await create(host, options)) onMade?.();
     } catch (thrown) {
       // Who may not do it is told once they ask for it.

@@ -50,12 +50,13 @@ export default (root, host) => {
       update: (/** @type {any} */ invite) => {
         const isOpen = invite.state === 'open';
         [
-          invite.label ?? 'No label',
+          [invite.label, invite.group && `group ${invite.group}`].filter(Boolean).join(' · ') || 'No label',
           isOpen ? left(Date.parse(invite.expiresAt) - now()) : invite.state,
           invite.maxUses === null || invite.maxUses === undefined ? count(invite.uses) : `${count(invite.uses)} of ${count(invite.maxUses)}`,
           ago(now() - Date.parse(invite.issuedAt)),
         ].forEach((text, at) => put(cells[at], text));
-        button.hidden = invite.state === 'revoked' || invite.state === 'expired';
+        // Devices stay in a group after its invite has expired.
+        button.hidden = invite.state === 'revoked' || (invite.state === 'expired' && !invite.group);
       },
     };
   };
@@ -64,7 +65,7 @@ export default (root, host) => {
   const look = watch(host, root, async () => {
     const { invites } = await call(host, 'invites');
     section.hidden = invites.length === 0;
-    fill(invites.slice(0, MAX_ROWS));
+    fill(invites.filter((/** @type {any} */ it, /** @type {number} */ at) => at < MAX_ROWS || (it.group && it.uses > 0 && !it.revoked)));
     return EVERY_MS;
   });
 };

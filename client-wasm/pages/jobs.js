@@ -43,6 +43,10 @@ const DEEDS = [
   { id: 'delete', name: 'Delete', can: isOver, loss: () => 'Their results are deleted as well.' },
 ];
 
+/** @param {{ group?: string, verifyOn?: string, private?: boolean }} task */
+const accessOf = (task) =>
+  [task.group ? `group ${task.group}` : task.private && 'private', task.verifyOn && `verified on ${task.verifyOn}`].filter(Boolean).join(' · ');
+
 /** @type {import('{{sibling:parts.js}}').Part} */
 export default (root, host) => {
   const asked = () => new URLSearchParams(location.hash.split('?')[1] ?? '');
@@ -122,7 +126,7 @@ export default (root, host) => {
         box.ariaLabel = `Choose ${nameOf(job)}`;
         box.checked = chosen.has(job.jobId);
         if (box.checked) chosen.set(job.jobId, job);
-        put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`, waitReason(job)].filter(Boolean).join(' · '));
+        put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job)].filter(Boolean).join(' · '));
         put(state, standing(job));
         state.dataset.is = standing(job);
         const counts = job.task.shards;
