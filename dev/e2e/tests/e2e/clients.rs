@@ -5,11 +5,13 @@
 
 use std::env;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use testkit::{PackageMirror, artifacts};
+use testkit::{PackageMirror, WorkerTab, artifacts};
 
-use crate::cluster::{Cluster, KEY};
+use crate::cluster::{Cluster, KEY, text};
+use crate::groups::invite_to;
 
 /// The start of pytest's line for a skipped test.
 const SKIPPED: &str = "SKIPPED [";
@@ -104,7 +106,11 @@ pub(crate) async fn pass_with_workers(
         None => setup,
     })
     .await?;
-    net.join_two().await?;
+    // One tab is in a group, with the name that it would have in `cluster up`.
+    let invite = invite_to(&net.api(), "local")?;
+    WorkerTab::join(&net.browser, text(&invite, "inviteUrl")?).await?;
+    net.join().await?;
+    net.api().joined(2, Duration::from_secs(30)).await?;
     tests.env("CLUSTER_HOST", net.server.base());
     tests.env("CLIENT_API_KEY", KEY);
     tokio::task::spawn_blocking(move || pass(tests, skip_mark)).await??;

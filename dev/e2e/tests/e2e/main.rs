@@ -36,6 +36,7 @@ mod executor_protocol;
 mod first_use;
 mod gallery;
 mod gpu;
+mod groups;
 mod hostile_server;
 mod hostile_text;
 mod https;

@@ -4,6 +4,7 @@
 mod checks;
 mod commands;
 mod everywhere;
+mod groups;
 mod limits;
 mod moving;
 mod outages;

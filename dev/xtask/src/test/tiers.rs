@@ -40,7 +40,7 @@ const ROWS: &[Row] = {
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
         (&["xtask::package::tests", "xtask::package::sbom"], Extended, &[PackageTools]),
 
-        (&["e2e::layers", "e2e::endurance"], Full, &[]),
+        (&["e2e::layers", "e2e::endurance", "liars::verifiers"], Full, &[]),
         (LONG_SIDE_PATHS, Full, &[]),
         (&["e2e::windows"], Full, &[Wine]),
         (&["*::valgrind"], Full, &[Valgrind]),
@@ -84,6 +84,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::first_use",
     "e2e::gallery",
     "e2e::gpu",
+    "e2e::nodes::groups",
     "e2e::nodes::outages",
     "e2e::nodes::rotation",
     "e2e::odd_devices",
