@@ -36,6 +36,8 @@ class State:
         self.folder = folder
         self.files = {}
         self.packages = []
+        #: None for a released server, which has no such route.
+        self.groups = ["local"]
         self.datasets = []
         self.jobs = []
         #: For each next request that matches: a status with headers, or None for a cut connection.
@@ -196,6 +198,8 @@ class Handler(BaseHTTPRequestHandler):
             return 200, {"customJobLimits": {"maxCodeBytes": 32768, "maxArgsBytes": 32768}}
         if path == "/api/packages":
             return 200, {"packages": state.packages}
+        if path == "/api/groups" and state.groups is not None:
+            return 200, {"groups": [{"name": it} for it in state.groups]}
         if path == "/api/workers":
             return 200, {"workers": [{"maxSlots": 1}]}
         if path.startswith("/api/files/") and self.command == "GET":

@@ -93,7 +93,10 @@ def test_calls_run_in_the_browser_and_finish_before_the_cluster_stops(tmp_path, 
     with joblib.parallel_config(backend="cluster", executor=local):
         assert joblib.Parallel()(joblib.delayed(divmod)(n, 2) for n in (5, 8)) == [(2, 1), (4, 0)]
     (tmp_path / "job.js").write_text("return 6 * 7")
-    assert Cluster(local.url, local.key).run(tmp_path / "job.js").result() == 42
+    assert Cluster(local.url, local.key).run(tmp_path / "job.js", group="local").result() == 42
+    public, own = local._calls.get("/api/invites")["invites"]
+    assert (own["group"], own["uses"], own.get("shortCode"), own.get("phraseSlug")) == ("local", 1, None, None)
+    assert "group" not in public and local.local_invite_url.endswith(public["shortCode"])
     assert os.environ == before
     with pytest.raises(ClusterError, match="No key"):
         ClusterExecutor()

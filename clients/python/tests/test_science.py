@@ -1,5 +1,6 @@
 """numpy, pandas, scikit-learn, joblib and Dask. Uses real devices where there are some."""
 
+import unittest.mock
 import warnings
 import zipfile
 from pathlib import Path
@@ -79,6 +80,27 @@ def test_joblib_runs_tasks_and_cross_validation_on_devices(science):
         with pytest.warns(RanLocally, match=r"result\[0\]\['estimator'\] has the type sklearn"):
             fitted = cross_validate(tree, features, labels, cv=3, return_estimator=True)["estimator"]
     assert [len(it.predict(features)) for it in fitted] == [150] * 3
+
+
+@pytest.mark.full
+@pytest.mark.scientific
+def test_forest_is_fitted_on_the_devices_of_a_group(account):
+    import joblib
+    from sklearn.datasets import load_iris
+    from sklearn.ensemble import RandomForestClassifier
+
+    from cluster_client.joblib import RanLocally
+
+    features, labels = load_iris(return_X_y=True)
+    local, remote = (RandomForestClassifier(8, random_state=0) for _ in range(2))
+    local.fit(features, labels)
+    with ClusterExecutor(**account, group="local", results="pickle", progress=False) as pool:
+        submit = pool.submit = unittest.mock.Mock(wraps=pool.submit)
+        with joblib.parallel_config(backend="cluster", executor=pool, n_jobs=2), warnings.catch_warnings():
+            warnings.simplefilter("error", RanLocally)
+            remote.fit(features, labels)
+    assert sum(len(it.args[1]) for it in submit.call_args_list) == 8
+    assert remote.predict_proba(features).tolist() == local.predict_proba(features).tolist()
 
 
 def test_joblib_runs_locally_with_another_minor_version_of_scikit_learn(state):

@@ -110,6 +110,7 @@ class Cluster(Session):
         are further fields of a submission, such as `on_shard_error="skip"` or `timeout_ms=5000`.
         """
         self._check_open()
+        fields = self._fields_with(options)
         path = Path(program)
         blobs: list[Blob] = []
 
@@ -136,7 +137,7 @@ class Cluster(Session):
             "files": {it: add(content) for it, content in expanded(files or {}).items()} or None,
             "packages": [*found.names, *map(add, found.wheels)] or None,
             "reducer": _reducer(reducer) if isinstance(reducer, str) else reducer,
-            **self._fields_with(options),
+            **fields,
         }
         job = {field: value for field, value in job.items() if value is not None}
         try:

@@ -54,10 +54,11 @@ class ClusterExecutor(Session):
     `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. Calls read the
     files and directories in `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear
     below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
-    fields of every submission, such as `redundancy="quorum"`.
+    fields of every submission, such as `redundancy="quorum"` or `group="lab"`. With a group, `results="pickle"` returns
+    anything that can be pickled, and lets the group's devices and the server run code on this machine.
     """
 
-    _shows_output = _sends_installed = True
+    _shows_output = _sends_installed = _may_unpickle = True
 
     def __init__(
         self,
@@ -177,6 +178,7 @@ class ClusterExecutor(Session):
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
             read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
+            read = partial(read, unpickles=sending.options.unpickles)
             task = Task(
                 sending,
                 name,

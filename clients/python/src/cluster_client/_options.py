@@ -5,8 +5,13 @@ from __future__ import annotations
 from typing import Literal, TypedDict
 
 
-class ExecutorOptions(TypedDict, total=False):
-    """The fields of `JobOptions` except `env`, which `ClusterExecutor` has an argument for."""
+class _CommonOptions(TypedDict, total=False):
+    #: Only the devices of this group get the job, which is then private.
+    group: str | None
+    #: Every device computes, and this group checks the results. Its own results are final.
+    verify_on: str | None
+    #: True: only this key and admin keys can see the job.
+    private: bool
 
     #: Weight beside other jobs, 1 to 100.
     priority: int
@@ -40,7 +45,14 @@ class ExecutorOptions(TypedDict, total=False):
     collect: str | list[str]
 
 
-class JobOptions(ExecutorOptions, total=False):
+class ExecutorOptions(_CommonOptions, total=False):
+    """The options of `ClusterExecutor`, which has an argument of its own for `env`."""
+
+    #: Returns anything that can be pickled. Needs `group`, whose devices can then run code on this machine.
+    results: Literal["pickle"] | None
+
+
+class JobOptions(_CommonOptions, total=False):
     """Fields of a submission that every job has, written as Python writes names."""
 
     #: Environment variables of a WASI program.

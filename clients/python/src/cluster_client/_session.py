@@ -20,6 +20,7 @@ from ._dispatch._outcomes import Outcome
 from ._dispatch._packing import Packer, Part
 from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import ClusterError, DeviceDiffers
+from ._groups import Guard, merged
 from ._packages._finder import Finder
 from ._pickling._program import Packed, name_of
 from ._state._environment import Variables
@@ -50,6 +51,8 @@ class Session(Executor, ABC):
     _shows_output = False
     #: Whether pure-Python packages come from this machine instead of the package index.
     _sends_installed = False
+    #: Whether `results="pickle"` is an option.
+    _may_unpickle = False
     #: The default of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -67,10 +70,12 @@ class Session(Executor, ABC):
     ) -> None:
         found = account(url, key)
         self._calls = Calls(Http(found.url, found.key, connection_check(found, key)))
+        self._guard = Guard(self._calls, may_unpickle=self._may_unpickle)
+        fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
+        self._guard.check(fields)
         self._finder = Finder(self._calls, sends_installed=self._sends_installed)
         self._uploads = Uploads(self._calls)
         self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)
-        fields = {"session": uuid.uuid4().hex, **_camel(fields)}
         self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The kinds of warning that were given, and the functions that were mapped.
@@ -140,11 +145,13 @@ class Session(Executor, ABC):
             raise RuntimeError("cannot schedule new futures after shutdown")
 
     def _fields_with(self, fields: Mapping[str, Any]) -> dict[str, Any]:
-        """The fields of every submission, unless `fields` says otherwise."""
+        """The fields of every submission, unless `fields` says otherwise. Call this before any upload."""
         common = self._options.fields
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _OF_REDUNDANCY}
-        return {**common, **_camel(fields)}
+        combined = merged(common, _camel(fields))
+        self._guard.check(combined)
+        return combined
 
     @cached_property
     def _submitting(self) -> Sending:

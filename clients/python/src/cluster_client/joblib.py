@@ -9,6 +9,7 @@ with joblib.parallel_config(backend="cluster"):
 from __future__ import annotations
 
 import copy
+import difflib
 import functools
 import os
 import re
@@ -38,6 +39,8 @@ if re.match(r"0\.|1\.[012]\.", _joblib_version):  # They expect another kind of 
 
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
 _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
+#: The options of `ClusterExecutor` that joblib's own arguments can carry.
+_RESTRICTIONS = ("group", "verify_on", "private", "results")
 
 
 class RanLocally(UserWarning):
@@ -45,12 +48,12 @@ class RanLocally(UserWarning):
 
 
 @functools.cache
-def _shared_executor(_server: Account, _process: int) -> ClusterExecutor:
-    """One for each server, so that devices stay warm from one `Parallel` to the next.
+def _shared_executor(_server: Account, _process: int, **restrictions: Any) -> ClusterExecutor:
+    """One for each server and group, so that devices stay warm from one `Parallel` to the next.
 
     A forked child has none of its parent's threads, so it needs its own.
     """
-    return ClusterExecutor(progress=False)
+    return ClusterExecutor(progress=False, **restrictions)
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
@@ -76,11 +79,16 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         self.parallel = parallel
         options = self._options | options
+        restrictions = _restrictions(options)
+        if restrictions and self._is_given:
+            raise ValueError(f"With executor=…, pass {' and '.join(restrictions)} to that executor instead of joblib")
         if options.get("initializer") is not None:
             if self._is_given:
                 raise ValueError("With executor=…, pass initializer and initargs to that executor instead of joblib")
             self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
-            self._executor = ClusterExecutor(progress=False, **self._initialization)
+            self._executor = ClusterExecutor(progress=False, **self._initialization, **restrictions)
+        elif restrictions:
+            self._executor = _shared_executor(account(None, None), os.getpid(), **restrictions)
         return self.effective_n_jobs(n_jobs)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
@@ -129,9 +137,9 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         local, self._local = self._local, None
         if local:
             local.shutdown(wait=False)
-        if self._executor is not self._usual:
+        if self._initialization:
             self._executor.shutdown(wait=False)
-            self._executor, self._initialization = self._usual, {}
+        self._executor, self._initialization = self._usual, {}
         self.reset_batch_stats()
 
     def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
@@ -175,6 +183,15 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
                 # One thread, because the tasks were written for separate processes.
                 self._local = ThreadPoolExecutor(1, "cluster-joblib", **self._initialization)
             return self._local.submit(batch)
+
+
+def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
+    """joblib passes on any keyword, and ignoring a misspelt group would send the tasks to every device."""
+    for name in options.keys() - set(_RESTRICTIONS):
+        meant = difflib.get_close_matches(name.lower(), _RESTRICTIONS, cutoff=0.75)
+        if meant or name == "requires" or "group" in name.lower():
+            raise TypeError(f"The backend 'cluster' has no option {name}: did you mean {(meant or ['group'])[0]}?")
+    return {name: options[name] for name in _RESTRICTIONS if options.get(name) is not None}
 
 
 def _portable(function: Any) -> Any:

@@ -22,7 +22,7 @@ from typing import Any
 from .. import _current
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
-from . import _notices
+from . import _notices, _pickled
 from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
@@ -184,7 +184,7 @@ def _run_calls(
                 with _running(job, classes):
                     value = _unpickled(callee)(*arguments, **named)
             stage = "result"
-            values[position] = encoder.attempt(value)
+            values[position] = encoder.attempt(_pickled.packed(value, classes) if item.args.get("pickles") else value)
         except MemoryError:
             raise  # Another device may have more.
         except BaseException as error:

@@ -14,7 +14,7 @@ from .._codec._exceptions import built, has_own_text, printable
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from .._transport._results import Line
 from .._values import warn_once
-from . import _output
+from . import _output, _pickled
 
 #: A value and None, or None and an exception.
 Outcome = tuple[Any, Exception | None]
@@ -67,11 +67,14 @@ def exact_outcomes(
     shown: dict[Any, Any],
     readers: Mapping[str, SectionReader] | None = None,
     checks: Mapping[str, Callable[[object], None]] | None = None,
+    *,
+    unpickles: bool = False,
 ) -> list[Outcome]:
     """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`.
 
     `readers` get the sections that the modules on the device have added to the result, by name. `checks` get
-    theirs before anything is shown, and may raise `RunAgain`.
+    theirs before anything is shown, and may raise `RunAgain`. `unpickles` must come from the options of the
+    submission, never from a response.
     """
     message = _value_of(line)
     match _decoder.loads(message, classes) if isinstance(message, bytes) else None:
@@ -83,6 +86,8 @@ def exact_outcomes(
     for section, check in (checks or {}).items():
         if section in sections:
             check(sections[section])
+    if unpickles:
+        outcomes = [_pickled.outcome(it, name, classes) for it in values]
     for position, failure in failures.items():
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
@@ -109,7 +114,8 @@ def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception
         case ("result", None, str(problem)):
             return CannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "
-                "Return plain data, arrays, frames or instances of your own classes"
+                "Return plain data, arrays, frames or instances of your own classes, "
+                'or use devices that you trust, with group= and results="pickle"'
             )
     return _malformed()
 

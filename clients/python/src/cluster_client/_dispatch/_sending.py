@@ -52,7 +52,12 @@ class Options:
     @property
     def is_captured(self) -> bool:
         """Whether output comes back. If it differed from run to run, devices that check each other would disagree."""
-        return bool(self.fields.get("redundancy", "none") == "none")
+        return self.fields.get("redundancy", "none") == "none" and "verifyOn" not in self.fields
+
+    @property
+    def unpickles(self) -> bool:
+        """Whether results are pickles. This is the one field that stays in the client."""
+        return bool(self.fields.get("results") == "pickle")
 
 
 class Sending:
@@ -248,6 +253,7 @@ class Batch:
         code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
         names = list(dict.fromkeys(task.name for task in self.tasks))
         calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
+        calls |= {"pickles": True} if options.unpickles else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
@@ -255,7 +261,7 @@ class Batch:
             "args": {"calls": calls | ({"state": self._state} if self._state else {})},
             "files": {name: blob.hash for name, blob in files.items()},
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
-            **options.fields,
+            **{name: it for name, it in options.fields.items() if name != "results"},
             **({"session": self._session} if self._session else {}),
         }
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'

@@ -1,0 +1,42 @@
+"""Reads the results of `results="pickle"`. This runs code that devices have chosen; `_groups.Guard` decides when."""
+
+from __future__ import annotations
+
+import io
+import pickle
+from collections.abc import Sequence
+from typing import Any
+
+from .._codec import _decoder
+from .._codec._exceptions import printable
+from .._errors import CannotTravel, ClusterError
+
+
+class _Unpickler(pickle.Unpickler):
+    def __init__(self, content: bytes, classes: Sequence[type]) -> None:
+        super().__init__(io.BytesIO(content))
+        self._classes = classes
+
+    def persistent_load(self, pid: Any) -> type:
+        return self._classes[int(pid)]
+
+
+def outcome(packed: object, name: str, classes: Sequence[type]) -> tuple[Any, Exception | None]:
+    """The outcome of a call, from the output of `_device._pickled.packed`."""
+    match packed:
+        case ("closed", bytes(content)):
+            return _decoder.loads(content), None
+        case ("unpicklable", bytes(problem)):
+            text = printable(problem[:500].decode(errors="replace"))
+            return None, CannotTravel(f"The result of {name} cannot be pickled on the device: {text}")
+        case ("pickle", bytes(content)):
+            try:
+                return _Unpickler(content, classes).load(), None
+            except Exception as error:
+                failure = CannotTravel(
+                    f"The result of {name} cannot be unpickled on this machine: {error!r}. "
+                    "Install the devices' versions of its packages: python -m cluster_client install"
+                )
+                failure.__cause__ = error
+                return None, failure
+    return None, ClusterError("A device returned a malformed result")

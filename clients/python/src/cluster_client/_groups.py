@@ -1,0 +1,83 @@
+"""The options that restrict a job to a device group or hide it from other keys, and the guard of `results="pickle"`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ._errors import ClusterError, Refused
+from ._transport._calls import Calls
+
+#: The options, as the API spells them. Its `group` is inside `requires`.
+_RESTRICTIONS = ("group", "verifyOn", "private", "results")
+
+
+def merged(common: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
+    """The fields of a call over those of its client. Neither None nor other requirements lift a restriction."""
+    layers = [_with_flat_group(common), _with_flat_group(own)]
+    fields = {name: it for layer in layers for name, it in layer.items() if it is not None or name not in _RESTRICTIONS}
+    if "group" in fields:
+        fields["requires"] = {**(fields.get("requires") or {}), "group": fields.pop("group")}
+    return fields
+
+
+def _with_flat_group(fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {**fields, "group": group_of(fields)} if fields.get("group") is None else dict(fields)
+
+
+def group_of(fields: Mapping[str, Any]) -> Any:
+    """The group in the fields of a submission, or None."""
+    requires = fields.get("requires")
+    return requires.get("group") if isinstance(requires, Mapping) else None
+
+
+class Guard:
+    """Checks the restrictions of a client's jobs before anything of them is uploaded."""
+
+    def __init__(self, calls: Calls, *, may_unpickle: bool) -> None:
+        self._calls, self._may_unpickle = calls, may_unpickle
+        #: None until the server has shown that it has groups.
+        self._known: list[str] | None = None
+
+    def check(self, fields: Mapping[str, Any]) -> None:
+        """Raises unless the server can restrict the job as `fields` say, and its results are safe to read."""
+        if "results" in fields:
+            self._check_results(fields)
+        names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]
+        if not names and not fields.get("private"):
+            return
+        if self._known is None or any(it not in self._known for it in names):
+            self._known = self._groups()
+        for name in names:
+            if name not in self._known:
+                raise ClusterError(
+                    f"There is no group {name!r}, or all its invites are revoked. This server has: "
+                    f"{', '.join(self._known) or 'none'}. An admin creates one with `cluster invite --group NAME`"
+                )
+
+    def _groups(self) -> list[str]:
+        try:
+            return [it["name"] for it in self._calls.get("/api/groups")["groups"]]
+        except Refused as error:
+            if error.status != 404:
+                raise
+        raise ClusterError(
+            f"{self._calls.http.url} has no device groups or private jobs, so nothing was sent. Upgrade the server"
+        )
+
+    def _check_results(self, fields: Mapping[str, Any]) -> None:
+        if not self._may_unpickle:
+            raise TypeError("Cluster returns JSON values: use ClusterExecutor for results=")
+        if fields["results"] != "pickle":
+            raise ValueError(f'results must be "pickle" or None, not {fields["results"]!r}')
+        if group_of(fields) is None:
+            raise ValueError(
+                'results="pickle" lets devices run code on this machine, so it needs group= with devices that you '
+                "trust. verify_on= is not enough, because other devices then compute too"
+            )
+        http = self._calls.http
+        if not http.is_near and not http.url.lower().startswith("https://"):
+            raise ValueError(
+                f'results="pickle" would let anyone on the network to {http.url} run code on this machine. '
+                "Use HTTPS, or a tunnel to localhost"
+            )
