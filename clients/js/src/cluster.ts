@@ -2,8 +2,9 @@
 
 import { Batch, type Call } from './calls.js';
 import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js';
+import { confirmGroups, restrictions, withRequiredGroup } from './groups.js';
 import { Http } from './http.js';
-import { Job, type Abortable, type JobOptions, type Reducer, submit } from './jobs.js';
+import { Job, type Abortable, type AccessOptions, type JobOptions, type Reducer, submit } from './jobs.js';
 import { type Items, mapped } from './mapping.js';
 import { openFile } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
@@ -44,7 +45,7 @@ export interface RunOptions extends CallOptions {
 }
 
 /** How the cluster is reached. */
-export interface ClusterOptions extends Abortable {
+export interface ClusterOptions extends Abortable, AccessOptions {
   /** The client key; by default `CLIENT_API_KEY`, or the one that the `cluster` command saved for the server. */
   readonly key?: string;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
@@ -92,11 +93,12 @@ export class Cluster {
       return;
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
-    const { key, signal, session } = isAddress ? options : { ...options, ...from };
+    const given = isAddress ? options : { ...options, ...from };
+    const { key, signal, session } = given;
     const found = account(isAddress ? String(from) : undefined, key);
     this.#http = new Http(found.host, found.key);
     this.#session = new Session(this.#http);
-    this.#options = { signal, session: session ?? this.#session.id };
+    this.#options = { signal, session: session ?? this.#session.id, ...restrictions({}, given) };
     this.#batches = new Set();
   }
 
@@ -168,12 +170,13 @@ export class Cluster {
   }
 
   async #run<Value>(program: unknown, options: RunOptions): Promise<Job<Value>> {
+    await confirmGroups(this.#http, options, options.signal);
     if (await isProject(program)) {
       const dataset = options.items === undefined ? undefined : await this.#idOf(options.items, options.signal);
       [program, options] = await bundled(program as string | URL, options, dataset, this.#http.variables());
     }
     const { args, files = {}, items, reducer, signal, uses = {}, ...fields } = options;
-    const draft = new Draft(this.#http, fields, signal);
+    const draft = new Draft(this.#http, withRequiredGroup(fields), signal);
     await draft.setProgram(program, uses, args);
     await draft.addFiles(files);
     const submission = draft.with({
@@ -212,13 +215,14 @@ export class Cluster {
       delete common.quorum;
       delete common.checkRate;
     }
-    return { ...common, ...options };
+    return { ...common, ...options, ...restrictions(common, options) };
   }
 
   async #draftOf(fn: AnyFunction, options: CallOptions, call: 'arguments' | 'item' | 'itemWithJob'): Promise<Draft> {
     const { files = {}, signal, uses = {}, ...fields } = options;
+    await confirmGroups(this.#http, fields, signal);
     const source = await sourceOf(fn, uses, call);
-    const draft = new Draft(this.#http, { name: nameOf(fn), ...fields }, signal);
+    const draft = new Draft(this.#http, { name: nameOf(fn), ...withRequiredGroup(fields) }, signal);
     await draft.setSource(source);
     await draft.addFiles(files);
     return draft;

@@ -12,8 +12,18 @@ export type Reducer =
   | string
   | { readonly type: string; readonly [parameter: string]: unknown };
 
+/** The devices that run a job, and the keys that see it. */
+export interface AccessOptions {
+  /** Only the devices of this group get the job, which is then private. */
+  readonly group?: string;
+  /** Every device computes, and this group checks the results. Its own results are final. */
+  readonly verifyOn?: string;
+  /** True: only this key and admin keys can see the job. */
+  readonly private?: boolean;
+}
+
 /** How a job runs. */
-export interface JobOptions {
+export interface JobOptions extends AccessOptions {
   /** Shown wherever the job is. */
   readonly name?: string;
   /** Limit of one run; 0 for none. */
@@ -55,6 +65,8 @@ export interface JobOptions {
 
 /** What a job needs of a device. */
 export interface Requirements {
+  /** The same as the option `group`. */
+  readonly group?: string;
   /** Memory for one shard. By default it is estimated from packages and files. */
   readonly memoryMb?: number;
   /** WebGPU, which volunteers have to switch on. For JavaScript only. */

@@ -1,0 +1,54 @@
+/** The options that restrict a job to a device group, or hide it from other keys. */
+
+import { ClusterError } from './errors.js';
+import type { Http } from './http.js';
+import type { AccessOptions, JobOptions } from './jobs.js';
+
+const NAMES = ['group', 'verifyOn', 'private', 'requires'];
+const SIMILAR = /^(gr[ou]{1,2}ps?|.*group.*|verify_?on|privat)$/i;
+
+/** The groups that each server has confirmed. */
+const confirmed = new WeakMap<Http, ReadonlySet<string>>();
+
+/** Combines the restrictions of a client and of one call. Neither `undefined` nor other requirements lift a group. */
+export function restrictions(common: JobOptions, own: JobOptions): AccessOptions {
+  for (const name of Object.keys(own)) {
+    if (SIMILAR.test(name) && !NAMES.includes(name)) throw new TypeError(`There is no option ${name}: use group, verifyOn or private`);
+  }
+  const all = {
+    group: own.group ?? own.requires?.group ?? common.group,
+    verifyOn: own.verifyOn ?? common.verifyOn,
+    private: own.private ?? common.private,
+  };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+/** The fields of a submission, where the API has the group in `requires`. */
+export function withRequiredGroup({ group, ...fields }: JobOptions): JobOptions {
+  return group === undefined ? fields : { ...fields, requires: { ...fields.requires, group } };
+}
+
+/** Fails unless the server can restrict a job in this way. Nothing may be uploaded before. */
+export async function confirmGroups(http: Http, options: AccessOptions, signal?: AbortSignal): Promise<void> {
+  const names = [options.group, options.verifyOn].filter((it) => it !== undefined);
+  if (names.length === 0 && options.private !== true) return;
+  if (confirmed.has(http) && names.every((it) => confirmed.get(http)?.has(it))) return;
+  const known = await groupsOf(http, signal);
+  confirmed.set(http, new Set(known));
+  const unknown = names.find((it) => !known.includes(it));
+  if (unknown === undefined) return;
+  throw new ClusterError(
+    `There is no group '${unknown}', or all its invites are revoked. This server has: ${known.join(', ') || 'none'}. ` +
+      `An admin creates one with \`cluster invite --group ${unknown}\`.`,
+  );
+}
+
+async function groupsOf(http: Http, signal?: AbortSignal): Promise<string[]> {
+  try {
+    const { groups } = (await http.ask({ method: 'GET', path: '/api/groups', signal })) as { groups: { name: string }[] };
+    return groups.map((it) => it.name);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.status !== 404) throw error;
+    throw new ClusterError('The server has no device groups or private jobs, so nothing was sent. Upgrade the server.', { cause: error });
+  }
+}
