@@ -116,7 +116,7 @@ export default (root, host) => {
     const progress = make('progress', { 'aria-label': 'Shards done' });
     const shards = make('span');
     const [workers, age, took] = ['Devices', 'Submitted', 'Took'].map((name) => make('td', { 'data-label': name }));
-    const by = make('span.hint');
+    const by = make('span.hint.wraps');
     return {
       element: make('tr', {},
         make('td', {}, box), make('td', {}, name, by), make('td', {}, state), make('td', { 'data-label': 'Shards' }, progress, shards), workers, age, took),
