@@ -10,7 +10,7 @@ use crate::rates::WORKERS;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-/// A RAM-backed file system.
+/// A RAM-backed file system. A separate in-memory store would measure other code.
 const MEMORY: &str = "/dev/shm";
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {

@@ -52,6 +52,7 @@ impl<T: Copy + Ord> Queue<T> {
         let position = match queue_entry.position {
             _ if !has_work => None,
             None => {
+                // An entry that started before the current time would starve others while it caught up.
                 // Advancing the clock by one tick keeps new entries of equal weight in order of arrival.
                 self.now += 1;
                 let again = queue_entry.earliest.map(|earliest| earliest.max(self.now));

@@ -312,6 +312,7 @@ impl Connection {
         taken.await.map_err(|_| End::Bye(ByeReason::Full))
     }
 
+    /// Also renews the session token, since a time sync happens every ten minutes anyway.
     async fn send_time(&mut self, challenge: Nonce) {
         let leaf = Leaf::Time(TimeLeaf {
             challenge,

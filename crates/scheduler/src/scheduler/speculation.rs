@@ -86,6 +86,7 @@ impl Scheduler {
     fn has_speculated_enough(&self) -> bool {
         let jobs = self.speculating.iter().filter_map(|id| self.jobs.get(id));
         let extra: u64 = jobs.map(|job| job.pending_shards.doubled()).sum();
+        // There is always one slot, because small clusters need speculation most.
         extra >= (self.queues.slots / SPECULATIVE_PART).max(1)
     }
 

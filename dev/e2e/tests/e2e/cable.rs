@@ -1,4 +1,4 @@
-//! A loopback relay between devices and server that simulates a network outage.
+//! A loopback relay between devices and server that simulates a network outage. Packet filters would need privileges.
 //!
 //! A real outage is silent, so cutting the relay closes no connection: traffic stops and new connections
 //! hang.
