@@ -1,6 +1,7 @@
 """Results whose classes come from libraries, or are made by them."""
 
 import argparse
+import dataclasses
 import decimal
 import http
 import importlib
@@ -69,7 +70,7 @@ def test_record_in_an_exception_is_kept_unless_it_is_printed():
     assert (back.args, back.options) == (("Namespace(a=1)",), error.options)
 
 
-def test_skipped_singleton_logic_gives_a_warning():
+def test_skipped_pickling_hook_gives_a_warning():
     class Interned:
         def __new__(cls):
             return object.__new__(cls)
@@ -82,12 +83,24 @@ def test_skipped_singleton_logic_gives_a_warning():
         def __reduce__(self):
             return type(self), ()
 
-    for kind, method in (Interned, "__new__"), (Missing, "__reduce__"):
+    class Restored:
+        def __setstate__(self, state): ...
+
+    class Trimmed:
+        def __getstate__(self): ...
+
+    @dataclasses.dataclass(frozen=True, slots=True)
+    class Slotted:
+        x: int
+
+    methods = {Interned: "__new__", Missing: "__reduce__", Restored: "__setstate__", Trimmed: "__getstate__"}
+    for kind, method in methods.items():
         with pytest.warns(DeviceDiffers, match=f"{kind.__name__}, which was copied .* its {method} did not run"):
             returned(kind(), kind)
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         returned([Copied(), values.Pair(1, 2), Order(Key("a"))], Copied, values.Pair, Order, Key)
+        returned(Slotted(1), Slotted)
 
 
 @attrs.frozen(cache_hash=True)

@@ -33,6 +33,8 @@ _STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collectio
 #: Modules whose classes have no state but Python attributes, and run no native code on them.
 _PLAIN_BASES: tuple[str, ...] = ("abc", "typing", "collections.abc", "collections")
 _PLAIN_BASES += ("pydantic.main", "pydantic.root_model", "pydantic.v1.main", "pydantic.v1.utils", "pydantic.utils")
+#: Modules that give classes with slots a `__getstate__` and a `__setstate__` which only copy the attributes.
+_STATE_COPIERS = ("dataclasses", "attr._make")
 _HEAP_TYPE = 1 << 9
 #: attrs may keep an instance's hash, which is another on another machine.
 _CACHED_HASH = "_attrs_cached_hash"
@@ -91,13 +93,15 @@ def is_python_class(kind: type) -> bool:
 def skipped_method(kind: type) -> str | None:
     """A method of the class through which `pickle` might give another object than a copy, such as a singleton."""
     for base in kind.__mro__[:-1]:
-        for name in ("__new__", "__reduce__", "__reduce_ex__"):
+        for name in ("__new__", "__reduce__", "__reduce_ex__", "__setstate__", "__getstate__"):
             function = getattr(vars(base).get(name), "__func__", vars(base).get(name))
             if not isinstance(function, types.FunctionType) or base.__module__ in _PLAIN_BASES:
                 continue
             if name == "__new__" and not issubclass(kind, _STORAGE):  # Those only need it to set their content.
                 return name
-            if name != "__new__" and not {"__class__", "type", "super", base.__name__} & {*function.__code__.co_names}:
+            if name.endswith("state__") and function.__globals__.get("__name__") not in _STATE_COPIERS:
+                return name
+            if "reduce" in name and not {"__class__", "type", "super", base.__name__} & {*function.__code__.co_names}:
                 return name
     return None
 
