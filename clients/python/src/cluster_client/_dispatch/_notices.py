@@ -48,10 +48,10 @@ class Origin(NamedTuple):
 
 
 class Notices:
-    """Gives each warning once for an executor, and at most `MAX_NOTICES` of a kind."""
+    """Gives each warning once for an `Origin`, and at most `MAX_NOTICES` of a kind."""
 
     def __init__(self) -> None:
-        self._given: dict[str, dict[str, object]] = {}
+        self._given: dict[tuple[Origin, str], dict[str, object]] = {}
 
     def read(self, origin: Origin, kinds: Mapping[str, Explain], notices: object, outcomes: list[Outcome]) -> None:
         """The reader of the section `notices`. A warning that a filter makes an error fails its call."""
@@ -66,7 +66,7 @@ class Notices:
 
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
         """Warns, unless that was done before."""
-        given, turn = self._given.setdefault(kind, {}), object()
+        given, turn = self._given.setdefault((origin, kind), {}), object()
         if len(given) >= MAX_NOTICES or given.setdefault(sentence, turn) is not turn:
             return
         try:
