@@ -15,8 +15,12 @@ export function restrictions(common: JobOptions, own: JobOptions): AccessOptions
   for (const name of Object.keys(own)) {
     if (SIMILAR.test(name) && !NAMES.includes(name)) throw new TypeError(`There is no option ${name}: use group, verifyOn or private`);
   }
+  const required = own.requires?.group;
+  if (own.group !== undefined && required !== undefined && own.group !== required) {
+    throw new TypeError(`group '${own.group}' contradicts requires.group '${required}': give only one`);
+  }
   const all = {
-    group: own.group ?? own.requires?.group ?? common.group,
+    group: own.group ?? required ?? common.group,
     verifyOn: own.verifyOn ?? common.verifyOn,
     private: own.private ?? common.private,
   };

@@ -31,4 +31,6 @@ void test('other requirements of a call do not lift the group of its client', as
   const sent = JSON.parse(server.asked.at(-1)?.body ?? '') as Record<string, unknown>;
   assert.deepEqual([sent['requires'], sent['group']], [{ memoryMb: 5, group: 'lab' }, undefined]);
   assert.throws(() => new Cluster(server.address, { key, gruop: 'lab' } as ClusterOptions), /no option gruop/);
+  const contradicting = { key, group: 'lab', requires: { group: 'local' } };
+  assert.throws(() => new Cluster(server.address, contradicting), /contradicts/);
 });

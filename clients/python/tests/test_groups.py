@@ -63,6 +63,11 @@ def test_options_of_a_call_do_not_lift_the_group_of_its_client(state):
     assert not {"group", "results"} & state.jobs[0].fields.keys()
 
 
+def test_contradicting_groups_are_refused(state):
+    with pytest.raises(ValueError, match="contradicts"):
+        ClusterExecutor(group="local", requires={"group": "lab"})
+
+
 def test_pickle_needs_a_group_and_a_protected_connection(state):
     for options in ({}, {"verify_on": "local"}, {"private": True}):
         with pytest.raises(ValueError, match="needs group="):

@@ -22,7 +22,10 @@ def merged(common: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _with_flat_group(fields: Mapping[str, Any]) -> dict[str, Any]:
-    return {**fields, "group": group_of(fields)} if fields.get("group") is None else dict(fields)
+    group, required = fields.get("group"), group_of(fields)
+    if group is not None and required not in (None, group):
+        raise ValueError(f"group={group!r} contradicts the group {required!r} in requires=. Give only one")
+    return {**fields, "group": required if group is None else group}
 
 
 def group_of(fields: Mapping[str, Any]) -> Any:
