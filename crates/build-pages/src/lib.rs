@@ -20,7 +20,7 @@ pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 pub const TARGET: &str = "wasm";
 
 /// The Python client's modules that the Python runtime contains too, for the format of checkpoints.
-pub const PYTHON_CLIENT_MODULES: [&str; 13] = [
+pub const PYTHON_CLIENT_MODULES: [&str; 14] = [
     "clients/python/src/cluster_client/_codec/__init__.py",
     "clients/python/src/cluster_client/_codec/_arrays.py",
     "clients/python/src/cluster_client/_codec/_decoder.py",
@@ -32,6 +32,7 @@ pub const PYTHON_CLIENT_MODULES: [&str; 13] = [
     "clients/python/src/cluster_client/_codec/_hashing.py",
     "clients/python/src/cluster_client/_codec/_methods.py",
     "clients/python/src/cluster_client/_codec/_objects.py",
+    "clients/python/src/cluster_client/_codec/_purity.py",
     "clients/python/src/cluster_client/_codec/_records.py",
     "clients/python/src/cluster_client/_errors.py",
 ];
