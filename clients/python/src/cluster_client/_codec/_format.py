@@ -97,11 +97,13 @@ def skipped_method(kind: type) -> str | None:
             function = getattr(vars(base).get(name), "__func__", vars(base).get(name))
             if not isinstance(function, types.FunctionType) or base.__module__ in _PLAIN_BASES:
                 continue
-            if name == "__new__" and not issubclass(kind, _STORAGE):  # Those only need it to set their content.
-                return name
-            if name.endswith("state__") and function.__globals__.get("__name__") not in _STATE_COPIERS:
-                return name
-            if "reduce" in name and not {"__class__", "type", "super", base.__name__} & {*function.__code__.co_names}:
+            if name == "__new__":
+                only_copies = issubclass(kind, _STORAGE)  # Those only need it to set their content.
+            elif name in ("__setstate__", "__getstate__"):
+                only_copies = function.__globals__.get("__name__") in _STATE_COPIERS
+            else:
+                only_copies = bool({"__class__", "type", "super", base.__name__} & {*function.__code__.co_names})
+            if not only_copies:
                 return name
     return None
 
