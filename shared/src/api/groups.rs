@@ -18,7 +18,7 @@ pub struct GroupList {
 pub struct GroupRow {
     /// The name to use in a job.
     pub name: GroupName,
-    /// Its connected workers.
+    /// The number of the group's workers that are connected.
     pub workers: u64,
 }
 

@@ -16,7 +16,7 @@ const BLOCK_TERMS: usize = 256;
 const BLOCK_RUNS: usize = 128;
 const BLOCK_ROWS: usize = 16 * TILE_ROWS;
 
-/// What a product does to the matrix that receives it.
+/// How a matrix product is combined with the output matrix.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Update<T> {
     /// `out = a * b`, with one running sum per element.

@@ -31,7 +31,7 @@ pub(crate) struct Routine {
     pub(crate) operands: &'static [u8],
     /// Below this product of the sizes, the original is at least as fast.
     pub(crate) min_work: u32,
-    /// It gets valid options and positive sizes.
+    /// The replacement routine, which is called only with valid options and positive sizes.
     pub(crate) run: unsafe fn(Reader<'_>) -> Option<()>,
 }
 
