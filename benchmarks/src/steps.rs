@@ -83,7 +83,7 @@ fn join(number: u16) -> Event {
     Event::WorkerJoined {
         session: SessionId::from_bytes(session),
         worker: format!("worker-{number}").parse().expect("a valid name"),
-        voter: DeviceIdentity {
+        device: DeviceIdentity {
             profile: Profile(number.into()),
             ..DeviceIdentity::default()
         },

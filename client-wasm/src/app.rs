@@ -10,10 +10,10 @@ use web_sys::CustomEvent;
 use crate::browser;
 use crate::components::field::{flag, text};
 use crate::inputs::Inputs;
+use crate::navigation;
 use crate::pages::sign_in::SignIn;
 use crate::pages::views;
 use crate::route::Route;
-use crate::session;
 use crate::state::{Access, Event};
 use crate::status_text;
 use crate::storage;
@@ -28,13 +28,15 @@ pub(crate) fn App() -> impl IntoView {
     let typed = Inputs::default();
     provide_context(typed);
     store.apply(Event::Navigated(Route::of(&browser::fragment())));
-    if !session::sign_in_from_address(store, typed)
+    if !navigation::sign_in_from_address(store, typed)
         && let Some(key) = storage::load_key()
     {
-        spawn_local(session::resume_with(store, typed, key));
+        spawn_local(navigation::resume_with(store, typed, key));
     }
     set_interval(move || store.tick(), TICK);
-    window_event_listener_untyped("hashchange", move |_| session::on_navigation(store, typed));
+    window_event_listener_untyped("hashchange", move |_| {
+        navigation::on_navigation(store, typed)
+    });
     // The JavaScript views dispatch this event when the server rejects the key.
     window_event_listener_untyped("refused", move |event| {
         let why = event.unchecked_into::<CustomEvent>().detail().as_string();

@@ -45,9 +45,9 @@ mod components;
 #[cfg(target_family = "wasm")]
 mod follow;
 #[cfg(target_family = "wasm")]
-mod pages;
+mod navigation;
 #[cfg(target_family = "wasm")]
-mod session;
+mod pages;
 #[cfg(target_family = "wasm")]
 mod storage;
 #[cfg(target_family = "wasm")]

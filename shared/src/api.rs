@@ -41,21 +41,21 @@ pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
 pub use command::{CommandFields, Stdin};
 pub use datasets::{
-    Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetView, FilePieces,
-    PIECES_CONTENT_TYPE, Understood,
+    Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView,
+    FilePieces, PIECES_CONTENT_TYPE,
 };
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
 pub use files::{FileList, FileRow, FileStored, MissingFiles};
 pub use groups::{GroupList, GroupRow, unknown_group};
 pub use hints::{foreign_character, hints};
 pub use invite::{
-    InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, InviteWish, NetworkLinks,
+    InviteCreated, InviteList, InviteRequest, InviteRevoked, InviteRow, InviteState, NetworkLinks,
 };
 pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
     ShardConfig, ShardCounts, Stopped, TaskView,
 };
-pub use keys::{KeyCreated, KeyList, KeyRole, KeyRow, KeyWish};
+pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 pub use logs::LogLine;
 pub use metrics::{
@@ -75,10 +75,12 @@ pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };
 pub use shards::{
-    JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardTally, ShardWorker,
+    JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
+    ShardWorker,
 };
 pub use submit::{Args, ExecutionModel, RunJsRequest};
 pub use time::{IsoTime, NotIsoTime};
 pub use workers::{
-    BannedWorker, WorkerActivity, WorkerList, WorkerOrdered, WorkerRow, WorkerStanding, WorkerState,
+    BannedWorker, WorkerActivity, WorkerCondition, WorkerControlled, WorkerList, WorkerRow,
+    WorkerState,
 };

@@ -36,7 +36,7 @@ pub use crate::task::{RunJsTask, RunKind, Task};
 use crate::limits::{MAX_JWS_BYTES, MAX_LEAF_BYTES};
 use crate::merkle;
 use crate::time::UnixMillis;
-use crate::wire::{AttemptRange, ProtocolVersion, RefusalReason, SignedLeaf};
+use crate::wire::{AttemptRange, ProtocolVersion, RejectionReason, SignedLeaf};
 
 /// The reason for rejecting an envelope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -73,20 +73,20 @@ pub enum EnvelopeError {
 
 impl EnvelopeError {
     /// Returns the reason as a worker reports it.
-    pub fn reason(&self) -> RefusalReason {
+    pub fn reason(&self) -> RejectionReason {
         match self {
             Self::Root(error) => error.reason(),
-            Self::LeafTooLong(_) | Self::Leaf(_) | Self::WrongKind => RefusalReason::Malformed,
-            Self::NotInTree => RefusalReason::NotInTree,
-            Self::OutsideSignature => RefusalReason::LifetimeTooLong,
-            Self::WrongVersion(_) => RefusalReason::WrongVersion,
-            Self::ForeignWorker => RefusalReason::ForeignWorker,
-            Self::ForeignSession => RefusalReason::ForeignSession,
-            Self::FromTheFuture { .. } => RefusalReason::FromTheFuture,
-            Self::Expired { .. } => RefusalReason::Expired,
-            Self::LifetimeTooLong(_) => RefusalReason::LifetimeTooLong,
-            Self::Replayed => RefusalReason::Replayed,
-            Self::NonceCacheFull => RefusalReason::NonceCacheFull,
+            Self::LeafTooLong(_) | Self::Leaf(_) | Self::WrongKind => RejectionReason::Malformed,
+            Self::NotInTree => RejectionReason::NotInTree,
+            Self::OutsideSignature => RejectionReason::LifetimeTooLong,
+            Self::WrongVersion(_) => RejectionReason::WrongVersion,
+            Self::ForeignWorker => RejectionReason::ForeignWorker,
+            Self::ForeignSession => RejectionReason::ForeignSession,
+            Self::FromTheFuture { .. } => RejectionReason::FromTheFuture,
+            Self::Expired { .. } => RejectionReason::Expired,
+            Self::LifetimeTooLong(_) => RejectionReason::LifetimeTooLong,
+            Self::Replayed => RejectionReason::Replayed,
+            Self::NonceCacheFull => RejectionReason::NonceCacheFull,
         }
     }
 }

@@ -50,7 +50,7 @@ pub enum RandomMode {
 
 impl RandomMode {
     /// Returns the API form: the `random` value and the `deterministic` flag.
-    pub const fn told(self) -> (Self, bool) {
+    pub const fn api_form(self) -> (Self, bool) {
         match self {
             Self::Seeded | Self::SeededByItem => (Self::Seeded, false),
             Self::System => (Self::System, false),
@@ -59,7 +59,7 @@ impl RandomMode {
     }
 
     pub const fn is_deterministic(self) -> bool {
-        self.told().1
+        self.api_form().1
     }
 
     pub const fn is_by_item(self) -> bool {

@@ -35,8 +35,8 @@ use crate::ids::{AttemptId, Digest32, JobId, Nonce};
 use crate::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME, NONCE_CACHE_CAPACITY};
 use crate::time::{Millis, Reading};
 use crate::wire::{
-    self, Assign, AttemptRange, ByeReason, Credential, Hello, ProtocolVersion, RefusalReason,
-    Refused, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
+    self, Assign, AttemptRange, ByeReason, Credential, Hello, ProtocolVersion, Rejected,
+    RejectionReason, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
     WorkerStatus,
 };
 
@@ -130,7 +130,7 @@ impl Session {
             Input::Frame(frame) => self.received(now, &frame, entropy),
             Input::Finished(results) => self.finished(now, results),
             Input::Interrupted(attempts) => {
-                self.give_back(&attempts, RefusalReason::Interrupted);
+                self.give_back(&attempts, RejectionReason::Interrupted);
             }
             Input::Fetched { hash, text } => self.fetched(now, hash, text.as_deref()),
             Input::FetchedFile { hash, bytes } => {
@@ -142,9 +142,9 @@ impl Session {
             Input::FileOverLimit(hash) => {
                 self.contents.give_up(hash);
                 let attempts = self.batches.withdraw_reading(hash);
-                self.refuse(&wire::to_ranges(attempts), RefusalReason::DataLimit);
+                self.refuse(&wire::to_ranges(attempts), RejectionReason::DataLimit);
             }
-            Input::RunOverLimit(attempts) => self.give_back(&attempts, RefusalReason::DataLimit),
+            Input::RunOverLimit(attempts) => self.give_back(&attempts, RejectionReason::DataLimit),
             Input::Status(status) => self.worker_status = Some(status),
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
             Input::SandboxAlive => self.alive_at = now.mono,
@@ -170,7 +170,7 @@ impl Session {
                 Ok(run) => return Some(run),
                 Err(StartError::TooLate(_)) => {
                     let late = self.batches.withdraw_waiting(nonce, |_| true);
-                    self.refuse(&wire::to_ranges(late), RefusalReason::ExpiredInQueue);
+                    self.refuse(&wire::to_ranges(late), RejectionReason::ExpiredInQueue);
                 }
                 Err(StartError::Missing(_) | StartError::Empty) => return None,
             }
@@ -429,7 +429,7 @@ impl Session {
         self.flush.plan(now.mono, longest_us, queued_us as u64);
     }
 
-    fn give_back(&mut self, attempts: &[AttemptId], reason: RefusalReason) {
+    fn give_back(&mut self, attempts: &[AttemptId], reason: RejectionReason) {
         let ranges = wire::to_ranges(attempts.iter().copied());
         for range in &ranges {
             self.batches.forget(*range);
@@ -441,10 +441,10 @@ impl Session {
         let Some(reason) = self.contents.fetched(hash, text, now.mono) else {
             return;
         };
-        if reason == RefusalReason::WrongContent {
+        if reason == RejectionReason::WrongContent {
             self.refused += 1;
             let detail = format!("fetched content does not match its hash {hash}");
-            self.notice(Notice::Refused { reason, detail });
+            self.notice(Notice::Rejected { reason, detail });
         }
         let withdrawn = self.batches.withdraw_needing(hash);
         self.refuse(&wire::to_ranges(withdrawn), reason);
@@ -457,12 +457,12 @@ impl Session {
             self.send_credit();
         }
         let waiting = self.batches.withdraw_all_waiting();
-        self.refuse(&wire::to_ranges(waiting), RefusalReason::Stopped);
+        self.refuse(&wire::to_ranges(waiting), RejectionReason::Stopped);
     }
 
     fn stop_running(&mut self) {
         let running = self.batches.running();
-        self.give_back(&running, RefusalReason::Stopped);
+        self.give_back(&running, RejectionReason::Stopped);
         self.stop(running);
     }
 
@@ -472,9 +472,9 @@ impl Session {
         }
         self.refused_jobs.push_back(job);
         let waiting = self.batches.withdraw_job(job);
-        self.refuse(&wire::to_ranges(waiting), RefusalReason::JobRefused);
+        self.refuse(&wire::to_ranges(waiting), RejectionReason::JobRefused);
         let running = self.batches.running_of(job);
-        self.give_back(&running, RefusalReason::JobRefused);
+        self.give_back(&running, RejectionReason::JobRefused);
         self.stop(running);
     }
 
@@ -505,28 +505,28 @@ impl Session {
 
     fn refuse_envelope(&mut self, error: &EnvelopeError, claimed: Option<AttemptRange>) {
         self.refused += 1;
-        self.notice(Notice::Refused {
+        self.notice(Notice::Rejected {
             reason: error.reason(),
             detail: error.to_string(),
         });
-        self.send_joined(&ToServer::Refused(vec![Refused {
+        self.send_joined(&ToServer::Rejected(vec![Rejected {
             range: claimed,
             reason: error.reason(),
         }]));
     }
 
-    fn refuse(&mut self, ranges: &[AttemptRange], reason: RefusalReason) {
+    fn refuse(&mut self, ranges: &[AttemptRange], reason: RejectionReason) {
         if ranges.is_empty() {
             return;
         }
         let rejections = ranges
             .iter()
-            .map(|range| Refused {
+            .map(|range| Rejected {
                 range: Some(*range),
                 reason,
             })
             .collect();
-        self.send_joined(&ToServer::Refused(rejections));
+        self.send_joined(&ToServer::Rejected(rejections));
     }
 
     fn notice(&mut self, notice: Notice) {

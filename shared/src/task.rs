@@ -77,7 +77,7 @@ pub struct ProgramTask {
     /// SHA-256 of the list of files ([`read_file_list`](crate::job::read_file_list)).
     pub files: Option<Digest32>,
     /// Jobs with the same digest may share an executor. It covers key, session, language, packages and GPU use.
-    pub session: Option<Digest32>,
+    pub environment_digest: Option<Digest32>,
     /// The memory that one executor is expected to take, in MB.
     pub memory_mb: u32,
     /// Maximum total size of the files that one result may upload; 0 if the job keeps no results.
@@ -99,10 +99,10 @@ pub struct TaskContext<'a> {
     pub max_output_bytes: u64,
 }
 
-/// Returns the ID by which worker and scheduler refer to a group of warm executors: those of `session`, or else of the
-/// job.
-pub fn environment_id(job: JobId, session: Option<Digest32>) -> u128 {
-    session.map_or(u128::from_le_bytes(*job.as_bytes()), file_list_id)
+/// Returns the ID by which worker and scheduler refer to a group of warm executors: those that `environment_digest`
+/// names, or else the job's own.
+pub fn environment_id(job: JobId, environment_digest: Option<Digest32>) -> u128 {
+    environment_digest.map_or(u128::from_le_bytes(*job.as_bytes()), file_list_id)
 }
 
 /// Returns the ID by which worker and scheduler refer to the file list with this hash.
@@ -141,7 +141,7 @@ pub struct ProgramData {
     /// The list of files.
     pub files: Option<Arc<str>>,
     /// As in [`ProgramTask`].
-    pub session: Option<Digest32>,
+    pub environment_digest: Option<Digest32>,
     /// As in [`ProgramTask`].
     pub memory_mb: u32,
     /// As in [`ProgramTask`].
@@ -252,7 +252,7 @@ impl JobSpec {
                 let runtime = context.runtimes.of(program.language);
                 Task::Program(ProgramTask {
                     files: program.file_list(runtime).map(|mut list| keep(&mut list)),
-                    session: program.session_digest(context.owner, runtime),
+                    environment_digest: program.environment_digest(context.owner, runtime),
                     memory_mb: program.planned_memory_mb(),
                     max_output_bytes: if has_result_files {
                         context.max_output_bytes
@@ -302,8 +302,8 @@ impl Task {
     }
 
     /// Returns the hashes of the contents that the task needs. A hash may repeat.
-    pub fn texts(&self) -> impl Iterator<Item = Digest32> + use<> {
-        let texts = match self {
+    pub fn content_hashes(&self) -> impl Iterator<Item = Digest32> + use<> {
+        let content_hashes = match self {
             Self::Add { .. } => [None; 4],
             Self::RunJs(task) => [Some(task.code), Some(task.args), None, None],
             Self::Program(task) => {
@@ -311,7 +311,7 @@ impl Task {
                 [Some(script.code), Some(script.args), task.items, task.files]
             }
         };
-        texts.into_iter().flatten()
+        content_hashes.into_iter().flatten()
     }
 
     pub const fn language(&self) -> Language {
@@ -322,10 +322,10 @@ impl Task {
     }
 
     /// Returns the digest under which the task shares executors with other jobs.
-    pub const fn session(&self) -> Option<Digest32> {
+    pub const fn environment_digest(&self) -> Option<Digest32> {
         match self {
             Self::Add { .. } | Self::RunJs(_) => None,
-            Self::Program(task) => task.session,
+            Self::Program(task) => task.environment_digest,
         }
     }
 
@@ -384,7 +384,7 @@ impl Task {
                     language: task.language,
                     items: task.items.map(known).transpose()?,
                     files: task.files.map(known).transpose()?,
-                    session: task.session,
+                    environment_digest: task.environment_digest,
                     memory_mb: task.memory_mb,
                     max_output_bytes: task.max_output_bytes,
                     needs_gpu: task.needs_gpu,

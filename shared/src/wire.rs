@@ -11,9 +11,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use to_server::{
-    Credential, DeviceFacts, ErrorText, FULL_PROGRESS, Hello, RefusalReason, Refused, ResultBatch,
-    ResultDetails, ResultRow, ResultStatus, SelfTest, ShardResult, ShardUpdate, ToServer,
-    WorkerStatus,
+    Credential, DeviceFacts, ErrorText, FULL_PROGRESS, Hello, Rejected, RejectionReason,
+    ResultBatch, ResultDetails, ResultRow, ResultStatus, SelfTest, ShardResult, ShardUpdate,
+    ToServer, WorkerStatus,
 };
 pub use to_worker::{
     Assign, ByeReason, Disposed, Disposition, Renewed, SignedLeaf, ToWorker, Welcome, WorkerLimits,

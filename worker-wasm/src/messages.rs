@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use shared::ids::{JobId, WorkerId, WorkerSecret};
-use shared::wire::{ByeReason, Credential, DeviceFacts, RefusalReason};
+use shared::wire::{ByeReason, Credential, DeviceFacts, RejectionReason};
 
 use crate::rules::PauseCause;
 use crate::settings::Settings;
@@ -87,8 +87,8 @@ pub(crate) enum FromRuntime {
         signing_key: String,
     },
     /// The runtime rejected an assignment.
-    Refused {
-        reason: RefusalReason,
+    Rejected {
+        reason: RejectionReason,
         detail: String,
     },
     Status(RuntimeStatus),

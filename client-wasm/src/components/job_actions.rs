@@ -11,8 +11,8 @@ use crate::browser;
 use crate::components::field::{FormErrors, Text, error_message, flag, text};
 use crate::download;
 use crate::lazy::call_lazy;
+use crate::navigation;
 use crate::route::Route;
-use crate::session;
 use crate::state::{FollowedJob, JobAction, Key, Outcome, State};
 use crate::store::Store;
 
@@ -164,7 +164,7 @@ async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<St
         Action::Job(job_action) => {
             let done = api::post_job_action(&key, id, job_action).await;
             if job_action == JobAction::Retry && done.is_ok() {
-                session::job_resumed(store, id);
+                navigation::job_resumed(store, id);
             }
             done.err()
         }

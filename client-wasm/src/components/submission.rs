@@ -10,7 +10,7 @@ use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
 use crate::local_run::{compile_error, with_known, with_packages};
-use crate::session;
+use crate::navigation;
 use crate::store::Store;
 
 /// Submits the form, unless a field is invalid or a submission is in progress.
@@ -57,7 +57,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             Some(Language::Javascript | Language::Wasm) | None => body,
         };
         match api::submit(&key, path, &body).await {
-            Ok((job, note)) => session::job_submitted(store, job, note),
+            Ok((job, note)) => navigation::job_submitted(store, job, note),
             Err(error) => errors.set_general(store.failed(error)),
         }
         is_busy.try_set(false);

@@ -9,7 +9,7 @@ use crate::components::busy::busy_button;
 use crate::components::field::{error_message, text, truth};
 use crate::form::typed_key;
 use crate::inputs::Inputs;
-use crate::session;
+use crate::navigation;
 use crate::state::{Access, Key};
 use crate::store::Store;
 
@@ -38,7 +38,7 @@ pub(crate) fn SignIn() -> impl IntoView {
         }
         is_busy.set(true);
         spawn_local(async move {
-            session::sign_in(
+            navigation::sign_in(
                 store,
                 typed_before,
                 Key(typed),

@@ -81,11 +81,11 @@ fn main() -> Result<()> {
         let mut file = tempfile::tempfile()?;
         file.write_all(text.as_bytes())?;
         let begin = cpu_seconds()?;
-        let understood = datasets::read(&file, &Options::default(), &mut DiscardSink)
+        let summary = datasets::read(&file, &Options::default(), &mut DiscardSink)
             .with_context(|| name.to_owned())?;
         let seconds = cpu_seconds()? - begin;
         let rate = text.len() as f64 / 1e6 / seconds;
-        println!("{name}: {rate:.0} MB/s, {} items", understood.items);
+        println!("{name}: {rate:.0} MB/s, {} items", summary.items);
     }
     Ok(())
 }

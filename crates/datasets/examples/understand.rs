@@ -24,8 +24,8 @@ fn main() -> Result<()> {
     let options = Options::from_query(options, 1024 * 1024)?;
     let file = File::open(&path).with_context(|| path.clone())?;
     let mut lines = Lines(BufWriter::new(io::stdout().lock()));
-    let understood = datasets::read(&file, &options, &mut lines)?;
+    let summary = datasets::read(&file, &options, &mut lines)?;
     lines.0.flush()?;
-    eprintln!("{}", serde_json::to_string_pretty(&understood)?);
+    eprintln!("{}", serde_json::to_string_pretty(&summary)?);
     Ok(())
 }

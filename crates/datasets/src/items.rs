@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 
 use serde_json::value::RawValue;
-use shared::api::{DataFormat, Understood, long_integer};
+use shared::api::{DataFormat, DatasetSummary, long_integer};
 
 use crate::error::DatasetError;
 
@@ -95,11 +95,11 @@ impl<'s> Items<'s> {
     }
 
     /// Returns the summary's common fields; the caller fills in those specific to its format.
-    pub(crate) fn finish(self, format: DataFormat) -> Result<Understood, DatasetError> {
+    pub(crate) fn finish(self, format: DataFormat) -> Result<DatasetSummary, DatasetError> {
         if self.count == 0 {
             return Err(DatasetError::Empty);
         }
-        Ok(Understood {
+        Ok(DatasetSummary {
             items: self.count,
             bytes: self.bytes,
             format,

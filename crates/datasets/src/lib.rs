@@ -20,7 +20,7 @@ mod text;
 
 use std::fs::File;
 
-use shared::api::{DataFormat, Understood};
+use shared::api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
 pub use items::Sink;
@@ -37,7 +37,7 @@ pub fn read(
     file: &File,
     options: &Options,
     sink: &mut dyn Sink,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     let decompressed = compression::decompress(file, options.max_decompressed_bytes, sink)?;
     let file = decompressed.as_ref().unwrap_or(file);
     let mut items = Items::new(sink, options.max_item_bytes);
@@ -54,7 +54,7 @@ pub fn read(
     };
     let form = format::of(file, &charset, options)?;
     options.check(form.format())?;
-    let mut understood = match form {
+    let mut summary = match form {
         format::Form::Table(dialect) => table::read_text(file, &charset, dialect, options, items)?,
         format::Form::Lines => {
             lines::read(file, &charset, options.comment, &mut items)?;
@@ -70,11 +70,11 @@ pub fn read(
         }
     };
     if charset.is_guess {
-        understood.notes.push(format!(
+        summary.notes.push(format!(
             "The text was read as {}; if characters look wrong, set encoding=NAME or save the file as UTF-8",
             charset.encoding.name()
         ));
     }
-    understood.encoding = Some(charset.encoding.name().to_owned());
-    Ok(understood)
+    summary.encoding = Some(charset.encoding.name().to_owned());
+    Ok(summary)
 }

@@ -15,7 +15,7 @@ mod writers;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use shared::api::{DataFormat, Understood};
+use shared::api::{DataFormat, DatasetSummary};
 
 use crate::error::DatasetError;
 use crate::items::Items;
@@ -27,7 +27,7 @@ pub(crate) fn read(
     file: &File,
     max_bytes: u64,
     items: Items<'_>,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     // The `parquet` crate panics on some malformed files.
     let read = catch_unwind(AssertUnwindSafe(|| read_rows(file, max_bytes, items)));
     read.unwrap_or_else(|_| Err(DatasetError::parquet("invalid structure")))
@@ -37,7 +37,7 @@ fn read_rows(
     file: &File,
     max_bytes: u64,
     mut items: Items<'_>,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     let metadata = footer::read(file)?;
     let schema = metadata.file_metadata().schema_descr();
     let root = Node::root(schema.root_schema())?;
@@ -64,17 +64,17 @@ fn read_rows(
         }
         non_finite += columns.iter().map(|column| column.non_finite).sum::<u64>();
     }
-    let mut understood = items.finish(DataFormat::Parquet)?;
+    let mut summary = items.finish(DataFormat::Parquet)?;
     // `ColumnType` cannot describe nested or binary values.
     let columns = schema.columns().iter().map(|column| column::view(column));
-    understood.columns = columns.collect::<Option<_>>().unwrap_or_default();
-    understood
+    summary.columns = columns.collect::<Option<_>>().unwrap_or_default();
+    summary
         .notes
         .extend(writers::notes(metadata.file_metadata()));
     if non_finite > 0 {
-        understood.notes.push(format!(
+        summary.notes.push(format!(
             "NaN and infinite values became null: {non_finite} in total"
         ));
     }
-    Ok(understood)
+    Ok(summary)
 }

@@ -17,7 +17,7 @@ mod workbook;
 
 use std::fs::File;
 
-use shared::api::{Column as ColumnView, ColumnType, DataFormat, Understood};
+use shared::api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
 
 pub(crate) use dialect::Dialect;
 
@@ -56,7 +56,7 @@ pub(crate) fn read_text(
     dialect: Dialect,
     options: &Options,
     items: Items<'_>,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     let mut table = text::TextTable {
         file,
         charset,
@@ -64,14 +64,14 @@ pub(crate) fn read_text(
         max_bytes: items.max_bytes(),
         joined: None,
     };
-    let mut understood = read(&mut table, options, items, DataFormat::Csv)?;
+    let mut summary = read(&mut table, options, items, DataFormat::Csv)?;
     if let Some((line, last)) = table.joined {
-        understood.notes.push(format!(
+        summary.notes.push(format!(
             "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
         ));
     }
-    understood.delimiter = Some(char::from(dialect.delimiter).to_string());
-    Ok(understood)
+    summary.delimiter = Some(char::from(dialect.delimiter).to_string());
+    Ok(summary)
 }
 
 /// Reads a sheet of a workbook.
@@ -79,18 +79,18 @@ pub(crate) fn read_workbook(
     file: &File,
     options: &Options,
     items: Items<'_>,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     let mut workbook = workbook::Workbook::open(file, items.max_bytes())?;
     let (mut sheet, note) = workbook.sheet(options.sheet.as_deref())?;
-    let mut understood = read(&mut sheet, options, items, DataFormat::Xlsx)?;
+    let mut summary = read(&mut sheet, options, items, DataFormat::Xlsx)?;
     if let Some(line) = sheet.rounded {
-        understood.notes.push(format!(
+        summary.notes.push(format!(
             "Line {line} has a number of more than 15 digits, which workbooks round; store such numbers as text"
         ));
     }
-    understood.sheet = Some(sheet.name);
-    understood.notes.extend(note);
-    Ok(understood)
+    summary.sheet = Some(sheet.name);
+    summary.notes.extend(note);
+    Ok(summary)
 }
 
 fn read(
@@ -98,7 +98,7 @@ fn read(
     options: &Options,
     mut items: Items<'_>,
     format: DataFormat,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     let mut head = Vec::with_capacity(HEAD_ROWS);
     let mut head_bytes = 0;
     table.each(&mut |row| {
@@ -120,19 +120,19 @@ fn read(
             line: layout.last_line,
         });
     }
-    let mut understood = items.finish(format)?;
+    let mut summary = items.finish(format)?;
     let view = |column: Column| ColumnView {
         kind: column.kind(),
         name: column.name,
     };
-    understood.columns = columns.into_iter().flatten().map(view).collect();
+    summary.columns = columns.into_iter().flatten().map(view).collect();
     if notes.len() > MAX_NOTES {
         let more = notes.len() - MAX_NOTES;
         notes.truncate(MAX_NOTES);
         notes.push(format!("There are {more} further notes like these"));
     }
-    understood.notes.extend(notes);
-    Ok(understood)
+    summary.notes.extend(notes);
+    Ok(summary)
 }
 
 /// Infers each column's type. Columns with neither a name nor any values become `None`.

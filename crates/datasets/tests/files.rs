@@ -8,7 +8,7 @@ use datasets::{DatasetError, Options, Sink};
 use encoding_rs::{EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_1251, WINDOWS_1252};
 use proptest::prelude::*;
 use serde_json::value::RawValue;
-use shared::api::{DataFormat, Understood};
+use shared::api::{DataFormat, DatasetSummary};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -25,7 +25,7 @@ impl Sink for CollectedItems {
 fn read(
     file: impl AsRef<[u8]>,
     query: &[(&str, &str)],
-) -> Result<(Vec<String>, Understood), DatasetError> {
+) -> Result<(Vec<String>, DatasetSummary), DatasetError> {
     let options = Options::from_query(query.iter().copied(), 1024 * 1024)?;
     read_with(file, &options)
 }
@@ -33,12 +33,12 @@ fn read(
 fn read_with(
     file: impl AsRef<[u8]>,
     options: &Options,
-) -> Result<(Vec<String>, Understood), DatasetError> {
+) -> Result<(Vec<String>, DatasetSummary), DatasetError> {
     let mut stored = tempfile::tempfile()?;
     stored.write_all(file.as_ref())?;
     let mut items = CollectedItems::default();
-    let understood = datasets::read(&stored, options, &mut items)?;
-    Ok((items.0, understood))
+    let summary = datasets::read(&stored, options, &mut items)?;
+    Ok((items.0, summary))
 }
 
 fn items(file: impl AsRef<[u8]>) -> Vec<String> {
@@ -48,7 +48,7 @@ fn items(file: impl AsRef<[u8]>) -> Vec<String> {
 /// Returns the notes from reading a file, or the error message.
 fn diagnostics(file: impl AsRef<[u8]>, query: &[(&str, &str)]) -> String {
     match read(file, query) {
-        Ok((_, understood)) => understood.notes.join("\n"),
+        Ok((_, summary)) => summary.notes.join("\n"),
         Err(error) => error.to_string(),
     }
 }
@@ -149,10 +149,10 @@ fn old_code_pages_are_recognised() {
         (EUC_KR, "서울특별시 강남구"),
     ] {
         let file = encoded(&format!("id,name\n1,{name}\n2,{name}\n"), encoding);
-        let (items, understood) = read(file, &[]).unwrap();
+        let (items, summary) = read(file, &[]).unwrap();
         assert_eq!(items[0], format!(r#"{{"id":1,"name":"{name}"}}"#));
-        assert_eq!(understood.encoding.as_deref(), Some(encoding.name()));
-        assert!(understood.notes[0].contains("save the file as UTF-8"));
+        assert_eq!(summary.encoding.as_deref(), Some(encoding.name()));
+        assert!(summary.notes[0].contains("save the file as UTF-8"));
     }
 }
 
@@ -317,10 +317,10 @@ fn json_keeps_its_digits_and_order() {
         (lines.as_str(), DataFormat::Ndjson),
         (list, DataFormat::Json),
     ] {
-        let (items, understood) = read(file, &[]).unwrap();
+        let (items, summary) = read(file, &[]).unwrap();
         assert_eq!(items, values);
-        assert_eq!(understood.format, format);
-        assert_eq!(understood.bytes, values.concat().len() as u64);
+        assert_eq!(summary.format, format);
+        assert_eq!(summary.bytes, values.concat().len() as u64);
     }
     // As `jq` writes them.
     assert_eq!(
@@ -331,18 +331,18 @@ fn json_keeps_its_digits_and_order() {
 
 #[test]
 fn text_without_columns_is_a_list_of_lines() {
-    let (items, understood) = read("say \"hi\"\n\n\tdone \n", &[]).unwrap();
+    let (items, summary) = read("say \"hi\"\n\n\tdone \n", &[]).unwrap();
     assert_eq!(items, [r#""say \"hi\"""#, r#""\tdone""#]);
-    assert_eq!(understood.format, DataFormat::Lines);
+    assert_eq!(summary.format, DataFormat::Lines);
 }
 
 #[test]
 fn header_may_span_read_chunks() {
     let names: Vec<String> = (0..50_000).map(|gene| format!("g{gene}")).collect();
     let values = vec!["1"; names.len()].join("\t");
-    let (items, understood) = read(format!("{}\n{values}\n", names.join("\t")), &[]).unwrap();
+    let (items, summary) = read(format!("{}\n{values}\n", names.join("\t")), &[]).unwrap();
     assert_eq!(items.len(), 1);
-    assert_eq!(understood.columns.len(), names.len());
+    assert_eq!(summary.columns.len(), names.len());
 }
 
 #[test]
@@ -364,8 +364,8 @@ proptest! {
         format in prop::sample::select(vec!["auto", "csv", "json", "ndjson", "lines"]),
     ) {
         match read(&text, &[("format", format)]) {
-            Ok((items, understood)) => {
-                prop_assert_eq!(items.len() as u64, understood.items);
+            Ok((items, summary)) => {
+                prop_assert_eq!(items.len() as u64, summary.items);
                 for item in items {
                     prop_assert!(!item.contains(['\n', '\r']));
                     prop_assert!(serde_json::from_str::<&RawValue>(&item).is_ok(), "{}", item);
@@ -440,7 +440,7 @@ fn cells_of_a_workbook_keep_their_types() {
     );
     let notes = format!(r#"<row r="1">{}</row>"#, text("A1", "Read me"));
     let file = workbook(&[("Notes", &notes), ("Data", &rows)]);
-    let (items, understood) = read(&file, &[]).unwrap();
+    let (items, summary) = read(&file, &[]).unwrap();
     assert_eq!(
         items,
         [
@@ -448,11 +448,11 @@ fn cells_of_a_workbook_keep_their_types() {
             r#"{"zip":"10115","price":null,"since":null,"open":true}"#,
         ]
     );
-    assert_eq!(understood.sheet.as_deref(), Some("Data"));
+    assert_eq!(summary.sheet.as_deref(), Some("Data"));
     assert!(
-        understood.notes[0].contains("choose another: Notes"),
+        summary.notes[0].contains("choose another: Notes"),
         "{:?}",
-        understood.notes
+        summary.notes
     );
     assert!(diagnostics(&file, &[("types", "zip:number")]).contains("Line 3 has '01234'"));
     assert!(diagnostics(&file, &[("sheet", "Dat")]).contains("there are: Notes, Data"));
@@ -679,14 +679,14 @@ fn fixture(name: &str) -> Vec<u8> {
 #[test]
 fn parquet_values_keep_their_meaning() {
     for name in ["snappy", "zstd-v2", "gzip-int96"] {
-        let (items, understood) = read(fixture(name), &[]).unwrap();
+        let (items, summary) = read(fixture(name), &[]).unwrap();
         let expected = [
             r#"{"zip":"01234","count":1,"ratio":0.3333333333333333,"single":0.1,"price":9.50,"open":true,"day":"2026-01-31","at":"2026-01-31T10:00:00.005"}"#,
             r#"{"zip":"Köln","count":null,"ratio":null,"single":null,"price":-0.05,"open":false,"day":"1969-12-31","at":"1969-12-31T23:59:00"}"#,
             r#"{"zip":null,"count":4294967295,"ratio":null,"single":2.0,"price":null,"open":null,"day":null,"at":null}"#,
         ];
         assert_eq!(items, expected, "{name}");
-        let types: Vec<_> = understood
+        let types: Vec<_> = summary
             .columns
             .iter()
             .map(|it| it.kind.to_string())
@@ -699,7 +699,7 @@ fn parquet_values_keep_their_meaning() {
             "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads in each device's own; append Z if they are UTC",
             "NaN and infinite values became null: 1 in total",
         ];
-        assert_eq!(understood.notes, notes[usize::from(name != "gzip-int96")..]);
+        assert_eq!(summary.notes, notes[usize::from(name != "gzip-int96")..]);
     }
     assert_eq!(
         items(fixture("nested")),

@@ -20,11 +20,11 @@ const MAN_PAGES: &str = "man/man1";
 /// Name of the subcommand.
 pub const NAME: &str = "manual";
 /// Id of the subcommand's directory argument.
-pub const FOLDER: &str = "folder";
+pub const DIRECTORY: &str = "folder";
 
 /// Returns the subcommand's definition.
 pub fn command() -> Command {
-    let directory = Arg::new(FOLDER)
+    let directory = Arg::new(DIRECTORY)
         .value_name("FOLDER")
         .required(true)
         .help("Target directory: ~/.local/share, or /usr/local/share for all users");

@@ -47,7 +47,7 @@ impl SlotState {
     pub(crate) const fn after_disposition(disposition: Disposition) -> Self {
         match disposition {
             Disposition::Durable | Disposition::Duplicate => Self::Disposed,
-            Disposition::Stale | Disposition::Refused => Self::Over,
+            Disposition::Stale | Disposition::Rejected => Self::Over,
         }
     }
 }

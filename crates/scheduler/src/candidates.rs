@@ -52,23 +52,23 @@ pub(crate) struct Active {
 }
 
 impl Active {
-    pub(crate) fn insert(&mut self, worker: WorkerId, voter: DeviceIdentity, limits: Limits) {
+    pub(crate) fn insert(&mut self, worker: WorkerId, device: DeviceIdentity, limits: Limits) {
         self.remove(&worker);
-        if let Some(group) = voter.group {
+        if let Some(group) = device.group {
             self.groups.entry(group).or_default().insert(worker.clone());
         }
-        self.workers.insert(worker, (voter, limits));
-        *self.networks.entry(voter.network).or_default() += 1;
+        self.workers.insert(worker, (device, limits));
+        *self.networks.entry(device.network).or_default() += 1;
         *self.by_resources.entry(limits.resources).or_default() += 1;
         self.limited += usize::from(limits.data_left.is_some());
         self.data_left += u128::from(limits.data_left.unwrap_or(0));
     }
 
     pub(crate) fn remove(&mut self, worker: &WorkerId) {
-        if let Some((voter, limits)) = self.workers.remove(worker) {
-            decrement(&mut self.networks, voter.network);
+        if let Some((device, limits)) = self.workers.remove(worker) {
+            decrement(&mut self.networks, device.network);
             decrement(&mut self.by_resources, limits.resources);
-            if let Some(Entry::Occupied(mut members)) = voter.group.map(|it| self.groups.entry(it))
+            if let Some(Entry::Occupied(mut members)) = device.group.map(|it| self.groups.entry(it))
             {
                 members.get_mut().remove(worker);
                 if members.get().is_empty() {
@@ -167,8 +167,8 @@ impl Exclusions {
     }
 
     /// Whether the job has verifiers, and the device is none of them.
-    pub(crate) fn needs_verifier(&self, voter: DeviceIdentity) -> bool {
-        self.verifiers.is_some() && self.verifiers != voter.group
+    pub(crate) fn needs_verifier(&self, device: DeviceIdentity) -> bool {
+        self.verifiers.is_some() && self.verifiers != device.group
     }
 
     pub(crate) fn add_refuser(&mut self, worker: &WorkerId) {
@@ -246,15 +246,15 @@ impl<'a> Candidates<'a> {
     }
 
     /// See [`Exclusions::needs_verifier`].
-    pub(crate) fn needs_verifier(self, voter: DeviceIdentity) -> bool {
-        self.exclusions.needs_verifier(voter)
+    pub(crate) fn needs_verifier(self, device: DeviceIdentity) -> bool {
+        self.exclusions.needs_verifier(device)
     }
 
     /// Whether a device may vote after `others`. A verifier always may, even after its own vote as a volunteer.
-    pub(crate) fn may_vote(self, voter: DeviceIdentity, others: &[DeviceIdentity]) -> bool {
+    pub(crate) fn may_vote(self, device: DeviceIdentity, others: &[DeviceIdentity]) -> bool {
         match self.exclusions.verifiers {
-            Some(group) => voter.group == Some(group),
-            None => voter.is_new_to(others),
+            Some(group) => device.group == Some(group),
+            None => device.is_new_to(others),
         }
     }
 
@@ -326,28 +326,28 @@ impl<'a> Candidates<'a> {
     /// device from the voters, and on a different network if possible, since one network may be one person.
     pub(crate) fn may_get(
         self,
-        (worker, voter): (&WorkerId, DeviceIdentity),
+        (worker, device): (&WorkerId, DeviceIdentity),
         tried: &[WorkerId],
         others: &[DeviceIdentity],
     ) -> bool {
         if others.is_empty() || self.exclusions.verifiers.is_some() {
-            return self.required.admits(voter.group) && self.may_run(worker, tried);
+            return self.required.admits(device.group) && self.may_run(worker, tried);
         }
-        voter.is_new_to(others)
+        device.is_new_to(others)
             && !(tried.contains(worker) && self.has_untried(tried, others))
-            && !self.is_too_near(voter, (tried, others), |_| true)
+            && !self.is_too_near(device, (tried, others), |_| true)
     }
 
-    /// Whether an eligible device that `is_wanted` shares its network with fewer of `others` than `voter`
+    /// Whether an eligible device that `is_wanted` shares its network with fewer of `others` than `device`
     /// does.
     pub(crate) fn is_too_near(
         self,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         (tried, others): (&[WorkerId], &[DeviceIdentity]),
         is_wanted: impl Fn(DeviceIdentity) -> bool,
     ) -> bool {
         let near = |of: DeviceIdentity| others.iter().filter(|it| it.network == of.network).count();
-        let own = near(voter);
+        let own = near(device);
         let is_better =
             |it: DeviceIdentity| near(it) < own && it.is_new_to(others) && is_wanted(it);
         self.exclusions.verifiers.is_none()
@@ -357,45 +357,47 @@ impl<'a> Candidates<'a> {
     }
 
     /// Whether to accept a failure reported by `witnesses`: they cannot all be one Sybil attacker, or no
-    /// other device can be asked. `voters` have already voted.
-    pub(crate) fn believe(self, witnesses: &[DeviceIdentity], voters: &[DeviceIdentity]) -> bool {
+    /// other device can be asked. `others` have already voted.
+    pub(crate) fn believe(self, witnesses: &[DeviceIdentity], others: &[DeviceIdentity]) -> bool {
         let networks: BTreeSet<_> = witnesses.iter().map(|it| it.network).collect();
         let devices: BTreeSet<_> = witnesses.iter().map(|it| it.profile).collect();
         let is_worth_asking = |(_, it): (_, DeviceIdentity)| {
             it.is_new_to(witnesses)
-                && it.is_new_to(voters)
+                && it.is_new_to(others)
                 && (devices.len() < MAX_SHARD_ATTEMPTS || it.is_apart_from(witnesses))
         };
         networks.len() >= MAX_SHARD_ATTEMPTS || !self.willing().any(is_worth_asking)
     }
 
-    /// Whether any candidate is neither in `tried` nor among `voters`.
-    pub(crate) fn has_untried(self, tried: &[WorkerId], voters: &[DeviceIdentity]) -> bool {
-        match voters.is_empty() || self.exclusions.verifiers.is_some() {
+    /// Whether any candidate is neither in `tried` nor among `devices`.
+    pub(crate) fn has_untried(self, tried: &[WorkerId], devices: &[DeviceIdentity]) -> bool {
+        match devices.is_empty() || self.exclusions.verifiers.is_some() {
             true => self.has_other(tried),
-            false => self.untried(tried).any(|it| it.is_new_to(voters)),
+            false => self.untried(tried).any(|it| it.is_new_to(devices)),
         }
     }
 
     pub(crate) fn untried(self, tried: &[WorkerId]) -> impl Iterator<Item = DeviceIdentity> {
         let untried = self.willing().filter(|(it, _)| !tried.contains(it));
-        untried.map(|(_, voter)| voter)
+        untried.map(|(_, device)| device)
     }
 
     /// Whether any candidate may vote on a shard that `others` voted on.
-    pub(crate) fn has_voter(self, others: &[DeviceIdentity]) -> bool {
-        self.willing().any(|(_, voter)| voter.is_new_to(others))
+    pub(crate) fn has_other_device(self, others: &[DeviceIdentity]) -> bool {
+        self.willing().any(|(_, device)| device.is_new_to(others))
     }
 
     /// Returns the number of distinct devices among the candidates.
     pub(crate) fn devices(self) -> usize {
-        let profiles = self.willing().map(|(_, voter)| voter.profile);
+        let profiles = self.willing().map(|(_, device)| device.profile);
         profiles.collect::<BTreeSet<_>>().len()
     }
 
     /// Whether enough candidates may vote that another vote will come soon.
     pub(crate) fn has_plenty(self, others: &[DeviceIdentity]) -> bool {
-        let new = self.willing().filter(|(_, voter)| voter.is_new_to(others));
+        let new = self
+            .willing()
+            .filter(|(_, device)| device.is_new_to(others));
         new.take(PLENTY).count() == PLENTY
     }
 
@@ -404,7 +406,7 @@ impl<'a> Candidates<'a> {
         let willing = workers.filter(move |(it, (_, limits))| {
             limits.resources.cover(self.required) && !self.exclusions.names(it)
         });
-        willing.map(|(worker, (voter, _))| (worker, *voter))
+        willing.map(|(worker, (device, _))| (worker, *device))
     }
 }
 
@@ -417,7 +419,7 @@ mod tests {
         names.split(' ').map(|name| name.parse().unwrap()).collect()
     }
 
-    fn voter(profile: u128, network: u128) -> DeviceIdentity {
+    fn device(profile: u128, network: u128) -> DeviceIdentity {
         DeviceIdentity {
             profile: Profile(profile),
             network: Network(network),
@@ -429,7 +431,7 @@ mod tests {
     fn active(names: &str) -> Active {
         let mut active = Active::default();
         for (name, number) in workers(names).into_iter().zip(1..) {
-            active.insert(name, voter(number, number), Limits::NONE);
+            active.insert(name, device(number, number), Limits::NONE);
         }
         active
     }
@@ -453,12 +455,12 @@ mod tests {
         let (mut active, exclusions) = (active("a b"), Exclusions::default());
         let may_vote = |active: &Active, it: DeviceIdentity| {
             let candidates = Candidates::new(active, &exclusions);
-            candidates.may_get((&"c".parse().unwrap(), it), &[], &[voter(1, 1)])
+            candidates.may_get((&"c".parse().unwrap(), it), &[], &[device(1, 1)])
         };
-        assert!(!may_vote(&active, voter(1, 7)), "the same device");
-        assert!(may_vote(&active, voter(2, 2)));
-        assert!(!may_vote(&active, voter(3, 1)), "b is there");
+        assert!(!may_vote(&active, device(1, 7)), "the same device");
+        assert!(may_vote(&active, device(2, 2)));
+        assert!(!may_vote(&active, device(3, 1)), "b is there");
         active.remove(&"b".parse().unwrap());
-        assert!(may_vote(&active, voter(3, 1)));
+        assert!(may_vote(&active, device(3, 1)));
     }
 }

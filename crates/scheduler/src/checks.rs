@@ -65,7 +65,7 @@ const MAX_NAMED: usize = 16;
 pub(crate) struct ResultSource<'a> {
     pub(crate) session: SessionId,
     pub(crate) worker: &'a WorkerId,
-    pub(crate) voter: DeviceIdentity,
+    pub(crate) device: DeviceIdentity,
     /// The worker can wait for the disposition: its session is not about to end.
     pub(crate) may_wait: bool,
 }
@@ -100,7 +100,7 @@ pub(crate) struct Confirmed {
     /// Waiting results that are dropped; their shards run again.
     pub(crate) dropped: Vec<Waited>,
     /// Workers that were outvoted.
-    pub(crate) refuted: Vec<WorkerId>,
+    pub(crate) outvoted_workers: Vec<WorkerId>,
     /// Their votes on other shards, now retracted.
     pub(crate) retracted: Vec<(u64, DeviceIdentity)>,
     /// Workers that were wrongly marked as outvoted.
@@ -136,7 +136,7 @@ pub(crate) struct Checks {
     aliases: BTreeSet<WorkerId>,
     bytes: u64,
     kept: BTreeMap<SessionId, u32>,
-    refuted: Vec<Outvoted>,
+    outvoted_workers: Vec<Outvoted>,
     /// Number of outvoted entries already examined for strikes.
     judged: usize,
     struck: BTreeSet<Profile>,
@@ -170,7 +170,7 @@ impl Checks {
                 aliases: BTreeSet::new(),
                 bytes: 0,
                 kept: BTreeMap::new(),
-                refuted: Vec::new(),
+                outvoted_workers: Vec::new(),
                 judged: 0,
                 struck: BTreeSet::new(),
                 dissent: Dissent::default(),
@@ -186,7 +186,7 @@ impl Checks {
         Checked {
             waiting: (waiting + self.shard_votes.len()) as u64,
             refuted_workers: {
-                let named = self.refuted.iter().map(|it| it.worker.clone());
+                let named = self.outvoted_workers.iter().map(|it| it.worker.clone());
                 named
                     .collect::<BTreeSet<_>>()
                     .into_iter()
@@ -214,28 +214,28 @@ impl Checks {
         }
     }
 
-    fn is_verifier(&self, voter: DeviceIdentity) -> bool {
-        self.verifiers.is_some() && self.verifiers == voter.group
+    fn is_verifier(&self, device: DeviceIdentity) -> bool {
+        self.verifiers.is_some() && self.verifiers == device.group
     }
 
     /// Whether only a sample of the device's results is checked.
-    pub(crate) fn samples_only(&self, voter: DeviceIdentity, trust: &Trust) -> bool {
-        self.is_trusted(voter, trust) && !self.outvoted.contains(&voter.profile)
+    pub(crate) fn samples_only(&self, device: DeviceIdentity, trust: &Trust) -> bool {
+        self.is_trusted(device, trust) && !self.outvoted.contains(&device.profile)
     }
 
-    fn is_trusted(&self, voter: DeviceIdentity, trust: &Trust) -> bool {
+    fn is_trusted(&self, device: DeviceIdentity, trust: &Trust) -> bool {
         match (self.wanted.rule, self.shard_us) {
             (CheckRule::Adaptive(_), Some(shard_us)) => {
-                trust.trusts(self.trust_scope(voter), shard_us)
+                trust.trusts(self.trust_scope(device), shard_us)
             }
             _ => false,
         }
     }
 
-    const fn trust_scope(&self, voter: DeviceIdentity) -> TrustScope {
+    const fn trust_scope(&self, device: DeviceIdentity) -> TrustScope {
         TrustScope {
-            profile: voter.profile,
-            class: voter.class,
+            profile: device.profile,
+            class: device.class,
             language: self.language,
         }
     }
@@ -255,7 +255,7 @@ impl Checks {
         result: ShardResult,
         trust: &mut Trust,
     ) -> Decision {
-        let is_verifier = self.is_verifier(from.voter);
+        let is_verifier = self.is_verifier(from.device);
         if self.shown.is_unrepeatable || (is_verifier && !self.shard_votes.contains_key(&shard)) {
             let follows = Confirmed {
                 to_settle: self.forget(shard),
@@ -267,37 +267,37 @@ impl Checks {
         let known = self.known.get(&shard);
         // With verifiers, only their confirmation releases a device's waiting results.
         let is_checked_later = self.verifiers.is_none() || (!is_verifier && known.is_none());
-        let is_sample = is_plain && is_checked_later && self.is_trusted(from.voter, trust);
+        let is_sample = is_plain && is_checked_later && self.is_trusted(from.device, trust);
         let is_right = known.map(|it| it.matches(result.value.as_deref(), self.wanted));
         let digest = self.digest(&result);
         let needed = self.needed();
         let mut vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
-        let profile = from.voter.profile;
-        if !is_verifier && vote_set.iter().any(|it| it.voter.profile == profile) {
+        let profile = from.device.profile;
+        if !is_verifier && vote_set.iter().any(|it| it.device.profile == profile) {
             self.shard_votes.insert(shard, vote_set);
             return Decision::Repeated;
         }
         self.disputed.remove(&shard);
-        let mut voters: Vec<DeviceIdentity> = vote_set.iter().map(|it| it.voter).collect();
-        voters.push(from.voter);
+        let mut devices: Vec<DeviceIdentity> = vote_set.iter().map(|it| it.device).collect();
+        devices.push(from.device);
         let equal = vote_set.iter().filter(|it| it.digest == digest).count() + 1;
-        let is_disputed = equal < voters.len() || is_right == Some(false);
+        let is_disputed = equal < devices.len() || is_right == Some(false);
         let wanted = match is_right {
             Some(true) => 1,
             Some(false) | None if equal < needed => needed,
             Some(false) | None if is_disputed => {
-                (needed + 1).max(blamed(&vote_set, digest, from.voter.class) + LEAD)
+                (needed + 1).max(blamed(&vote_set, digest, from.device.class) + LEAD)
             }
-            Some(false) | None => needed + usize::from(self.has_doubtful(&voters)),
+            Some(false) | None => needed + usize::from(self.has_doubtful(&devices)),
         };
         let is_clear = match self.verifiers {
             Some(_) => is_verifier || is_right == Some(true),
-            None if wanted <= needed || has_others(&voters) => equal >= wanted,
+            None if wanted <= needed || has_others(&devices) => equal >= wanted,
             None => equal >= needed,
         };
         let mut vote = Vote {
             worker: from.worker.clone(),
-            voter: from.voter,
+            device: from.device,
             keeper: None,
             digest,
             excerpt: excerpt(&result),
@@ -310,7 +310,8 @@ impl Checks {
             self.expect(profile, vote.position);
         }
         let is_odd = || equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
-        let is_over = || is_exhausted(&vote_set, &vote, needed, || has_others(&voters)) || is_odd();
+        let is_over =
+            || is_exhausted(&vote_set, &vote, needed, || has_others(&devices)) || is_odd();
         if is_clear || (self.verifiers.is_none() && is_over()) {
             vote_set.push(vote);
             let agreed = (is_clear || equal >= needed).then_some(digest);
@@ -335,7 +336,7 @@ impl Checks {
     /// Whether the device is excluded from this job under any worker ID, so that its results are ignored.
     pub(crate) fn rejects_expelled(&mut self, from: ResultSource<'_>) -> bool {
         let is_expelled =
-            self.expelled.contains(&from.voter.profile) && !self.is_verifier(from.voter);
+            self.expelled.contains(&from.device.profile) && !self.is_verifier(from.device);
         if is_expelled && self.aliases.len() < MAX_REFUSERS {
             self.aliases.insert(from.worker.clone());
         }
@@ -343,8 +344,8 @@ impl Checks {
     }
 
     /// Whether one of the voters has a result in dispute. Until that is decided, it may be a colluding liar.
-    fn has_doubtful(&self, voters: &[DeviceIdentity]) -> bool {
-        let is_one = |vote: &Vote| voters.iter().any(|it| it.profile == vote.voter.profile);
+    fn has_doubtful(&self, devices: &[DeviceIdentity]) -> bool {
+        let is_one = |vote: &Vote| devices.iter().any(|it| it.profile == vote.device.profile);
         let disputed = self.disputed.iter();
         let mut shard_votes = disputed.filter_map(|shard| self.shard_votes.get(shard));
         self.disputed.len() <= MAX_DISPUTED

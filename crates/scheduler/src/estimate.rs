@@ -25,7 +25,7 @@ pub(crate) struct CheckStats {
     /// Results accepted without a check.
     unchecked: u64,
     /// All outvoted results.
-    refuted: u64,
+    outvoted_results: u64,
     devices: BTreeSet<Profile>,
     outvoted_devices: BTreeSet<Profile>,
 }
@@ -36,10 +36,10 @@ impl CheckStats {
         self.devices.insert(device);
     }
 
-    pub(crate) fn refuted(&mut self, device: Profile, is_sample: bool) {
+    pub(crate) fn outvoted(&mut self, device: Profile, is_sample: bool) {
         self.confirmed(device, is_sample);
         self.outvoted_samples += u64::from(is_sample);
-        self.refuted += 1;
+        self.outvoted_results += 1;
         self.outvoted_devices.insert(device);
     }
 
@@ -61,7 +61,10 @@ impl CheckStats {
                 }
             };
             let liars = (likely(self.outvoted_devices.len() as f64) / devices).min(1.0);
-            unseen + others.map_or(0.0, |it| likely(self.refuted as f64) * liars.powi(it))
+            unseen
+                + others.map_or(0.0, |it| {
+                    likely(self.outvoted_results as f64) * liars.powi(it)
+                })
         };
         WrongResults::about(wrong(|found| found), wrong(at_most))
     }
@@ -99,7 +102,7 @@ mod tests {
         assert_eq!(clean.expected, JsNumber(0.0));
         // 3 % of the 5,000 unchecked results, plus 3 % of three outvoted ones for collusion.
         assert!((145.0..152.0).contains(&clean.at_most.0), "{clean:?}");
-        stats.refuted(Profile(0), true);
+        stats.outvoted(Profile(0), true);
         let found = stats.estimate(Some(2));
         assert!((49.0..51.0).contains(&found.expected.0), "{found:?}");
         assert!(found.at_most > clean.at_most);
@@ -112,7 +115,7 @@ mod tests {
             stats.confirmed(Profile(device), false);
         }
         for device in 0..10 {
-            stats.refuted(Profile(device), false);
+            stats.outvoted(Profile(device), false);
         }
         let [two, three] = [2, 3].map(|needed| stats.estimate(Some(needed)));
         assert_eq!(two.expected, JsNumber(1.0));

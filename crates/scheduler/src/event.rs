@@ -9,7 +9,7 @@ use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
-use shared::wire::{AttemptRange, Disposed, Held, Refused, ResultBatch, ShardResult, ShardUpdate};
+use shared::wire::{AttemptRange, Disposed, Held, Rejected, ResultBatch, ShardResult, ShardUpdate};
 
 use crate::group::Group;
 use crate::resources::Resources;
@@ -23,7 +23,7 @@ pub enum Event {
     WorkerJoined {
         session: SessionId,
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         /// Number of shards that the worker can run concurrently, at least 1.
         slots: u16,
         /// Maximum number of attempts that the worker is willing to hold.
@@ -37,7 +37,7 @@ pub enum Event {
     WorkerResumed {
         session: SessionId,
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         slots: u16,
         credit: u32,
         held: Vec<Held>,
@@ -95,9 +95,9 @@ pub enum Event {
         session: SessionId,
         update: ShardUpdate,
     },
-    Refused {
+    Rejected {
         session: SessionId,
-        refusals: Vec<Refused>,
+        rejections: Vec<Rejected>,
     },
     /// The delta is durably stored.
     Committed {
@@ -564,7 +564,7 @@ pub enum BlockedReason {
     /// No worker of the group that checks the results accepts the job, on any node.
     Verifiers,
     /// Every connected worker refuses the job.
-    Refusals,
+    Rejections,
     /// No connected worker can run the job, and at least one because of a limit. Each of the `devices` is
     /// counted under one cause.
     Unfit {
@@ -586,7 +586,7 @@ pub enum BlockedReason {
     Losses,
     /// Every connected device has already voted on the remaining shards. Holds the number of additional
     /// devices needed, as far as is known.
-    Voters(usize),
+    Devices(usize),
 }
 
 /// An attempt held by a worker.

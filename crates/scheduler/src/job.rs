@@ -288,25 +288,25 @@ impl Job {
         if candidates.lack_group() {
             (!has_remote).then_some(BlockedReason::Group)
         } else if active.is_empty() {
-            let voters = self
-                .missing_voters(candidates, false)
-                .map(BlockedReason::Voters);
+            let devices = self
+                .missing_devices(candidates, false)
+                .map(BlockedReason::Devices);
             // Only the number of other nodes' workers is known, so a multi-node job does not report these reasons.
             let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
-            voters.or((!self.is_shared()).then_some(reason))
+            devices.or((!self.is_shared()).then_some(reason))
         } else if !candidates.has_other(&[]) {
             match candidates.unfit() {
                 Some(unfit) => (!has_remote).then_some(unfit),
-                None => Some(BlockedReason::Refusals),
+                None => Some(BlockedReason::Rejections),
             }
         } else if self.pending_shards.is_lost_on_all(candidates) {
             Some(BlockedReason::Losses)
         } else if self.exclusions.verifiers.is_some() {
             None
         } else {
-            let is_stuck = self.pending_shards.lacks_voters(candidates);
-            self.missing_voters(candidates, is_stuck)
-                .map(BlockedReason::Voters)
+            let is_stuck = self.pending_shards.lacks_devices(candidates);
+            self.missing_devices(candidates, is_stuck)
+                .map(BlockedReason::Devices)
         }
     }
 
@@ -341,8 +341,8 @@ impl Job {
     pub(crate) fn close_checks(&mut self) {
         let is_due = !self.is_ending && self.pending_shards.is_exhausted();
         if let Some(checks) = self.checks.as_mut().filter(|_| is_due) {
-            for (shard, voter) in checks.close() {
-                self.pending_shards.ask_after_all(shard, voter);
+            for (shard, device) in checks.close() {
+                self.pending_shards.ask_after_all(shard, device);
             }
         }
     }
@@ -515,7 +515,7 @@ impl Job {
         let mut lost = session.as_lost();
         // Otherwise enough devices outside the group could end the job by closing their tabs.
         lost.blamed_in
-            .take_if(|_| self.exclusions.needs_verifier(session.voter));
+            .take_if(|_| self.exclusions.needs_verifier(session.device));
         let is_deadly = match self.kind {
             JobKind::Add => return self.pending_shards.take_back(shard, by),
             JobKind::RunJs | JobKind::Program => {

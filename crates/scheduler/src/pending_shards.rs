@@ -167,12 +167,12 @@ impl PendingShards {
     }
 
     /// Whether no candidate may vote on any shard that still needs confirmation.
-    pub(crate) fn lacks_voters(&self, candidates: Candidates<'_>) -> bool {
+    pub(crate) fn lacks_devices(&self, candidates: Candidates<'_>) -> bool {
         !self.awaiting_votes.is_empty()
             && self.is_exhausted_but_for_limits()
             && !self
                 .awaiting_votes
-                .has_any(|others| candidates.has_voter(others), |_| true)
+                .has_any(|others| candidates.has_other_device(others), |_| true)
     }
 
     fn is_exhausted_but_for_limits(&self) -> bool {
@@ -239,7 +239,7 @@ impl PendingShards {
     pub(crate) fn issue(
         &mut self,
         positions: Range<u32>,
-        (worker, voter): (&WorkerId, DeviceIdentity),
+        (worker, device): (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         holder: impl Fn(u32) -> Holder,
     ) -> Vec<Issued> {
@@ -252,11 +252,11 @@ impl PendingShards {
             issued.push(self.issue_tracked(shard, holder(position)));
         }
         let tracked = &self.tracked;
-        let may_check = !candidates.needs_verifier(voter);
+        let may_check = !candidates.needs_verifier(device);
         let asked = self.awaiting_votes.take(
             if may_check { positions.len() } else { 0 },
-            |others| candidates.may_vote(voter, others),
-            |shard| tracked[&shard].is_for((worker, voter), candidates),
+            |others| candidates.may_vote(device, others),
+            |shard| tracked[&shard].is_for((worker, device), candidates),
         );
         for (shard, position) in asked.into_iter().zip(&mut positions) {
             self.entry(shard).note_given(worker);
@@ -300,7 +300,7 @@ impl PendingShards {
     /// Assigns a suspect shard to `worker`; `None` if it may run none of them.
     pub(crate) fn issue_suspect(
         &mut self,
-        (worker, voter): (&WorkerId, DeviceIdentity),
+        (worker, device): (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
         now: Millis,
         holder: Holder,
@@ -311,7 +311,7 @@ impl PendingShards {
             .take(
                 1,
                 |_| true,
-                |shard| tracked[&shard].may_be_tried_by((worker, voter), candidates, now),
+                |shard| tracked[&shard].may_be_tried_by((worker, device), candidates, now),
             )
             .pop()?;
         self.in_flight += 1;
@@ -362,9 +362,9 @@ impl PendingShards {
     }
 
     /// Records that `worker` is slow to confirm a result, so a less independent device may vote instead.
-    pub(crate) fn note_late_voter(&mut self, shard: u64, worker: &WorkerId) {
+    pub(crate) fn note_late_device(&mut self, shard: u64, worker: &WorkerId) {
         let entry = self.entry(shard);
-        if !entry.voters.is_empty() {
+        if !entry.devices.is_empty() {
             entry.note_late(worker);
         }
     }
@@ -434,15 +434,15 @@ impl PendingShards {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.tried)
     }
 
-    /// Whether `voter` should not vote, because a device more independent of the earlier voters is available.
+    /// Whether `device` should not vote, because a device more independent of the earlier voters is available.
     pub(crate) fn is_too_near(
         &self,
         shard: u64,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         candidates: Candidates<'_>,
     ) -> bool {
         let entry = self.tracked.get(&shard);
-        entry.is_some_and(|entry| entry.is_too_near(voter, candidates))
+        entry.is_some_and(|entry| entry.is_too_near(device, candidates))
     }
 
     /// Whether a worker may get a shard that another holds, and that the workers in `tried` should not get again.
@@ -455,39 +455,39 @@ impl PendingShards {
     ) -> bool {
         let entry = self.tracked.get(&shard);
         let candidates = entry.map_or(candidates, |it| it.candidates(candidates));
-        candidates.may_get(worker, tried, self.voters(shard))
+        candidates.may_get(worker, tried, self.devices(shard))
     }
 
     /// Returns the number of queued shards with a result or a failure from this device alone.
-    pub(crate) fn unverified(&self, voter: DeviceIdentity) -> usize {
-        self.awaiting_votes.len_of(&[voter])
+    pub(crate) fn unverified(&self, device: DeviceIdentity) -> usize {
+        self.awaiting_votes.len_of(&[device])
     }
 
     /// Devices that have voted on the shard.
-    pub(crate) fn voters(&self, shard: u64) -> &[DeviceIdentity] {
-        self.tracked.get(&shard).map_or(&[], |entry| &entry.voters)
+    pub(crate) fn devices(&self, shard: u64) -> &[DeviceIdentity] {
+        self.tracked.get(&shard).map_or(&[], |entry| &entry.devices)
     }
 
-    /// Records the vote of `voter`, and queues the shard for confirmation.
-    pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, voter: DeviceIdentity) {
+    /// Records the vote of `device`, and queues the shard for confirmation.
+    pub(crate) fn ask_others(&mut self, shard: u64, by: Holder, device: DeviceIdentity) {
         self.track_plain(shard, by);
-        self.release_noting(shard, by, |entry| entry.note_vote(voter));
+        self.release_noting(shard, by, |entry| entry.note_vote(device));
     }
 
-    /// Retracts the vote of `voter`.
-    pub(crate) fn retract(&mut self, shard: u64, voter: DeviceIdentity) {
+    /// Retracts the vote of `device`.
+    pub(crate) fn retract(&mut self, shard: u64, device: DeviceIdentity) {
         let was_queued = self.unqueue(shard);
-        self.entry(shard).voters.retain(|it| *it != voter);
+        self.entry(shard).devices.retain(|it| *it != device);
         if was_queued {
             self.enqueue(shard);
         }
     }
 
-    /// Queues a shard for confirmation whose result from `voter` was waiting unchecked.
-    pub(crate) fn ask_after_all(&mut self, shard: u64, voter: DeviceIdentity) {
+    /// Queues a shard for confirmation whose result from `device` was waiting unchecked.
+    pub(crate) fn ask_after_all(&mut self, shard: u64, device: DeviceIdentity) {
         self.unchecked -= 1;
         let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
-        entry.note_vote(voter);
+        entry.note_vote(device);
         self.enqueue(shard);
     }
 
@@ -745,7 +745,7 @@ impl PendingShards {
         let Some(entry) = self.tracked.get(&shard) else {
             return self.withheld.remove(shard) || self.take_fresh(shard);
         };
-        let is_plain = entry.holders.is_empty() && entry.voters.is_empty() && !entry.is_suspect();
+        let is_plain = entry.holders.is_empty() && entry.devices.is_empty() && !entry.is_suspect();
         if is_plain {
             self.unqueue(shard);
             self.tracked.remove(&shard);
@@ -767,14 +767,14 @@ impl PendingShards {
     }
 
     /// Adopts a newly granted shard that has votes from another node.
-    pub(crate) fn take_over(&mut self, shard: u64, voters: &[DeviceIdentity]) {
-        if voters.is_empty() || !self.take_fresh(shard) {
+    pub(crate) fn take_over(&mut self, shard: u64, devices: &[DeviceIdentity]) {
+        if devices.is_empty() || !self.take_fresh(shard) {
             return;
         }
         self.cursor = self.cursor.max(shard + 1);
         let entry = self.tracked.entry(shard).or_insert_with(Tracked::unchecked);
-        for voter in voters {
-            entry.note_vote(*voter);
+        for device in devices {
+            entry.note_vote(*device);
         }
         self.enqueue(shard);
     }

@@ -224,8 +224,8 @@ impl Scheduler {
                 in_flight: session.held(),
                 connected: session.is_connected,
                 job: session.main_job(),
-                strikes: self.trust.strikes(session.voter.profile),
-                confirmed: self.trust.confirmed(session.voter.profile),
+                strikes: self.trust.strikes(session.device.profile),
+                confirmed: self.trust.confirmed(session.device.profile),
                 resources: session
                     .status
                     .is_reported()
@@ -306,19 +306,19 @@ impl Scheduler {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter,
+                device,
                 slots,
                 credit,
-            } => self.on_joined(session, worker, voter, slots, credit),
+            } => self.on_joined(session, worker, device, slots, credit),
             Event::WorkerDetached { session } => self.on_detached(session),
             Event::WorkerResumed {
                 session,
                 worker,
-                voter,
+                device,
                 slots,
                 credit,
                 held,
-            } => self.on_resumed(session, worker, voter, slots, credit, &held),
+            } => self.on_resumed(session, worker, device, slots, credit, &held),
             Event::WorkerSuspended {
                 session,
                 is_suspended,
@@ -329,7 +329,7 @@ impl Scheduler {
             }
             Event::NumericClassReported { session, class } => {
                 if let Some(session) = self.sessions.get_mut_unmarked(session) {
-                    session.voter.class = class;
+                    session.device.class = class;
                 }
             }
             Event::WorkerStatus { session, status } => self.on_status(session, status),
@@ -345,7 +345,10 @@ impl Scheduler {
             Event::Slots { session, slots } => self.on_slots(session, slots),
             Event::Beat { session, held } => self.on_beat(session, &held),
             Event::Update { session, update } => self.on_update(session, &update),
-            Event::Refused { session, refusals } => self.on_refused(session, &refusals),
+            Event::Rejected {
+                session,
+                rejections,
+            } => self.on_refused(session, &rejections),
             Event::Committed { job, seq } => self.on_committed(job, seq),
             Event::CommitFailed { job, seq } => self.on_commit_failed(job, seq),
             Event::CommitRejected { job, seq, why } => self.on_commit_refused(job, seq, &why),

@@ -26,7 +26,7 @@ const MAX_TAKEN: u32 = MAX_UNDISPOSED_RESULTS as u32;
 pub(crate) const MAX_CLOSED: usize = 64;
 
 /// Consecutive refusals, with no result between them, after which a worker is backed off.
-const MAX_REFUSALS: u32 = 8;
+const MAX_REJECTIONS: u32 = 8;
 
 /// Initial and maximum backoff for such a worker, in milliseconds.
 const PAUSE_MS: (u64, u64) = (1_000, 60_000);
@@ -91,7 +91,7 @@ impl Closed {
     /// The disposition of a further result for this batch.
     pub(crate) const fn disposition(self, index: u32) -> Disposition {
         if index >= self.attempts {
-            Disposition::Refused
+            Disposition::Rejected
         } else if self.is_settled {
             Disposition::Duplicate
         } else {
@@ -135,7 +135,7 @@ pub(crate) struct QueuePositions {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) worker: WorkerId,
-    pub(crate) voter: DeviceIdentity,
+    pub(crate) device: DeviceIdentity,
     pub(crate) slots: u32,
     /// Attempts that the worker is willing to hold.
     pub(crate) limit: u32,
@@ -172,21 +172,21 @@ pub(crate) struct Session {
     pub(crate) takers_round: Round<(u64, SessionId)>,
     held: u32,
     taken: u32,
-    refusals: u32,
+    rejections: u32,
     closed: VecDeque<Closed>,
 }
 
 impl Session {
     pub(crate) fn new(
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         slots: u16,
         limit: u32,
         now: Millis,
     ) -> Self {
         Self {
             worker,
-            voter,
+            device,
             slots: counted(slots),
             limit,
             is_connected: true,
@@ -199,7 +199,7 @@ impl Session {
             shares: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
-            status: Status::new(voter.group),
+            status: Status::new(device.group),
             updates: BTreeMap::new(),
             primary: None,
             primary_start_ms: 0,
@@ -210,7 +210,7 @@ impl Session {
             takers_round: Round::default(),
             held: 0,
             taken: 0,
-            refusals: 0,
+            rejections: 0,
             closed: VecDeque::new(),
         }
     }
@@ -223,12 +223,12 @@ impl Session {
     pub(crate) fn as_lost(&self) -> Lost<'_> {
         Lost {
             worker: &self.worker,
-            blamed_in: (!self.is_suspended).then_some(self.voter.network),
+            blamed_in: (!self.is_suspended).then_some(self.device.network),
         }
     }
 
     pub(crate) const fn identity(&self) -> (&WorkerId, DeviceIdentity) {
-        (&self.worker, self.voter)
+        (&self.worker, self.device)
     }
 
     /// Attempts assigned and without result.
@@ -516,10 +516,10 @@ impl Session {
         }
     }
 
-    /// Counts a refusal. Returns the backoff in milliseconds after too many consecutive ones.
-    pub(crate) fn note_refusal(&mut self) -> Option<u64> {
-        self.refusals = self.refusals.saturating_add(1);
-        let beyond = self.refusals.checked_sub(MAX_REFUSALS)?;
+    /// Counts a rejection. Returns the backoff in milliseconds after too many consecutive ones.
+    pub(crate) fn note_rejection(&mut self) -> Option<u64> {
+        self.rejections = self.rejections.saturating_add(1);
+        let beyond = self.rejections.checked_sub(MAX_REJECTIONS)?;
         Some(
             PAUSE_MS
                 .0
@@ -529,7 +529,7 @@ impl Session {
     }
 
     pub(crate) const fn note_results(&mut self) {
-        self.refusals = 0;
+        self.rejections = 0;
     }
 }
 

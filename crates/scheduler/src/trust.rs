@@ -44,7 +44,7 @@ pub struct TrustScope {
 /// Evidence of trust in one scope: consecutive confirmed results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TrustEvidence {
-    pub answers: u32,
+    pub results: u32,
     /// Sum of the typical run times of those shards, in microseconds.
     pub work_us: u64,
 }
@@ -129,7 +129,7 @@ impl Trust {
     /// Merges reputation from another process.
     pub(crate) fn remember(&mut self, known: Reputation) {
         self.known.update(known);
-        self.known.proofs.retain(|_, proof| proof.answers > 0);
+        self.known.proofs.retain(|_, proof| proof.results > 0);
         self.known.strikes.retain(|_, strikes| strikes.count > 0);
     }
 
@@ -182,13 +182,13 @@ impl Trust {
         };
         let of_such_work = WORK_FACTOR.saturating_mul(proof.work_us) / shard_us.max(1);
         let of_such_work = u32::try_from(of_such_work).unwrap_or(u32::MAX);
-        of_such_work.min(proof.answers)
+        of_such_work.min(proof.results)
     }
 
     /// Records a confirmed result in a job whose shards take `shard_us`.
     pub(crate) fn confirm(&mut self, trust_scope: TrustScope, shard_us: u64) {
         let proof = self.known.proofs.entry(trust_scope).or_default();
-        proof.answers = proof.answers.saturating_add(1);
+        proof.results = proof.results.saturating_add(1);
         proof.work_us = proof.work_us.saturating_add(shard_us.max(1));
         self.changed_proofs.insert(trust_scope);
         if let Some(strikes) = self.known.strikes.get_mut(&trust_scope.profile) {
@@ -223,7 +223,7 @@ impl Trust {
     pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, TrustEvidence)>) {
         for (trust_scope, lost) in lost {
             let proof = self.known.proofs.entry(trust_scope).or_default();
-            proof.answers = proof.answers.saturating_add(lost.answers);
+            proof.results = proof.results.saturating_add(lost.results);
             proof.work_us = proof.work_us.saturating_add(lost.work_us);
             self.changed_proofs.insert(trust_scope);
         }
@@ -273,7 +273,7 @@ impl Trust {
     /// A device's confirmed results across all scopes.
     pub(crate) fn confirmed(&self, profile: Profile) -> u32 {
         let own = self.proofs_of(profile);
-        own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.answers))
+        own.fold(0, |sum, (_, proof)| sum.saturating_add(proof.results))
     }
 
     fn proofs_of(&self, profile: Profile) -> impl Iterator<Item = (TrustScope, TrustEvidence)> {
@@ -297,9 +297,9 @@ impl Trust {
         self.changed_proofs.extend(self.known.proofs.keys());
         while self.known.proofs.len() > MAX_KNOWN {
             self.known.proofs.retain(|_, proof| {
-                proof.answers /= 2;
+                proof.results /= 2;
                 proof.work_us /= 2;
-                proof.answers > 0
+                proof.results > 0
             });
         }
     }
@@ -360,8 +360,8 @@ mod tests {
         checks
     }
 
-    fn confirm(trust: &mut Trust, answers: u32) {
-        for _ in 0..answers {
+    fn confirm(trust: &mut Trust, results: u32) {
+        for _ in 0..results {
             trust.confirm(trust_scope(1), SHARD_US);
         }
     }
@@ -377,7 +377,7 @@ mod tests {
         confirm(&mut trust, 1_000);
         let lowest = rate(&mut trust, trust_scope(1), SHARD_US);
         assert!((70..130).contains(&lowest), "1 %");
-        assert_eq!(trust.reset_trust(Profile(1))[0].1.answers, 1_010);
+        assert_eq!(trust.reset_trust(Profile(1))[0].1.results, 1_010);
         assert_eq!(rate(&mut trust, trust_scope(1), SHARD_US), 10_000);
     }
 
@@ -457,7 +457,7 @@ mod tests {
         let Reputation { proofs, strikes } = &trust.known;
         assert_eq!((proofs.len(), strikes.len()), (1, 1));
         assert_eq!(
-            (proofs[&trust_scope(1)].answers, strikes[&Profile(1)].count),
+            (proofs[&trust_scope(1)].results, strikes[&Profile(1)].count),
             (4, 1)
         );
         let changes = trust.take_changes();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use shared::api::{KeyRole, KeyWish, MissingFiles, RunJsRequest, RunRequest};
+use shared::api::{KeyRequest, KeyRole, MissingFiles, RunJsRequest, RunRequest};
 use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
@@ -238,7 +238,7 @@ impl Client {
 
     /// Creates a named key (`KeyCreated`).
     pub fn add_key<T: DeserializeOwned>(&self, name: &str, role: KeyRole) -> Result<T, CallError> {
-        let request = KeyWish {
+        let request = KeyRequest {
             name: name.to_owned(),
             role: Some(role),
         };
@@ -288,7 +288,7 @@ impl Client {
         self.get("/api/packages")
     }
 
-    /// Drains, disconnects, bans or unbans a worker (`WorkerOrdered`).
+    /// Drains, disconnects, bans or unbans a worker (`WorkerControlled`).
     pub fn control_worker<T: DeserializeOwned>(
         &self,
         worker: &str,
@@ -457,7 +457,7 @@ impl Client {
         retry_after: Option<Duration>,
     ) -> CallError {
         match error_text(body).filter(|_| !status.is_success()) {
-            Some(text) => CallError::Refused {
+            Some(text) => CallError::Rejected {
                 status,
                 text,
                 retry_after,

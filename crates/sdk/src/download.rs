@@ -61,12 +61,12 @@ impl Client {
         let (status, mut body) =
             match self.open_body(&format!("/api/files/{hash}"), headers, SILENCE_LIMIT) {
                 Ok(response) => response,
-                Err(CallError::Refused { status, .. }) if status == 404 => {
+                Err(CallError::Rejected { status, .. }) if status == 404 => {
                     return Err(Stop::Download(DownloadError::Missing));
                 }
                 // The range starts at or after the end.
                 Err(
-                    CallError::Refused { status, .. } | CallError::InvalidResponse { status, .. },
+                    CallError::Rejected { status, .. } | CallError::InvalidResponse { status, .. },
                 ) if status == 416 => return verify(hash, file),
                 Err(error) => return Err(Stop::Call(error)),
             };

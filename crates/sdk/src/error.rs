@@ -88,7 +88,7 @@ impl Error for Unreachable {
 pub enum CallError {
     /// The server responded with a JSON error.
     #[error("{text}")]
-    Refused {
+    Rejected {
         status: StatusCode,
         /// The server's error message.
         text: String,
@@ -96,7 +96,7 @@ pub enum CallError {
         retry_after: Option<Duration>,
     },
     /// The response is not from a Cluster server, or does not have the expected shape.
-    #[error("{}", not_understood(host, *status, redirect_target.as_deref()))]
+    #[error("{}", invalid_response(host, *status, redirect_target.as_deref()))]
     InvalidResponse {
         /// The server address.
         host: String,
@@ -110,7 +110,7 @@ pub enum CallError {
     Unreachable(#[from] Unreachable),
 }
 
-fn not_understood(host: &str, status: StatusCode, redirect_target: Option<&str>) -> String {
+fn invalid_response(host: &str, status: StatusCode, redirect_target: Option<&str>) -> String {
     match redirect_target {
         None => format!(
             "{host} answered with status {status}, but not as a cluster server does. {}",
@@ -144,7 +144,7 @@ impl CallError {
     pub fn is_transient(&self) -> bool {
         match self {
             // 520 to 524 are Cloudflare's statuses for an unavailable origin.
-            Self::Refused { status, .. } | Self::InvalidResponse { status, .. } => {
+            Self::Rejected { status, .. } | Self::InvalidResponse { status, .. } => {
                 matches!(status.as_u16(), 429 | 502..=504 | 520..=524)
             }
             Self::Unreachable(error) => !error.is_permanent(),
@@ -154,7 +154,7 @@ impl CallError {
     /// Returns the `Retry-After` delay of a 429 response.
     pub fn pause(&self) -> Option<Duration> {
         match self {
-            Self::Refused {
+            Self::Rejected {
                 status,
                 retry_after,
                 ..
@@ -171,7 +171,7 @@ impl CallError {
     /// Returns whether the error suggests a wrong base path.
     pub(crate) fn is_wrong_base_path(&self) -> bool {
         match self {
-            Self::Refused { status, text, .. } => {
+            Self::Rejected { status, text, .. } => {
                 *status == StatusCode::NOT_FOUND && text == NO_ROUTE
             }
             Self::InvalidResponse {
@@ -208,7 +208,7 @@ mod tests {
             (502, "Is the server running?"),
         ] {
             let status = StatusCode::from_u16(status).unwrap();
-            let message = not_understood("https://grid.example", status, None);
+            let message = invalid_response("https://grid.example", status, None);
             assert!(
                 message.contains("but not as a cluster server does. "),
                 "{message}"

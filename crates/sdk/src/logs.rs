@@ -70,7 +70,7 @@ impl Client {
             if text.trim().is_empty() {
                 continue;
             }
-            let line: LogLine = serde_json::from_str(&text).map_err(|_| self.not_understood())?;
+            let line: LogLine = serde_json::from_str(&text).map_err(|_| self.invalid_response())?;
             *after = line.seq;
             if let Err(error) = take(line) {
                 return Ok(Err(error));

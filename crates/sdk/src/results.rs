@@ -82,7 +82,7 @@ impl Client {
             let mut lines = Lines::new(stream);
             let first = next;
             while let Some(line) = lines.next() {
-                let line = line.map_err(|_| self.not_understood())?;
+                let line = line.map_err(|_| self.invalid_response())?;
                 if let Some(end) = line.result.end {
                     return Ok(end);
                 }
@@ -144,7 +144,7 @@ impl Client {
     }
 
     /// Returns the error for a 200 response whose content is not a Cluster server's.
-    pub(crate) fn not_understood(&self) -> CallError {
+    pub(crate) fn invalid_response(&self) -> CallError {
         self.response_error(StatusCode::OK, b"", None, None)
     }
 
@@ -153,7 +153,7 @@ impl Client {
         let path = format!("/api/jobs/{job}/results?order=done");
         let mut lines = Lines::new(self.open_results(&path, POLL_TIMEOUT)?);
         while let Some(line) = lines.next() {
-            let line = line.map_err(|_| self.not_understood())?;
+            let line = line.map_err(|_| self.invalid_response())?;
             if line.result.error.is_some() {
                 return Ok(Some(line.result));
             }

@@ -49,16 +49,16 @@ fn rejection_has_the_servers_message_and_status() {
     let client = client(&server);
     let rejected = client.job::<Value>("x").unwrap_err();
     assert_eq!(rejected.to_string(), "Job not found.");
-    let CallError::Refused { status, .. } = rejected else {
+    let CallError::Rejected { status, .. } = rejected else {
         panic!("{rejected:?}");
     };
     assert_eq!(status, 404);
-    let not_understood = client.job::<Value>("x").unwrap_err().to_string();
+    let invalid_response = client.job::<Value>("x").unwrap_err().to_string();
     let message = format!(
         "{} answered with status 404 Not Found, but not",
         server.host
     );
-    assert!(not_understood.starts_with(&message), "{not_understood}");
+    assert!(invalid_response.starts_with(&message), "{invalid_response}");
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn missing_or_wrong_base_path_is_discovered() {
     assert!(shown.iter().all(|request| request.authorization.is_empty()));
     let nothing = Routes::new(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
     let error = client(&nothing.host).workers::<Value>().unwrap_err();
-    assert!(matches!(error, CallError::Refused { .. }), "{error:?}");
+    assert!(matches!(error, CallError::Rejected { .. }), "{error:?}");
 }
 
 #[test]

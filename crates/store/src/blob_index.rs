@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shared::api::Understood;
+use shared::api::DatasetSummary;
 use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::time::UnixMillis;
 
@@ -128,7 +128,7 @@ pub struct NewFile {
     pub bytes: u64,
     pub owner: String,
     /// The response to replay for a repeated request. Its status is changed to 200 if the owner already had the file.
-    pub answer: Option<IdempotencyRecord>,
+    pub idempotency: Option<IdempotencyRecord>,
 }
 
 /// An entry in an owner's file list.
@@ -149,18 +149,18 @@ pub struct NewDataset {
     pub created_at: UnixMillis,
     /// Disk usage.
     pub bytes: u64,
-    pub understood: Understood,
+    pub summary: DatasetSummary,
     /// The files that its items refer to, without duplicates.
     pub files: Vec<Digest32>,
     /// The response to replay for a repeated request.
-    pub answer: Option<IdempotencyRecord>,
+    pub idempotency: Option<IdempotencyRecord>,
 }
 
 #[derive(Debug, Clone)]
 pub struct StoredDataset {
     pub dataset: DatasetId,
     pub created_at: UnixMillis,
-    pub understood: Understood,
+    pub summary: DatasetSummary,
     pub removability: Removability,
 }
 

@@ -25,7 +25,7 @@ pub enum StoreError {
     Taken,
     /// The change itself violates a constraint, so a retry cannot succeed.
     #[error("the database rejected the change")]
-    Refused,
+    Rejected,
     /// An I/O error, or missing write permission.
     #[error("the disk cannot be used")]
     Disk,
@@ -60,9 +60,9 @@ pub enum StoreError {
 
 impl StoreError {
     /// Returns whether the error permanently rejects this one write, while other writes may succeed.
-    pub const fn is_refusal(&self) -> bool {
+    pub const fn is_rejection(&self) -> bool {
         match self {
-            Self::Refused | Self::Gap { .. } | Self::JobNotOpen => true,
+            Self::Rejected | Self::Gap { .. } | Self::JobNotOpen => true,
             Self::Full
             | Self::Locked
             | Self::Damaged

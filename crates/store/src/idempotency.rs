@@ -12,7 +12,7 @@ pub const MAX_KEPT: u64 = 100_000;
 
 pub trait IdempotencyStore {
     /// Returns the response stored for this idempotency key within the last [`KEPT_MS`].
-    fn answer(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
+    fn stored_response(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
 }
 
 /// The lookup key of an idempotency record.
@@ -40,5 +40,5 @@ pub struct StoredResponse {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdempotencyRecord {
     pub name: IdempotencyKey,
-    pub answer: StoredResponse,
+    pub response: StoredResponse,
 }

@@ -9,7 +9,7 @@ pub struct InviteValidity {
     pub has_expired: bool,
     pub is_revoked: bool,
     pub rank: Rank,
-    pub places: InviteUses,
+    pub uses: InviteUses,
 }
 
 /// The status of an invite under the option that only the newest one is valid.
@@ -51,14 +51,14 @@ pub enum Closed {
 
 impl InviteValidity {
     /// Returns the first reason why the invite admits no new worker, if there is one.
-    pub const fn objection(self) -> Option<Closed> {
+    pub const fn closed_reason(self) -> Option<Closed> {
         if self.has_expired {
             return Some(Closed::Expired);
         }
         if self.is_revoked {
             return Some(Closed::Revoked);
         }
-        match (self.rank, self.places) {
+        match (self.rank, self.uses) {
             (Rank::NoneMade, _) => Some(Closed::NoActive),
             (Rank::Replaced, _) => Some(Closed::Stale),
             (Rank::Counts, InviteUses::Lost) => Some(Closed::UsedUp),
@@ -96,13 +96,13 @@ mod tests {
     fn invite_validity_reports_first_rejection_reason() {
         let open = InviteValidity::default();
         let ranked = |rank| InviteValidity { rank, ..open };
-        let placed = |places| InviteValidity { places, ..open };
-        let limited = |taken, most| placed(InviteUses::Limited { taken, most });
-        for (validity, objection) in [
+        let with_uses = |uses| InviteValidity { uses, ..open };
+        let limited = |taken, most| with_uses(InviteUses::Limited { taken, most });
+        for (validity, closed_reason) in [
             (open, None),
             (limited(1, 2), None),
             (limited(2, 2), Some(Closed::UsedUp)),
-            (placed(InviteUses::Lost), Some(Closed::UsedUp)),
+            (with_uses(InviteUses::Lost), Some(Closed::UsedUp)),
             (ranked(Rank::Replaced), Some(Closed::Stale)),
             (ranked(Rank::NoneMade), Some(Closed::NoActive)),
             (
@@ -121,7 +121,7 @@ mod tests {
                 Some(Closed::Expired),
             ),
         ] {
-            assert_eq!(validity.objection(), objection, "{validity:?}");
+            assert_eq!(validity.closed_reason(), closed_reason, "{validity:?}");
         }
     }
 

@@ -65,7 +65,7 @@ pub trait JobStore {
 /// A result with its position in the job's arrival order, counted from 1.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Arrival {
-    pub place: u64,
+    pub position: u64,
     pub shard: ShardIndex,
     pub result: ShardResult,
 }
@@ -77,7 +77,7 @@ pub struct NewJob {
     /// See [`crate::StoredKey::owner`].
     pub owner: String,
     /// The response to replay for a repeated request.
-    pub answer: Option<IdempotencyRecord>,
+    pub idempotency: Option<IdempotencyRecord>,
     pub created_at: UnixMillis,
     pub spec: JobSpec,
     /// Shards below this index may be assigned without waiting for another commit.

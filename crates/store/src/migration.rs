@@ -105,18 +105,18 @@ pub fn into_server(data_dir: &Path, url: &str) -> Result<Moved, MoveError> {
     directory.check_whole()?;
     let mut file = Connection::open(directory.database())?;
     sqlite::migrate(&mut file)?;
-    let mut session = postgres::connect(url)?;
+    let mut connection = postgres::connect(url)?;
     for table in ["jobs", "workers", "invites"] {
-        if session.has(&format!("SELECT 1 FROM {table} LIMIT 1"), &[])? {
+        if connection.has(&format!("SELECT 1 FROM {table} LIMIT 1"), &[])? {
             return Err(MoveError::Taken);
         }
     }
     let transaction = file.transaction()?;
-    session.run("BEGIN")?;
-    let rows = tables::to_server(&transaction, &mut session)?;
-    let sums = jobs::to_server(&transaction, &mut session)?;
-    sums.check(&Sums::of_server(&mut session)?)?;
-    session.run("COMMIT")?;
+    connection.run("BEGIN")?;
+    let rows = tables::to_server(&transaction, &mut connection)?;
+    let sums = jobs::to_server(&transaction, &mut connection)?;
+    sums.check(&Sums::of_server(&mut connection)?)?;
+    connection.run("COMMIT")?;
     Ok(Moved {
         sums,
         rows,
@@ -130,16 +130,16 @@ pub fn into_file(url: &str, path: &Path) -> Result<Moved, MoveError> {
     if path.exists() {
         return Err(MoveError::Exists(path.into()));
     }
-    let mut session = postgres::connect(url)?;
-    session.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
+    let mut connection = postgres::connect(url)?;
+    connection.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
     let directory = crate::data_dir::dir_of(path);
     let failed = |error: std::io::Error| MoveError::Failed(error.to_string());
     let draft = tempfile::NamedTempFile::new_in(directory).map_err(failed)?;
     let mut file = Connection::open_with_flags(draft.path(), OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     sqlite::migrate(&mut file)?;
     let transaction = file.transaction()?;
-    let rows = tables::to_file(&mut session, &transaction)?;
-    let sums = jobs::to_file(&mut session, &transaction)?;
+    let rows = tables::to_file(&mut connection, &transaction)?;
+    let sums = jobs::to_file(&mut connection, &transaction)?;
     sums.check(&Sums::of_file(&transaction)?)?;
     transaction.commit()?;
     file.close().map_err(|(_, error)| error)?;

@@ -28,7 +28,7 @@ pub trait NodeStore {
     fn nodes(&self) -> StoreFuture<Vec<Node>>;
 
     /// Returns the changes since the poll that returned the mark `since`.
-    fn news(&self, since: Mark) -> StoreFuture<ChangeFeed>;
+    fn change_feed(&self, since: Mark) -> StoreFuture<ChangeFeed>;
 
     /// Returns a job with this node's part of it, or `None` once it has ended.
     fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>>;
@@ -99,7 +99,8 @@ pub struct NodeFigures {
     /// Connected workers of each group.
     pub groups: BTreeMap<GroupName, u64>,
     /// Whether the node responds to messages from other nodes.
-    pub answers: bool,
+    #[serde(rename = "answers")]
+    pub responds: bool,
 }
 
 /// A live node.

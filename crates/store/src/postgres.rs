@@ -9,6 +9,7 @@ mod change_feed;
 mod clock_state;
 mod common_settings;
 mod connect;
+mod connection;
 mod deltas;
 mod drain;
 mod errors;
@@ -22,7 +23,6 @@ mod reducers;
 mod reuse;
 mod rows;
 mod schema;
-mod session;
 mod shard_votes;
 mod sweep;
 mod tls;
@@ -47,10 +47,10 @@ use crate::tables::WorkerIds;
 use crate::workers::IsHere;
 use crate::{Store, random};
 use connect::Database;
+pub(super) use connection::{Columns, PgConnection};
 pub use drain::drain;
 pub use errors::{OpenError, PostgresError};
 pub use handle::PostgresStore;
-pub(super) use session::{Columns, Session};
 pub(super) use usage::ROW_OVERHEAD_BYTES;
 pub(super) use values::from_postgres;
 
@@ -73,17 +73,17 @@ impl PostgresStore {
         let node = NodeId(random::bytes());
         let of_dir = node::of_dir(data_dir)?;
         let database = Database::new(url, &node::application_name(node))?;
-        let mut session = database.connect_checked()?;
-        schema::check_version(&mut session)?;
-        schema::migrate(&mut session)?;
-        let clock = clock_state::resume(&mut session)?;
-        node::enter(&mut session, node, of_dir, clock, schema::VERSION)?;
-        writer::prepare(&mut session, node)?;
+        let mut connection = database.connect_checked()?;
+        schema::check_version(&mut connection)?;
+        schema::migrate(&mut connection)?;
+        let clock = clock_state::resume(&mut connection)?;
+        node::enter(&mut connection, node, of_dir, clock, schema::VERSION)?;
+        writer::prepare(&mut connection, node)?;
         let doorbell = database.doorbell();
         let readers = Pool::new(database.clone());
         let lost = CancellationToken::new();
         let writer = writer::Writer::new(
-            (database, session),
+            (database, connection),
             (node, lost.clone()),
             ClockSaver::new(clock),
             WorkerIds::new(is_here),

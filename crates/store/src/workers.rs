@@ -99,14 +99,14 @@ impl AdmissionCheck {
     pub(super) fn new(known: Option<KnownWorker>, uses: Option<InviteUses>) -> Self {
         // Expiry, revocation and rank are checked with the invite's token.
         let validity = InviteValidity {
-            places: uses.unwrap_or_default(),
+            uses: uses.unwrap_or_default(),
             ..InviteValidity::default()
         };
         let admission = if known.is_some_and(|known| !known.is_own) {
             Admission::Foreign
-        } else if uses == Some(InviteUses::Lost) && validity.objection().is_some() {
+        } else if uses == Some(InviteUses::Lost) && validity.closed_reason().is_some() {
             Admission::Unknown
-        } else if validity.objection().is_some() {
+        } else if validity.closed_reason().is_some() {
             Admission::UsedUp
         } else if uses.is_none() && known.is_some() {
             Admission::Noted
@@ -120,7 +120,7 @@ impl AdmissionCheck {
         }
     }
 
-    pub(super) const fn is_refusal(&self) -> bool {
+    pub(super) const fn is_rejection(&self) -> bool {
         match self.admission {
             Admission::Noted | Admission::Open => false,
             Admission::Foreign | Admission::UsedUp | Admission::Unknown | Admission::OtherGroup => {

@@ -28,7 +28,7 @@ impl Health {
         if outcome.is_ok() {
             self.outage.over();
         }
-        if outcome != Err(StoreError::Refused) {
+        if outcome != Err(StoreError::Rejected) {
             self.last = Some((Instant::now(), outcome));
         }
     }
@@ -113,7 +113,7 @@ const fn remedy(why: &StoreError) -> &'static str {
         StoreError::Full
         | StoreError::Away
         | StoreError::Locked
-        | StoreError::Refused
+        | StoreError::Rejected
         | StoreError::Disk
         | StoreError::Busy
         | StoreError::Slow

@@ -134,16 +134,16 @@ pub(super) trait Transactor<M: Backend> {
                 .into_iter()
                 .zip(outcomes)
                 .for_each(|(write, outcome)| write.respond(outcome)),
-            Err(StoreError::Refused) if writes.len() > 1 => {
+            Err(StoreError::Rejected) if writes.len() > 1 => {
                 let mut first = writes;
                 let second = first.split_off(first.len() / 2);
                 self.commit(first);
                 self.commit(second);
             }
-            Err(StoreError::Refused) => {
+            Err(StoreError::Rejected) => {
                 writes
                     .into_iter()
-                    .for_each(|write| write.respond(Err(StoreError::Refused)));
+                    .for_each(|write| write.respond(Err(StoreError::Rejected)));
             }
             Err(error) => {
                 writes

@@ -82,7 +82,7 @@ impl WorkerTab {
     }
 
     /// Returns the text of the page's list of rejected assignments.
-    pub async fn refusals(&self) -> Result<String> {
+    pub async fn rejections(&self) -> Result<String> {
         self.page.text("#refusals").await
     }
 

@@ -45,7 +45,7 @@ pub fn jobs(body: &Value) -> Vec<JobSpec> {
             data: request.items.map(|_| (100, 1000)),
             ..Found::default()
         };
-        let program = request.understood(found, &LIMITS, 7)?;
+        let program = request.into_program(found, &LIMITS, 7)?;
         Ok(JobSpec::Program(Box::new(program)))
     });
     let program = program.map_err(|it| render(it.into()));

@@ -35,7 +35,7 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiErr
         return Err(Overloaded::Leaving.into());
     }
     if app.dispatch.is_stuck() {
-        return Err(StoreError::Refused.into());
+        return Err(StoreError::Rejected.into());
     }
     Ok(health(State(app)).await)
 }

@@ -74,7 +74,7 @@ impl Attempt {
                 return Ok(Self(None));
             };
             let in_flight = InFlight::take(&app, name.clone())?;
-            let earlier = app.store.answer(name).await?;
+            let earlier = app.store.stored_response(name).await?;
             Ok(Self(Some(Named {
                 in_flight,
                 query,
@@ -127,7 +127,7 @@ impl Attempt {
         let named = self.0.as_ref()?;
         Some(IdempotencyRecord {
             name: named.in_flight.name.clone(),
-            answer: StoredResponse {
+            response: StoredResponse {
                 request: named.request(request),
                 status: status.as_u16(),
                 body: serde_json::to_string(body).expect("API types serialise to JSON"),

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerMetrics, WorkerStanding, WorkersMetrics};
+use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerCondition, WorkerMetrics, WorkersMetrics};
 use shared::ids::{Digest32, WorkerId};
 use store::Viewer;
 
@@ -159,7 +159,7 @@ fn seen_by(requester: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     let row_of = |worker: &WorkerId| all.workers.iter().find(|row| row.worker_id == *worker);
     let own = match requester {
         Requester::Worker(worker) => row_of(worker).map(|row| WorkerMetrics {
-            standing: without_opinion(&row.standing),
+            condition: without_opinion(&row.condition),
             ..row.clone()
         }),
         Requester::Invited(worker) => worker.as_ref().and_then(row_of).map(without_device),
@@ -177,20 +177,20 @@ fn seen_by(requester: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     }
 }
 
-fn without_opinion(standing: &WorkerStanding) -> WorkerStanding {
-    WorkerStanding {
+fn without_opinion(condition: &WorkerCondition) -> WorkerCondition {
+    WorkerCondition {
         refuted: 0,
         confirmed: 0,
-        ..standing.clone()
+        ..condition.clone()
     }
 }
 
 fn without_device(row: &WorkerMetrics) -> WorkerMetrics {
     WorkerMetrics {
         capabilities: None,
-        standing: WorkerStanding {
-            draining: row.standing.draining,
-            ..WorkerStanding::default()
+        condition: WorkerCondition {
+            draining: row.condition.draining,
+            ..WorkerCondition::default()
         },
         ..row.clone()
     }

@@ -92,7 +92,7 @@ async fn uploaded_wheel(
     }
     let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
     let read = move || Ok(wheels::usable(storage.open_file(hash)?));
-    let wheel = app.storage.in_turn(&account, read).await?;
+    let wheel = app.storage.run_parser(&account, read).await?;
     let wheel = wheel
         .map_err(|reason| ApiError::BadRequest(format!("packages: the file {hash} {reason}.")))?;
     let wheel = Arc::new(wheel);

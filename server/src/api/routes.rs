@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 use shared::api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
     Controlled, DatasetItems, DatasetList, DatasetView, FileList, FileStored, GroupList, Health,
-    InviteCreated, InviteList, InviteRevoked, InviteWish, JobCreated, JobList, JobShards, JobState,
-    KeyCreated, KeyList, KeyWish, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
-    RunJsRequest, RunRequest, Stopped, WorkerList, WorkerOrdered,
+    InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobList, JobShards,
+    JobState, KeyCreated, KeyList, KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
+    RunJsRequest, RunRequest, Stopped, WorkerControlled, WorkerList,
 };
 use shared::job::Operands;
 
@@ -384,14 +384,14 @@ fn devices() -> Vec<Route> {
     let unknown = "no such worker";
     let worker_action = |description| {
         Operation::admin(description)
-            .gives::<WorkerOrdered>(200)
+            .gives::<WorkerControlled>(200)
             .error(404, unknown)
     };
     vec![
         at("/api/invites/worker").post(
             invites::create,
             Operation::admin("Creates a worker invite")
-                .takes::<InviteWish>(json!({"ttlSec": 3600, "maxUses": 30}))
+                .takes::<InviteRequest>(json!({"ttlSec": 3600, "maxUses": 30}))
                 .gives::<InviteCreated>(201)
                 .gives_nothing(204)
                 .error(400, "a field is invalid"),
@@ -465,7 +465,7 @@ fn server() -> Vec<Route> {
             .post(
                 keys::create,
                 Operation::admin("Creates an API key, which is shown only in this response")
-                    .takes::<KeyWish>(json!({"name": "room-3", "role": "submit"}))
+                    .takes::<KeyRequest>(json!({"name": "room-3", "role": "submit"}))
                     .gives::<KeyCreated>(201)
                     .error(400, "a field is invalid")
                     .error(

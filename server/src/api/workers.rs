@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
-use shared::api::{BannedWorker, IsoTime, WorkerList, WorkerOrdered, WorkerRow, WorkerState};
+use shared::api::{BannedWorker, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState};
 use shared::ids::{SessionId, WorkerId};
 use store::{SessionAction, Viewer};
 
@@ -59,7 +59,7 @@ pub(crate) async fn drain(
     State(app): State<App>,
     _: Admin,
     worker: WorkerPath,
-) -> Result<Json<WorkerOrdered>, ApiError> {
+) -> Result<Json<WorkerControlled>, ApiError> {
     let worker = named(worker)?;
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
@@ -77,7 +77,7 @@ pub(crate) async fn disconnect(
     State(app): State<App>,
     _: Admin,
     worker: WorkerPath,
-) -> Result<Json<WorkerOrdered>, ApiError> {
+) -> Result<Json<WorkerControlled>, ApiError> {
     let worker = named(worker)?;
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
@@ -93,7 +93,7 @@ pub(crate) async fn ban(
     State(app): State<App>,
     _: Admin,
     worker: WorkerPath,
-) -> Result<Json<WorkerOrdered>, ApiError> {
+) -> Result<Json<WorkerControlled>, ApiError> {
     let worker = named(worker)?;
     run_to_completion(async move {
         let banned = app.admin_actions.ban(worker.clone()).await?;
@@ -111,7 +111,7 @@ pub(crate) async fn unban(
     State(app): State<App>,
     _: Admin,
     worker: WorkerPath,
-) -> Result<Json<WorkerOrdered>, ApiError> {
+) -> Result<Json<WorkerControlled>, ApiError> {
     let worker = named(worker)?;
     run_to_completion(async move {
         let allowed = app.admin_actions.unban(worker.clone()).await?;
@@ -166,9 +166,9 @@ async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError>
     })
 }
 
-fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered> {
+fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerControlled> {
     tracing::info!(worker.id = %worker_id, ?state, "worker state changed");
-    Json(WorkerOrdered {
+    Json(WorkerControlled {
         ok: true,
         worker_id,
         state,
@@ -178,7 +178,7 @@ fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerOrdered>
 /// Builds a worker's list entry. Its score is its slot count, because work is distributed by slots.
 fn row(mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
     if !viewer.sees(worker.job_private_to.as_deref()) {
-        worker.standing.current_job_id = None;
+        worker.condition.current_job_id = None;
     }
     let score = f64::from(worker.slots);
     let row = WorkerRow::new(
@@ -191,7 +191,7 @@ fn row(mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
     );
     let features = worker.resources.unwrap_or_default().features;
     WorkerRow {
-        standing: worker.standing,
+        condition: worker.condition,
         memory_mb: worker.resources.map(|it| it.memory_mb),
         gpu: features.has_gpu(),
         features: features.wasm().collect(),

@@ -235,9 +235,9 @@ impl Invites {
             has_expired: is_over(record.expires_at_sec, now),
             is_revoked: invite.is_revoked,
             rank: self.rank(&record.group, &record.jti, record.issued_at_sec),
-            places: record.max_uses.map_or(InviteUses::Free, limited),
+            uses: record.max_uses.map_or(InviteUses::Free, limited),
         };
-        match validity.objection() {
+        match validity.closed_reason() {
             None => InviteState::Open,
             Some(Closed::Expired) => InviteState::Expired,
             Some(Closed::Revoked) => InviteState::Revoked,
@@ -266,9 +266,9 @@ impl Invites {
             has_expired: claims.exp.is_none_or(|exp| is_over(exp, now)),
             is_revoked: self.admin_actions.is_revoked(&claims.jti),
             rank: self.rank(&claims.group, &claims.jti, claims.iat),
-            places: InviteUses::Free,
+            uses: InviteUses::Free,
         };
-        match validity.objection() {
+        match validity.closed_reason() {
             None => Ok(claims),
             Some(why) => Err(InviteError::Closed(why)),
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use shared::api::{
-    ClusterMetrics, JobShards, JsNumber, ShardMap, ShardTally, WorkCounts, WorkerMetrics,
+    ClusterMetrics, JobShards, JsNumber, ShardMap, ShardStatistics, WorkCounts, WorkerMetrics,
     WorkerTotals,
 };
 use shared::ids::WorkerId;
@@ -95,13 +95,13 @@ pub(crate) fn add_shards(own: &mut JobShards, other: JobShards) {
         own.running.truncate(MAX_RUNNING);
     }
     match (&mut own.tally, other.tally) {
-        (Some(sum), Some(other)) => add_tally(sum, other),
+        (Some(sum), Some(other)) => add_statistics(sum, other),
         (none @ None, other) => *none = other,
         (Some(_), None) => {}
     }
 }
 
-fn add_tally(sum: &mut ShardTally, other: ShardTally) {
+fn add_statistics(sum: &mut ShardStatistics, other: ShardStatistics) {
     // Maps the other node's 1-based worker numbers to those of the merged list; 0 (no worker) stays 0.
     let mut numbers = vec![0];
     for worker in other.workers {

@@ -22,7 +22,7 @@ impl From<Reputation> for ReputationUpdate {
                 device,
                 skill.class,
                 skill.language,
-                proof.answers,
+                proof.results,
                 proof.work_us,
             )
         });
@@ -43,7 +43,7 @@ impl From<ReputationUpdate> for Reputation {
             reputation
                 .proofs
                 .into_iter()
-                .map(|(device, class, language, answers, work_us)| {
+                .map(|(device, class, language, results, work_us)| {
                     let profile = profile(device);
                     (
                         TrustScope {
@@ -51,7 +51,7 @@ impl From<ReputationUpdate> for Reputation {
                             class,
                             language,
                         },
-                        TrustEvidence { answers, work_us },
+                        TrustEvidence { results, work_us },
                     )
                 });
         let strikes = reputation

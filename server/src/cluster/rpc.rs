@@ -230,7 +230,7 @@ impl NodeClient {
 
     /// Returns the number of nodes expected to respond.
     fn listeners(&self) -> usize {
-        let listens = |node: &&Node| node.figures.answers && node.silent_ms < MAX_SILENT_MS;
+        let listens = |node: &&Node| node.figures.responds && node.silent_ms < MAX_SILENT_MS;
         lock(&self.known).iter().filter(listens).count()
     }
 

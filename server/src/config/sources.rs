@@ -110,7 +110,7 @@ pub fn parse_args(
         Some((HEALTH, matches)) => Ok(Command::Health(given(matches, &OF_HEALTH)?)),
         Some((manpages::NAME, matches)) => Ok(Command::Manual {
             directory: matches
-                .get_one::<String>(manpages::FOLDER)
+                .get_one::<String>(manpages::DIRECTORY)
                 .map(PathBuf::from)
                 .expect("clap requires this argument"),
         }),

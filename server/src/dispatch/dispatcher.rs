@@ -334,7 +334,7 @@ impl Dispatcher {
             Event::WorkerResumed {
                 session,
                 worker: join.worker.clone(),
-                voter: join.voter(),
+                device: join.device(),
                 slots: join.slots,
                 credit: join.credit,
                 held: join.held.clone(),
@@ -343,7 +343,7 @@ impl Dispatcher {
             Event::WorkerJoined {
                 session,
                 worker: join.worker.clone(),
-                voter: join.voter(),
+                device: join.device(),
                 slots: join.slots,
                 credit: join.credit,
             }
@@ -369,7 +369,7 @@ impl Dispatcher {
 fn outcome((job, seq, stored): Commit) -> Vec<Event> {
     let Sharing { granted, over } = match stored {
         Ok(sharing) => sharing,
-        Err(error) if error.is_refusal() => {
+        Err(error) if error.is_rejection() => {
             let why = error.to_string();
             return vec![Event::CommitRejected { job, seq, why }];
         }

@@ -554,7 +554,7 @@ impl EffectRunner {
     /// Returns the code and args that are short enough to inline, and were not yet sent on this connection.
     fn inline_contents(&mut self, session: SessionId, jobs: &[LeafJob]) -> Vec<String> {
         let mut texts = Vec::new();
-        for hash in jobs.iter().flat_map(|job| job.task.texts()) {
+        for hash in jobs.iter().flat_map(|job| job.task.content_hashes()) {
             let text = self.jobs.content(hash);
             let short = text.filter(|text| text.len() <= INLINE_CONTENT_BYTES);
             if let Some(text) = short

@@ -59,7 +59,7 @@ fn general_reason(
     checked: Option<&Checked>,
     has_workers: bool,
 ) -> Option<String> {
-    if let Some(BlockedReason::Voters(missing)) = progress.blocked_reason {
+    if let Some(BlockedReason::Devices(missing)) = progress.blocked_reason {
         let devices = match missing {
             1 => "another device".to_owned(),
             missing => format!("{missing} other devices"),
@@ -157,10 +157,10 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::Store) => Some(STUCK),
         Some(BlockedReason::StorageQuota) => Some(FULL),
         Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
-        Some(BlockedReason::Refusals) => Some(REFUSED),
+        Some(BlockedReason::Rejections) => Some(REFUSED),
         Some(BlockedReason::Losses) => Some(LOST),
         Some(
-            BlockedReason::Voters(_)
+            BlockedReason::Devices(_)
             | BlockedReason::Unfit { .. }
             | BlockedReason::Group
             | BlockedReason::Verifiers,

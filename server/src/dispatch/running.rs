@@ -83,7 +83,7 @@ impl RunningJobs {
             max_output_bytes: self.max_output_bytes,
         };
         let task = job.spec.task(context, keep);
-        job.outline.environment = Environment(environment_id(id, task.session()));
+        job.outline.environment = Environment(environment_id(id, task.environment_digest()));
         job.outline.files = task.file_list().map(|it| Environment(file_list_id(it)));
         let completed = &job.outline.completed;
         let shard_stats =
@@ -111,7 +111,7 @@ impl RunningJobs {
 
     pub(super) fn remove(&mut self, job: JobId) -> Option<RunningJob> {
         let removed = self.jobs.remove(&job)?;
-        for hash in removed.task.texts() {
+        for hash in removed.task.content_hashes() {
             self.contents.release(hash, job);
         }
         Some(removed)
@@ -288,7 +288,7 @@ mod tests {
             NewJob {
                 job: id(number),
                 owner: String::new(),
-                answer: None,
+                idempotency: None,
                 is_acknowledged: false,
                 created_at: UnixMillis(0),
                 spec: parse_run_js(&body, &limits, 7).unwrap(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use scheduler::WorkerView;
-use shared::api::WorkerStanding;
+use shared::api::WorkerCondition;
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::time::Millis;
@@ -162,10 +162,10 @@ impl Sessions {
     }
 
     /// Returns the status of a worker that the scheduler knows.
-    pub(super) fn standing(&self, view: &WorkerView, is_draining: bool) -> WorkerStanding {
+    pub(super) fn condition(&self, view: &WorkerView, is_draining: bool) -> WorkerCondition {
         let session = self.known.get(&view.session);
         let socket = session.and_then(|session| session.socket.as_ref());
-        WorkerStanding {
+        WorkerCondition {
             draining: is_draining,
             group: session.and_then(|it| it.group.clone()),
             current_job_id: view.job,
@@ -271,7 +271,7 @@ impl Sessions {
                     slots: view.slots,
                     in_flight: view.in_flight,
                     last_seen_ms: now.since(session.last_seen),
-                    standing: self.standing(view, is_draining(view.session)),
+                    condition: self.condition(view, is_draining(view.session)),
                     job_private_to: view.job.and_then(&private_to),
                     device: Arc::clone(&session.device),
                     resources: view.resources,

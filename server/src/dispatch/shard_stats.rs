@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Contribution, RunningShard, Scheduler, ShardResults};
-use shared::api::{IsoTime, JobShards, ShardCounts, ShardRun, ShardTally, ShardWorker};
+use shared::api::{IsoTime, JobShards, ShardCounts, ShardRun, ShardStatistics, ShardWorker};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
@@ -42,7 +42,7 @@ const MAX_ENDED: usize = 200;
 pub(crate) enum ShardsSnapshot {
     Running(Box<JobShards>),
     /// The job is finished, or has no live statistics; `None` if none are retained.
-    Ended(Option<Box<ShardTally>>),
+    Ended(Option<Box<ShardStatistics>>),
 }
 
 /// The shard statistics of one job.
@@ -206,9 +206,9 @@ impl ShardStats {
         })
     }
 
-    pub(super) fn view(&self) -> ShardTally {
+    pub(super) fn view(&self) -> ShardStatistics {
         let (errors, other_errors) = self.errors.view();
-        ShardTally {
+        ShardStatistics {
             map: self.cells.view(),
             workers: self.workers.clone(),
             errors,
@@ -264,7 +264,7 @@ impl EndedShardStats {
         self.0.retain(|(id, _)| *id != job);
     }
 
-    pub(super) fn view(&self, job: JobId) -> Option<ShardTally> {
+    pub(super) fn view(&self, job: JobId) -> Option<ShardStatistics> {
         let found = self.0.iter().find(|(id, _)| *id == job);
         found.map(|(_, stats)| stats.view())
     }

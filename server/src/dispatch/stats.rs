@@ -58,7 +58,7 @@ impl ClusterSnapshot {
                 !shards.is_empty()
             });
         for worker in &mut metrics.workers.workers {
-            worker.standing.current_job_id.take_if(|job| !sees(job));
+            worker.condition.current_job_id.take_if(|job| !sees(job));
         }
     }
 }
@@ -105,16 +105,16 @@ impl Stats {
         self.forget_removed(at.running);
         let views = live.scheduler.workers();
         let last_seen = |view: &WorkerView| live.sessions.last_seen(view.session);
-        let standing = |view: &WorkerView| {
+        let condition = |view: &WorkerView| {
             let action = live.admin_actions.about(view.session);
             live.sessions
-                .standing(view, action == Some(SessionAction::Drain))
+                .condition(view, action == Some(SessionAction::Drain))
         };
         let now = IsoTime(at.wall);
         let snapshot = Arc::new(ClusterSnapshot {
             cluster: ClusterMetrics {
                 now,
-                workers: self.workers.report(&views, last_seen, standing, at),
+                workers: self.workers.report(&views, last_seen, condition, at),
                 runtime: self.runtime(live, &views, now),
                 activity: self.activity.view(at.mono),
             },

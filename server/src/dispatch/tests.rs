@@ -53,7 +53,7 @@ async fn full_mailbox_rejects_a_job_before_it_is_stored() {
     let job = ReadyJob::submitted(
         NewJob {
             owner: String::new(),
-            answer: None,
+            idempotency: None,
             is_acknowledged: false,
             job: JobId::from_random([1; 16]),
             created_at: UnixMillis(0),

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
-use shared::api::WorkerStanding;
+use shared::api::WorkerCondition;
 use shared::group::GroupName;
 use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
 use shared::wire::{
-    ByeReason, DeviceFacts, Held, Refused, ResultBatch, ShardUpdate, WorkerLimits, WorkerStatus,
+    ByeReason, DeviceFacts, Held, Rejected, ResultBatch, ShardUpdate, WorkerLimits, WorkerStatus,
 };
 use store::invite_state::Closed;
 
@@ -24,7 +24,7 @@ pub(crate) struct LiveWorker {
     /// Milliseconds since the worker was last seen.
     pub last_seen_ms: u64,
     /// Status and reputation.
-    pub standing: WorkerStanding,
+    pub condition: WorkerCondition,
     /// The owner of its current job, if that is private.
     pub job_private_to: Option<Arc<str>>,
     pub device: Arc<DeviceFacts>,
@@ -87,7 +87,7 @@ pub(crate) struct Join {
 
 impl Join {
     /// Returns the identity of the worker's device: tabs of one browser share their secret.
-    pub(super) fn voter(&self) -> DeviceIdentity {
+    pub(super) fn device(&self) -> DeviceIdentity {
         DeviceIdentity {
             profile: device_of(self.secret),
             network: self.network,
@@ -113,7 +113,7 @@ pub(crate) enum Report {
     /// A heartbeat, with the attempts that the worker holds.
     Beat(Vec<Held>),
     /// The attempts that the worker rejects.
-    Refused(Vec<Refused>),
+    Rejected(Vec<Rejected>),
     /// The worker leaves and will not reconnect.
     Leave,
     /// The worker's new slot count.
@@ -139,7 +139,10 @@ impl Report {
             Self::Results(batches) => Event::Results { session, batches },
             Self::Credit(limit) => Event::Credit { session, limit },
             Self::Beat(held) => Event::Beat { session, held },
-            Self::Refused(refusals) => Event::Refused { session, refusals },
+            Self::Rejected(rejections) => Event::Rejected {
+                session,
+                rejections,
+            },
             Self::Update(update) => Event::Update { session, update },
             Self::Leave => Event::WorkerLeft { session },
             Self::Slots(slots) => Event::Slots { session, slots },

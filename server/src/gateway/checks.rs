@@ -37,7 +37,7 @@ pub(super) fn message(
             Ok(())
         }
         ToServer::Beat { held } => ranges(held.iter().map(|held| held.range)),
-        ToServer::Refused(refused) => {
+        ToServer::Rejected(refused) => {
             ranges(refused.iter().filter_map(|refused| refused.range))?;
             count(refused.len())
         }

@@ -124,7 +124,7 @@ impl Connection {
             | ToServer::Results(_)
             | ToServer::Credit { .. }
             | ToServer::Beat { .. }
-            | ToServer::Refused(_)
+            | ToServer::Rejected(_)
             | ToServer::Leave
             | ToServer::Slots { .. }
             | ToServer::Device(_)
@@ -271,12 +271,12 @@ impl Connection {
             }
             ToServer::Credit { limit } => Report::Credit(limit),
             ToServer::Beat { held } => Report::Beat(held),
-            ToServer::Refused(refused) => {
-                for refusal in &refused {
-                    let attempts = refusal.range.map_or(1, |range| range.count);
-                    self.gateway.metrics.refusal(refusal.reason, attempts);
+            ToServer::Rejected(rejected) => {
+                for rejection in &rejected {
+                    let attempts = rejection.range.map_or(1, |range| range.count);
+                    self.gateway.metrics.rejection(rejection.reason, attempts);
                 }
-                Report::Refused(refused)
+                Report::Rejected(rejected)
             }
             ToServer::Leave => Report::Leave,
             ToServer::Slots { slots } => {

@@ -149,7 +149,7 @@ impl Follower {
             self.beat().await?;
         }
         let seen = self.app.clock.mono();
-        let changes = self.app.store.news(self.mark).await?;
+        let changes = self.app.store.change_feed(self.mark).await?;
         self.app.node_client.note(changes.others.clone());
         let failed = self.app.limits.take_failed();
         self.app.node_client.broadcast_failures(failed).await;
@@ -181,7 +181,7 @@ impl Follower {
             workers: capacity.workers,
             slots: capacity.slots,
             groups,
-            answers: true,
+            responds: true,
         };
         self.app.store.beat(figures).await
     }

@@ -16,7 +16,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry, Unit};
 use shared::api::ClusterMetrics;
-use shared::wire::{ByeReason, RefusalReason};
+use shared::wire::{ByeReason, RejectionReason};
 use store::nodes::Node;
 
 /// Media type of the output of [`Metrics::read`].
@@ -35,7 +35,7 @@ pub(crate) struct Metrics {
     frames_out: Counter,
     requests: Family<RequestLabels, Counter>,
     byes: Family<ReasonLabels, Counter>,
-    refusals: Family<ReasonLabels, Counter>,
+    rejections: Family<ReasonLabels, Counter>,
     commits: Histogram,
 }
 
@@ -95,9 +95,9 @@ impl Default for Metrics {
         registry.register("http_requests", "HTTP requests served", requests.clone());
         let byes = Family::default();
         registry.register("socket_closes", "Worker connections closed", byes.clone());
-        let refusals = Family::default();
+        let rejections = Family::default();
         let help = "Assignments rejected by workers, counted in attempts";
-        registry.register("refusals", help, refusals.clone());
+        registry.register("refusals", help, rejections.clone());
         // Buckets from half a millisecond to eight seconds: from an idle SSD to an overloaded disk.
         let commits = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let help = "Latency from a change to its database commit";
@@ -108,7 +108,7 @@ impl Default for Metrics {
             frames_out: frames("out"),
             requests,
             byes,
-            refusals,
+            rejections,
             commits,
         }
     }
@@ -137,11 +137,11 @@ impl Metrics {
     }
 
     /// Counts attempts that a worker rejected.
-    pub(crate) fn refusal(&self, reason: RefusalReason, attempts: u32) {
+    pub(crate) fn rejection(&self, reason: RejectionReason, attempts: u32) {
         let labels = ReasonLabels {
             reason: name_of(&reason),
         };
-        let counter = self.refusals.get_or_create(&labels);
+        let counter = self.rejections.get_or_create(&labels);
         counter.inc_by(attempts.max(1).into());
     }
 
@@ -305,7 +305,7 @@ mod tests {
     fn variant_labels_omit_the_payload() {
         let secret = ByeReason::Unauthorized("stale_token".into());
         assert_eq!(name_of(&secret), "unauthorized");
-        assert_eq!(name_of(&RefusalReason::NotInTree), "not_in_tree");
+        assert_eq!(name_of(&RejectionReason::NotInTree), "not_in_tree");
     }
 
     #[cfg(target_os = "linux")]

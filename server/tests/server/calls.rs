@@ -25,7 +25,7 @@ fn lines(response: &Response) -> Vec<Value> {
 }
 
 fn session_of(assigned: &Assigned) -> Option<Digest32> {
-    assigned.leaf.jobs[0].task.session()
+    assigned.leaf.jobs[0].task.environment_digest()
 }
 
 async fn upload(client: &Client, token: &str, job: &str, bytes: &[u8]) -> Response {

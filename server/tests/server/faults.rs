@@ -54,7 +54,7 @@ impl Working {
                 let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize]));
                 worker.finish(&assigned, result).await;
                 let disposed = worker.all_disposed(assigned.attempts()).await;
-                assert_eq!(disposed.get(&Disposition::Refused), None);
+                assert_eq!(disposed.get(&Disposition::Rejected), None);
                 let stored = disposed.get(&Disposition::Durable).copied();
                 count.fetch_add(stored.unwrap_or(0), Ordering::Relaxed);
             }

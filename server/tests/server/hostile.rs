@@ -6,8 +6,8 @@ use serde_json::json;
 use shared::ids::{AttemptId, Nonce};
 use shared::limits::{MAX_ATTEMPTS_PER_LEAF, MAX_RANGES_PER_MESSAGE, MAX_TICKETS_PER_FRAME};
 use shared::wire::{
-    self, AttemptRange, ByeReason, Disposition, Held, Hello, ProtocolVersion, RefusalReason,
-    Refused, ResultBatch, ResultRow, SignedLeaf, Stage, ToServer, ToWorker,
+    self, AttemptRange, ByeReason, Disposition, Held, Hello, ProtocolVersion, Rejected,
+    RejectionReason, ResultBatch, ResultRow, SignedLeaf, Stage, ToServer, ToWorker,
 };
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -134,19 +134,19 @@ async fn invalid_frames_close_only_their_own_socket() {
         ),
         (
             "more refusals than a message may have",
-            ToServer::Refused(vec![
-                Refused {
+            ToServer::Rejected(vec![
+                Rejected {
                     range: None,
-                    reason: RefusalReason::Malformed,
+                    reason: RejectionReason::Malformed,
                 };
                 MAX_RANGES_PER_MESSAGE + 1
             ]),
         ),
         (
             "a refusal beyond any leaf",
-            ToServer::Refused(vec![Refused {
+            ToServer::Rejected(vec![Rejected {
                 range: Some(far_range()),
-                reason: RefusalReason::Stopped,
+                reason: RejectionReason::Stopped,
             }]),
         ),
     ] {
@@ -197,7 +197,7 @@ async fn results_for_another_workers_attempts_are_rejected() {
         ]))
         .await;
     thief.finish(&assigned, |_| returned("666")).await;
-    assert_eq!(thief.disposed().await[0].disposition, Disposition::Refused);
+    assert_eq!(thief.disposed().await[0].disposition, Disposition::Rejected);
     owner.finish(&assigned, |_| returned("2")).await;
     assert_eq!(owner.disposed().await[0].disposition, Disposition::Durable);
     owner.finish(&assigned, |_| returned("3")).await;
@@ -350,7 +350,7 @@ async fn result_with_out_of_range_attempt_index_is_rejected() {
         .send_message(&ToServer::Results(vec![ResultBatch { nonce, rows }]))
         .await;
     let disposed = worker.disposed().await;
-    assert_eq!(disposed[0].disposition, Disposition::Refused);
+    assert_eq!(disposed[0].disposition, Disposition::Rejected);
     assert_eq!(disposed[0].range, AttemptRange::one(attempt));
 }
 

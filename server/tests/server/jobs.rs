@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use shared::envelope::Task;
 use shared::ids::Digest32;
 use shared::wire::{
-    ByeReason, Disposition, RefusalReason, Refused, ResultBatch, ResultDetails, ResultRow,
+    ByeReason, Disposition, Rejected, RejectionReason, ResultBatch, ResultDetails, ResultRow,
     ResultStatus, ToServer,
 };
 
@@ -276,9 +276,9 @@ async fn job_rejected_by_one_worker_goes_to_another() {
     let mut first = server.worker().await;
     let rejected = first.assigned().await;
     first
-        .send_message(&ToServer::Refused(vec![Refused {
+        .send_message(&ToServer::Rejected(vec![Rejected {
             range: Some(rejected.range()),
-            reason: RefusalReason::JobRefused,
+            reason: RejectionReason::JobRefused,
         }]))
         .await;
     let mut waiting = server.client.job(&id).await["waiting"].clone();

@@ -141,7 +141,9 @@ async fn a_new_key_inherits_nothing_from_a_revoked_one_of_its_name() {
     let file = format!("/api/files/{}", file["hash"].as_str().unwrap());
     assert_eq!(old.post("/api/datasets", &json!([1])).await.status, 201);
     let job = old.submit("/api/jobs/run", &in_session).await;
-    let old_session = worker.assigned().await.leaf.jobs[0].task.session();
+    let old_session = worker.assigned().await.leaf.jobs[0]
+        .task
+        .environment_digest();
     server.client.delete("/api/keys/room").await;
 
     let new = holder(&server, "room", "submit").await;
@@ -156,6 +158,8 @@ async fn a_new_key_inherits_nothing_from_a_revoked_one_of_its_name() {
     assert_eq!(stopped["stopped"], 0);
     assert_eq!(new.job(&job).await["key"], "room");
     new.submit("/api/jobs/run", &in_session).await;
-    let new_session = worker.assigned().await.leaf.jobs[0].task.session();
+    let new_session = worker.assigned().await.leaf.jobs[0]
+        .task
+        .environment_digest();
     assert!(old_session.is_some() && new_session.is_some() && old_session != new_session);
 }

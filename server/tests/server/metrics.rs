@@ -395,12 +395,12 @@ async fn prometheus_metrics_count_jobs_shards_and_requests() {
     work_off(&mut worker, client, &id).await;
     assert_eq!(client.get("/api/jobs/no-such-job").await.status, 404);
     assert_eq!(client.get("/no/such/page").await.status, 404);
-    let rejection = shared::wire::Refused {
+    let rejection = shared::wire::Rejected {
         range: None,
-        reason: shared::wire::RefusalReason::BadSignature,
+        reason: shared::wire::RejectionReason::BadSignature,
     };
     worker
-        .send_message(&ToServer::Refused(vec![rejection]))
+        .send_message(&ToServer::Rejected(vec![rejection]))
         .await;
     let text = loop {
         let response = anyone.get(PROMETHEUS).await;

@@ -71,7 +71,7 @@ async fn results_with_tickets_count_once_after_kill() {
         disposed.get(&Disposition::Durable),
         Some(&running.attempts())
     );
-    assert_eq!(disposed.get(&Disposition::Refused), None);
+    assert_eq!(disposed.get(&Disposition::Rejected), None);
 
     let mut open = SHARDS as u32 - stored.attempts() - running.attempts();
     while open > 0 {
@@ -149,7 +149,10 @@ async fn results_without_tickets_are_rejected_after_kill() {
     };
     let mut worker = Worker::offer(&server.url, &resumed).await;
     worker.finish(&assigned, |_| returned("2")).await;
-    assert_eq!(worker.disposed().await[0].disposition, Disposition::Refused);
+    assert_eq!(
+        worker.disposed().await[0].disposition,
+        Disposition::Rejected
+    );
 }
 
 #[tokio::test]

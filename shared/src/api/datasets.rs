@@ -89,7 +89,7 @@ pub struct Column {
 /// A description of a file that was read. It is stored as JSON, so a new field needs a default.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct Understood {
+pub struct DatasetSummary {
     /// The number of items.
     pub items: u64,
     /// The total size of the items.
@@ -124,28 +124,28 @@ pub struct DatasetView {
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub dataset: DatasetId,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     pub items: u64,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     pub bytes: u64,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     pub format: DataFormat,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delimiter: Option<String>,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sheet: Option<String>,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<Column>,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sample: Vec<Box<RawValue>>,
-    /// As in [`Understood`].
+    /// As in [`DatasetSummary`].
     #[serde(default)]
     pub notes: Vec<String>,
     /// Creation time.

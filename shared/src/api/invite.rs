@@ -9,7 +9,8 @@ use crate::group::GroupName;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct InviteWish {
+#[cfg_attr(feature = "schema", schemars(rename = "InviteWish"))]
+pub struct InviteRequest {
     /// Lifetime in seconds, 60 to 86,400.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl_sec: Option<u64>,

@@ -411,7 +411,7 @@ impl RunJsTask {
             speculation,
         } = run.policy;
         let defaults = Policy::default();
-        let (random, deterministic) = run.random.told();
+        let (random, deterministic) = run.random.api_form();
         Self {
             execution_model: run.plan.into(),
             control_state,

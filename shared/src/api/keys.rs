@@ -42,7 +42,8 @@ pub struct KeyRow {
 /// The body of `POST /api/keys`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct KeyWish {
+#[cfg_attr(feature = "schema", schemars(rename = "KeyWish"))]
+pub struct KeyRequest {
     /// 1 to 64 letters, digits and `. _ @ -`.
     pub name: String,
     /// Defaults to `submit`.

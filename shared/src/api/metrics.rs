@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ControlState, ExecutionModel, IsoTime, JobStatus, JsNumber, WorkerStanding};
+use super::{ControlState, ExecutionModel, IsoTime, JobStatus, JsNumber, WorkerCondition};
 use crate::ids::{JobId, ShardIndex, WorkerId};
 use crate::plan::{ShardUnits, Sharding};
 use crate::task::JobSpec;
@@ -77,7 +77,7 @@ pub struct WorkerMetrics {
     pub state: WorkerPresence,
     /// Further status of a connected worker. A worker sees only its own, without its reputation.
     #[serde(flatten)]
-    pub standing: WorkerStanding,
+    pub condition: WorkerCondition,
     /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
     /// Assigned attempts without a result yet.

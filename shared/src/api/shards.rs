@@ -25,7 +25,7 @@ pub struct JobShards {
     /// Some running shards, longest-running first.
     pub running: Vec<ShardRun>,
     /// Shard statistics; kept only for running and recently finished jobs, otherwise null.
-    pub tally: Option<ShardTally>,
+    pub tally: Option<ShardStatistics>,
 }
 
 /// A shard that a worker runs.
@@ -52,7 +52,8 @@ pub struct ShardRun {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct ShardTally {
+#[cfg_attr(feature = "schema", schemars(rename = "ShardTally"))]
+pub struct ShardStatistics {
     /// Progress by shard position.
     pub map: ShardMap,
     /// The first 1,000 workers, in the order of their first result.

@@ -68,7 +68,7 @@ pub enum WorkerActivity {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct WorkerStanding {
+pub struct WorkerCondition {
     /// Whether the worker gets no new shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
@@ -107,7 +107,7 @@ pub struct WorkerRow {
     pub last_seen_ms: u64,
     /// Status and reputation.
     #[serde(flatten)]
-    pub standing: WorkerStanding,
+    pub condition: WorkerCondition,
     /// Assigned attempts without a result yet.
     pub in_flight_count: u32,
     /// Shards that it can run concurrently.
@@ -159,7 +159,7 @@ impl WorkerRow {
                 WorkerActivity::Busy
             },
             last_seen_ms,
-            standing: WorkerStanding::default(),
+            condition: WorkerCondition::default(),
             in_flight_count: in_flight,
             max_slots: slots,
             available_slots,
@@ -195,7 +195,8 @@ pub enum WorkerState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct WorkerOrdered {
+#[cfg_attr(feature = "schema", schemars(rename = "WorkerOrdered"))]
+pub struct WorkerControlled {
     /// Always true.
     pub ok: bool,
     /// The worker's id.
@@ -210,13 +211,13 @@ mod tests {
 
     #[test]
     fn admin_action_response_serialises_as_documented() {
-        let ordered = WorkerOrdered {
+        let controlled = WorkerControlled {
             ok: true,
             worker_id: "worker-ab12cd".parse().unwrap(),
             state: WorkerState::Disconnected,
         };
         assert_eq!(
-            serde_json::to_string(&ordered).unwrap(),
+            serde_json::to_string(&controlled).unwrap(),
             r#"{"ok":true,"workerId":"worker-ab12cd","state":"disconnected"}"#
         );
     }
@@ -259,7 +260,7 @@ mod tests {
     #[test]
     fn worker_row_includes_status_and_reputation() {
         let mut row = row(0);
-        row.standing = WorkerStanding {
+        row.condition = WorkerCondition {
             draining: true,
             group: None,
             current_job_id: Some(JobId::from_random([1; 16])),

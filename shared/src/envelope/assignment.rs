@@ -130,7 +130,10 @@ impl Assignment {
 
     /// Returns the hashes of the code, args, items and file lists that the batch needs.
     pub fn contents(&self) -> impl Iterator<Item = Digest32> {
-        self.leaf.jobs.iter().flat_map(|job| job.task.texts())
+        self.leaf
+            .jobs
+            .iter()
+            .flat_map(|job| job.task.content_hashes())
     }
 
     /// Returns the stored files that the attempts read, or `None` until `contents` has all of the batch's texts.

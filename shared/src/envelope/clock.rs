@@ -44,7 +44,7 @@ impl TrustedClock {
     /// Accepts the server's response.
     ///
     /// On an error, the clock is unchanged.
-    pub fn answer(
+    pub fn accept_response(
         &mut self,
         envelope: &Envelope<Verified>,
         reading: Reading,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::keys::{KeyRing, VerifyingKey};
 use crate::ids::Digest32;
-use crate::wire::RefusalReason;
+use crate::wire::RejectionReason;
 
 const ALGORITHM: &str = "RS256";
 
@@ -30,13 +30,13 @@ pub enum JwsError {
 }
 
 impl JwsError {
-    pub(super) const fn reason(&self) -> RefusalReason {
+    pub(super) const fn reason(&self) -> RejectionReason {
         match self {
-            Self::Malformed => RefusalReason::Malformed,
-            Self::WrongAlgorithm => RefusalReason::WrongAlgorithm,
-            Self::WrongType => RefusalReason::WrongType,
-            Self::UnknownKey => RefusalReason::UnknownKey,
-            Self::BadSignature => RefusalReason::BadSignature,
+            Self::Malformed => RejectionReason::Malformed,
+            Self::WrongAlgorithm => RejectionReason::WrongAlgorithm,
+            Self::WrongType => RejectionReason::WrongType,
+            Self::UnknownKey => RejectionReason::UnknownKey,
+            Self::BadSignature => RejectionReason::BadSignature,
         }
     }
 }

@@ -331,7 +331,7 @@ fn answer(clock: &mut TrustedClock, challenge: Nonce, at: Reading) -> Result<(),
             now: NOW,
         });
         let signed = sealed(signers, &[leaf]).remove(0);
-        clock.answer(&Envelope::new(signed).verify(&keys(signers)).unwrap(), at)
+        clock.accept_response(&Envelope::new(signed).verify(&keys(signers)).unwrap(), at)
     })
 }
 

@@ -46,7 +46,7 @@ pub struct Vectors {
 #[derive(Debug, Serialize, Deserialize)]
 struct Case {
     name: String,
-    /// `fresh`, `time`, or the name of a `RefusalReason`.
+    /// `fresh`, `time`, or the name of a `RejectionReason`.
     expect: String,
     leaf: String,
     index: u32,

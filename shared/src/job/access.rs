@@ -173,7 +173,7 @@ mod tests {
 
     fn program(fields: Value) -> Result<crate::job::Program, String> {
         let request = ProgramRequest::read(&with_code(fields), &LIMITS);
-        let program = request.and_then(|it| it.understood(Default::default(), &LIMITS, 0));
+        let program = request.and_then(|it| it.into_program(Default::default(), &LIMITS, 0));
         program.map_err(|error| error.to_string())
     }
 
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn session_shares_no_executor_between_a_private_and_a_public_job() {
-        let digest = |fields| program(fields).unwrap().session_digest("key", None);
+        let digest = |fields| program(fields).unwrap().environment_digest("key", None);
         let digests = std::collections::BTreeSet::from([
             digest(json!({"session": "s"})),
             digest(json!({"session": "s", "private": true})),

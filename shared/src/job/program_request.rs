@@ -319,7 +319,7 @@ impl ProgramRequest {
     }
 
     /// Builds the job from the request and the objects in `found`. `seed` is used if the request has none.
-    pub fn understood(
+    pub fn into_program(
         self,
         found: Found,
         limits: &JobLimits,
@@ -352,7 +352,7 @@ impl ProgramRequest {
             let bytes = found.files.get(&hash).copied().unwrap_or_default();
             (name, JobFile { hash, bytes })
         };
-        let run = request::understood(parsed, limits, seed);
+        let run = request::with_defaults(parsed, limits, seed);
         let total = run.plan.total_shards();
         if let Some(beyond) = self.known.iter().find(|it| it.shard >= total) {
             let index = beyond.shard;

@@ -64,7 +64,9 @@ pub fn parse_run_js(
     if parsed.access.verify_on.is_some() {
         return Err(AccessError::Route("verifyOn").into());
     }
-    Ok(JobSpec::RunJs(Box::new(understood(parsed, limits, seed))))
+    Ok(JobSpec::RunJs(Box::new(with_defaults(
+        parsed, limits, seed,
+    ))))
 }
 
 /// Parses the request's fields.
@@ -112,7 +114,7 @@ pub(super) fn read_with(
 }
 
 /// Applies defaults to a parsed request.
-pub(super) fn understood(
+pub(super) fn with_defaults(
     parsed: RunJsRequest<Reducer>,
     limits: &JobLimits,
     default_seed: u64,

@@ -139,9 +139,9 @@ fn every_request_field_is_serialised_and_parsed() {
             "onShardError": "skip", "speculation": false,
         })
     );
-    let understood = run(sent.clone());
+    let parsed_job = run(sent.clone());
     assert_eq!(
-        understood,
+        parsed_job,
         RunJs {
             code: "return 1".into(),
             args: r#"{"x":[1,null]}"#.into(),
@@ -163,7 +163,7 @@ fn every_request_field_is_serialised_and_parsed() {
         let mut less = sent.clone();
         less[name].take();
         let is_missed = match parse_run_js(&less, &LIMITS, SEED) {
-            Ok(JobSpec::RunJs(run)) => *run != understood,
+            Ok(JobSpec::RunJs(run)) => *run != parsed_job,
             Ok(JobSpec::Add(_) | JobSpec::Program(_)) | Err(_) => true,
         };
         assert!(is_missed, "the parser ignores {name}");

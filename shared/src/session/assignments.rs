@@ -8,7 +8,7 @@ use super::types::{Entropy, Notice};
 use crate::envelope::{Envelope, EnvelopeError, Fresh, Unverified};
 use crate::limits::MAX_RANGES_PER_MESSAGE;
 use crate::time::{Reading, UnixMillis};
-use crate::wire::{self, Assign, AttemptRange, RefusalReason, SignedLeaf};
+use crate::wire::{self, Assign, AttemptRange, RejectionReason, SignedLeaf};
 
 /// Maximum assignments deferred until the time is known.
 pub(super) const MAX_PARKED: usize = 8;
@@ -26,7 +26,7 @@ impl Session {
             Ok(verified) => verified,
             Err(error) => return self.refuse_envelope(&error, None),
         };
-        match self.clock.answer(&verified, now) {
+        match self.clock.accept_response(&verified, now) {
             Ok(()) => {
                 for (assign, was_tried) in std::mem::take(&mut self.parked) {
                     self.assigned(now, assign, was_tried, entropy);
@@ -81,7 +81,7 @@ impl Session {
         if self.parked.len() < MAX_PARKED {
             self.parked.push_back((assign, was_tried));
         } else {
-            self.refuse(claimed.as_slice(), RefusalReason::TimeUnknown);
+            self.refuse(claimed.as_slice(), RejectionReason::TimeUnknown);
         }
     }
 
@@ -93,10 +93,10 @@ impl Session {
         let refused = self
             .batches
             .withdraw_waiting(nonce, |job| self.refused_jobs.contains(&job));
-        self.refuse(&wire::to_ranges(refused), RefusalReason::JobRefused);
+        self.refuse(&wire::to_ranges(refused), RejectionReason::JobRefused);
         if self.is_paused {
             let waiting = self.batches.withdraw_waiting(nonce, |_| true);
-            self.refuse(&wire::to_ranges(waiting), RefusalReason::Stopped);
+            self.refuse(&wire::to_ranges(waiting), RejectionReason::Stopped);
         }
     }
 

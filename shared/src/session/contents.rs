@@ -6,7 +6,7 @@ use super::types::Action;
 use crate::envelope::Contents;
 use crate::ids::Digest32;
 use crate::time::Millis;
-use crate::wire::RefusalReason;
+use crate::wire::RejectionReason;
 
 /// Cache size for contents that are not currently needed, in bytes.
 pub(super) const KEEP_BYTES: usize = 4 * 1024 * 1024;
@@ -130,7 +130,7 @@ impl ContentCache {
         hash: Digest32,
         text: Option<&str>,
         now: Millis,
-    ) -> Option<RefusalReason> {
+    ) -> Option<RejectionReason> {
         self.wanted.get(&hash)?;
         match text {
             Some(text) if Digest32::of(text.as_bytes()) == hash => {
@@ -140,7 +140,7 @@ impl ContentCache {
             }
             Some(_) => {
                 self.wanted.remove(&hash);
-                Some(RefusalReason::WrongContent)
+                Some(RejectionReason::WrongContent)
             }
             None => self.missed(hash, now),
         }
@@ -152,7 +152,7 @@ impl ContentCache {
         hash: Digest32,
         bytes: Option<u64>,
         now: Millis,
-    ) -> Option<RefusalReason> {
+    ) -> Option<RejectionReason> {
         let Some(bytes) = bytes else {
             return self.missed(hash, now);
         };
@@ -161,14 +161,14 @@ impl ContentCache {
         None
     }
 
-    fn missed(&mut self, hash: Digest32, now: Millis) -> Option<RefusalReason> {
+    fn missed(&mut self, hash: Digest32, now: Millis) -> Option<RejectionReason> {
         let wanted = self.wanted.get_mut(&hash)?;
         if wanted.tries < MAX_TRIES {
             wanted.fetch_at = Some(now.plus(RETRY_MS << (wanted.tries - 1)));
             return None;
         }
         self.wanted.remove(&hash);
-        Some(RefusalReason::ContentUnavailable)
+        Some(RejectionReason::ContentUnavailable)
     }
 
     pub(super) fn next_retry(&self) -> Option<Millis> {

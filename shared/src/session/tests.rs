@@ -204,17 +204,17 @@ impl Tab {
         results.flatten().collect()
     }
 
-    fn rejections(&self) -> Vec<Refused> {
+    fn rejections(&self) -> Vec<Rejected> {
         let rejections = self.sent.iter().filter_map(|message| match message {
-            ToServer::Refused(rejections) => Some(rejections.clone()),
+            ToServer::Rejected(rejections) => Some(rejections.clone()),
             _ => None,
         });
         rejections.flatten().collect()
     }
 
-    fn is_shown(&self, expected: RefusalReason) -> bool {
+    fn is_shown(&self, expected: RejectionReason) -> bool {
         self.other.iter().any(|action| {
-            matches!(action, Action::Notice(Notice::Refused { reason, .. }) if *reason == expected)
+            matches!(action, Action::Notice(Notice::Rejected { reason, .. }) if *reason == expected)
         })
     }
 
@@ -367,10 +367,10 @@ fn future_dated_assignment_triggers_resync_before_rejection() {
     assert!(matches!(tab.sent.last(), Some(ToServer::Sync { .. })));
     assert_eq!(tab.rejections(), []);
     tab.send_time();
-    let reason = RefusalReason::FromTheFuture;
+    let reason = RejectionReason::FromTheFuture;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 0, 1)),
             reason
         }]
@@ -387,8 +387,8 @@ fn tampered_assignment_is_rejected_and_reported() {
     tab.assign_signed(signed, vec![CODE.into(), "{}".into()]);
     assert_eq!(tab.run(9), []);
     assert_eq!(tab.rejections().len(), 1);
-    assert_eq!(tab.rejections()[0].reason, RefusalReason::NotInTree);
-    assert!(tab.is_shown(RefusalReason::NotInTree));
+    assert_eq!(tab.rejections()[0].reason, RejectionReason::NotInTree);
+    assert!(tab.is_shown(RejectionReason::NotInTree));
     assert_eq!(tab.status().refused, 1);
 }
 
@@ -400,7 +400,7 @@ fn replayed_assignment_is_rejected_and_original_runs() {
         tab.assign_signed(signed.clone(), vec![CODE.into(), "{}".into()]);
     }
     assert_eq!(tab.rejections().len(), 1);
-    assert_eq!(tab.rejections()[0].reason, RefusalReason::Replayed);
+    assert_eq!(tab.rejections()[0].reason, RejectionReason::Replayed);
     assert_eq!(tab.run(9), attempts(50, 0..1));
     assert_eq!(tab.run(9), []);
 }
@@ -413,10 +413,10 @@ fn attempts_expired_in_queue_are_returned() {
     assert_eq!(tab.run(1), attempts(50, 0..1));
     tab.wait(120_000);
     assert_eq!(tab.run(1), []);
-    let reason = RefusalReason::ExpiredInQueue;
+    let reason = RejectionReason::ExpiredInQueue;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 1, 2)),
             reason
         }]
@@ -606,10 +606,10 @@ fn content_with_wrong_hash_is_rejected() {
         hash,
         text: Some("return 'evil'".into()),
     });
-    let reason = RefusalReason::WrongContent;
+    let reason = RejectionReason::WrongContent;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 0, 2)),
             reason
         }]
@@ -632,7 +632,7 @@ fn unavailable_content_returns_attempts() {
     }
     assert_eq!(
         tab.rejections()[0].reason,
-        RefusalReason::ContentUnavailable
+        RejectionReason::ContentUnavailable
     );
 }
 
@@ -643,10 +643,10 @@ fn pause_returns_queued_attempts_and_zeroes_credit() {
     tab.assign(leaf);
     tab.run(1);
     tab.input(Input::Pause);
-    let reason = RefusalReason::Stopped;
+    let reason = RejectionReason::Stopped;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 1, 2)),
             reason
         }]
@@ -714,7 +714,7 @@ fn pause_sends_zero_credit_before_returning_attempts() {
     tab.input(Input::Pause);
     assert!(matches!(
         tab.sent.as_slice(),
-        [ToServer::Credit { limit: 0 }, ToServer::Refused(_)]
+        [ToServer::Credit { limit: 0 }, ToServer::Rejected(_)]
     ));
 }
 
@@ -724,10 +724,10 @@ fn assignment_received_while_paused_is_returned() {
     tab.input(Input::Pause);
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
-    let reason = RefusalReason::Stopped;
+    let reason = RejectionReason::Stopped;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 0, 3)),
             reason
         }]
@@ -761,10 +761,10 @@ fn stop_running_returns_attempts_and_drops_late_results() {
     tab.run(2);
     tab.input(Input::Pause);
     tab.input(Input::StopRunning);
-    let reason = RefusalReason::Stopped;
+    let reason = RejectionReason::Stopped;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 0, 2)),
             reason
         }]
@@ -819,10 +819,10 @@ fn attempts_of_blocked_job_are_returned() {
     tab.input(Input::RefuseJob(JobId::from_random([9; 16])));
     let leaf = tab.leaf(50, 3);
     tab.assign(leaf);
-    let reason = RefusalReason::JobRefused;
+    let reason = RejectionReason::JobRefused;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 0, 3)),
             reason
         }]
@@ -842,10 +842,10 @@ fn blocking_a_job_stops_only_its_attempts() {
     tab.run(1);
     tab.run(1);
     tab.input(Input::RefuseJob(JobId::from_random([8; 16])));
-    let reason = RefusalReason::JobRefused;
+    let reason = RejectionReason::JobRefused;
     assert_eq!(
         tab.rejections(),
-        [(1, 2), (0, 1)].map(|(first, count)| Refused {
+        [(1, 2), (0, 1)].map(|(first, count)| Rejected {
             range: Some(range(51, first, count)),
             reason
         })
@@ -863,10 +863,10 @@ fn interrupted_attempts_are_returned() {
     tab.assign(leaf);
     tab.run(3);
     tab.input(Input::Interrupted(attempts(50, 1..3)));
-    let reason = RefusalReason::Interrupted;
+    let reason = RejectionReason::Interrupted;
     assert_eq!(
         tab.rejections(),
-        [Refused {
+        [Rejected {
             range: Some(range(50, 1, 2)),
             reason
         }]

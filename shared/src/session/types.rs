@@ -4,7 +4,7 @@ use crate::envelope::TimeError;
 use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
-    ByeReason, Credential, DeviceFacts, RefusalReason, SelfTest, ShardResult, ShardUpdate,
+    ByeReason, Credential, DeviceFacts, RejectionReason, SelfTest, ShardResult, ShardUpdate,
     WireError, WorkerStatus,
 };
 
@@ -122,8 +122,8 @@ pub enum Notice {
     /// The server replaced the session token.
     Renewed,
     /// An envelope was rejected, or fetched content did not match its signed hash.
-    Refused {
-        reason: RefusalReason,
+    Rejected {
+        reason: RejectionReason,
         detail: String,
     },
     /// The server's time could not be used.

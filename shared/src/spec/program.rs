@@ -123,7 +123,11 @@ impl Program {
     /// shares none.
     ///
     /// Results that are compared between devices must not depend on earlier jobs, and a hidden clock cannot be restored.
-    pub(crate) fn session_digest(&self, owner: &str, runtime: Option<JobFile>) -> Option<Digest32> {
+    pub(crate) fn environment_digest(
+        &self,
+        owner: &str,
+        runtime: Option<JobFile>,
+    ) -> Option<Digest32> {
         let is_reproducible =
             self.redundancy.rule != CheckRule::None || self.run.random.is_deterministic();
         let session = self.session.as_ref().filter(|_| !is_reproducible)?;

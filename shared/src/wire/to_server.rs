@@ -33,7 +33,7 @@ pub enum ToServer {
         held: Vec<Held>,
     },
     /// Attempts that will not be run, or a frame that was rejected.
-    Refused(Vec<Refused>),
+    Rejected(Vec<Rejected>),
     /// The volunteer leaves. All held attempts are requeued without blame.
     Leave,
     /// The number of slots changed. The worker keeps the attempts that it holds.
@@ -338,17 +338,17 @@ pub struct ErrorText {
 
 /// Attempts that a worker will not run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refused {
+pub struct Rejected {
     /// The attempts; `None` if not even the frame's nonce could be read. The server acts only on attempts
     /// that it assigned to this worker.
     pub range: Option<AttemptRange>,
-    pub reason: RefusalReason,
+    pub reason: RejectionReason,
 }
 
 /// The reason why attempts are not run. The first group rejects an envelope; the second returns attempts
 /// without blame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum RefusalReason {
+pub enum RejectionReason {
     /// The envelope could not be parsed.
     Malformed,
     /// Signed with an algorithm other than RS256.

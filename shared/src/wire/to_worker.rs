@@ -123,7 +123,7 @@ pub enum Disposition {
     /// The job has ended, or the attempt was revoked.
     Stale,
     /// Not an attempt of this worker, or not a valid result for this job.
-    Refused,
+    Rejected,
 }
 
 /// The reason why the server closes a connection.

@@ -6,7 +6,7 @@ mod tests;
 pub(super) mod view;
 
 use shared::ids::WorkerId;
-use shared::wire::{ByeReason, RefusalReason};
+use shared::wire::{ByeReason, RejectionReason};
 
 use super::chart::Chart;
 use super::source::Source;
@@ -58,7 +58,7 @@ pub(super) enum Event {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Rejection {
-    reason: RefusalReason,
+    reason: RejectionReason,
     detail: String,
     times: u32,
 }
@@ -168,8 +168,8 @@ impl State {
                     status.link = LinkView::Joined;
                 }
             }
-            FromRuntime::Refused { reason, detail } => {
-                self.is_key_unknown |= reason == RefusalReason::UnknownKey;
+            FromRuntime::Rejected { reason, detail } => {
+                self.is_key_unknown |= reason == RejectionReason::UnknownKey;
                 self.note_rejection(reason, detail);
             }
             FromRuntime::Status(status) => {
@@ -197,7 +197,7 @@ impl State {
         self.blocked_reason.is_some()
     }
 
-    fn note_rejection(&mut self, reason: RefusalReason, detail: String) {
+    fn note_rejection(&mut self, reason: RejectionReason, detail: String) {
         let known = self.rejections.iter().position(|it| it.reason == reason);
         let times = known.map_or(0, |index| self.rejections.remove(index).times);
         self.rejections.truncate(MAX_REJECTIONS - 1);

@@ -1,6 +1,6 @@
 //! Messages that depend on state. Static text is in `pages/worker.html`.
 
-use shared::wire::{ByeReason, RefusalReason};
+use shared::wire::{ByeReason, RejectionReason};
 
 use super::leaks;
 use crate::page::blocked::BlockedReason;
@@ -67,30 +67,30 @@ pub(super) const WAS_ASLEEP: &str =
     "The browser had put this page to sleep. In a window of its own it stays awake.";
 
 /// Explains why an assignment was rejected.
-pub(super) const fn rejection(reason: RefusalReason) -> &'static str {
+pub(super) const fn rejection(reason: RejectionReason) -> &'static str {
     match reason {
-        RefusalReason::Malformed => "not a valid signed message",
-        RefusalReason::WrongAlgorithm => "signed in a way that is not accepted",
-        RefusalReason::WrongType => "signed for another purpose",
-        RefusalReason::UnknownKey => "signed with an unknown key",
-        RefusalReason::BadSignature => "bad signature",
-        RefusalReason::NotInTree => "not covered by the signature",
-        RefusalReason::WrongVersion => "another version of the protocol",
-        RefusalReason::ForeignWorker => "meant for another device",
-        RefusalReason::ForeignSession => "meant for another session",
-        RefusalReason::Replayed => "sent before (replayed)",
-        RefusalReason::NonceCacheFull => "too many to remember",
-        RefusalReason::FromTheFuture => "signed in the future",
-        RefusalReason::LifetimeTooLong => "valid for longer than allowed",
-        RefusalReason::Expired => "expired",
-        RefusalReason::WrongContent => "code or data differ from what was signed",
-        RefusalReason::ContentUnavailable => "code or data could not be downloaded",
-        RefusalReason::ExpiredInQueue => "expired while it waited",
-        RefusalReason::Stopped => "stopped here",
-        RefusalReason::TimeUnknown => "the time was not known",
-        RefusalReason::Interrupted => "interrupted by another piece",
-        RefusalReason::JobRefused => "refused on this device",
-        RefusalReason::DataLimit => "the daily data limit is reached",
+        RejectionReason::Malformed => "not a valid signed message",
+        RejectionReason::WrongAlgorithm => "signed in a way that is not accepted",
+        RejectionReason::WrongType => "signed for another purpose",
+        RejectionReason::UnknownKey => "signed with an unknown key",
+        RejectionReason::BadSignature => "bad signature",
+        RejectionReason::NotInTree => "not covered by the signature",
+        RejectionReason::WrongVersion => "another version of the protocol",
+        RejectionReason::ForeignWorker => "meant for another device",
+        RejectionReason::ForeignSession => "meant for another session",
+        RejectionReason::Replayed => "sent before (replayed)",
+        RejectionReason::NonceCacheFull => "too many to remember",
+        RejectionReason::FromTheFuture => "signed in the future",
+        RejectionReason::LifetimeTooLong => "valid for longer than allowed",
+        RejectionReason::Expired => "expired",
+        RejectionReason::WrongContent => "code or data differ from what was signed",
+        RejectionReason::ContentUnavailable => "code or data could not be downloaded",
+        RejectionReason::ExpiredInQueue => "expired while it waited",
+        RejectionReason::Stopped => "stopped here",
+        RejectionReason::TimeUnknown => "the time was not known",
+        RejectionReason::Interrupted => "interrupted by another piece",
+        RejectionReason::JobRefused => "refused on this device",
+        RejectionReason::DataLimit => "the daily data limit is reached",
     }
 }
 

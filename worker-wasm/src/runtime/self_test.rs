@@ -210,7 +210,7 @@ fn check_work() -> (Rc<JobPayload>, Vec<f64>) {
         is_program: false,
         language: Language::Javascript,
         files: None,
-        session: None,
+        environment_digest: None,
         memory_mb: 0,
         needs_gpu: false,
         max_output_bytes: 0,

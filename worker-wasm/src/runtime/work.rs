@@ -35,7 +35,7 @@ pub(crate) struct JobPayload {
     /// The job's file list, in the format of [`shared::job::read_file_list`].
     pub(crate) files: Option<Arc<str>>,
     /// Jobs with the same digest may share an executor.
-    pub(crate) session: Option<Digest32>,
+    pub(crate) environment_digest: Option<Digest32>,
     /// The memory that an executor is expected to take, in MB.
     pub(crate) memory_mb: u32,
     /// The most that a result may upload, in bytes.
@@ -86,32 +86,36 @@ pub(crate) struct Work {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Purpose {
     pub(crate) job: JobId,
-    pub(crate) session: Option<Digest32>,
+    pub(crate) environment_digest: Option<Digest32>,
     pub(crate) checks: bool,
 }
 
 impl Purpose {
     pub(crate) fn new(
         job: JobId,
-        session: Option<Digest32>,
+        environment_digest: Option<Digest32>,
         language: Language,
         tries: Tries,
     ) -> Self {
         Self {
             job,
-            session,
-            checks: tries == Tries::Later && session.is_none() && !language.needs_interpreter(),
+            environment_digest,
+            checks: tries == Tries::Later
+                && environment_digest.is_none()
+                && !language.needs_interpreter(),
         }
     }
 
     /// Whether one executor may serve both.
     pub(crate) fn shares_with(self, other: Self) -> bool {
-        self == other || (self.session.is_some() && self.session == other.session)
+        self == other
+            || (self.environment_digest.is_some()
+                && self.environment_digest == other.environment_digest)
     }
 
     /// Returns the id by which the scheduler tracks warm executors.
     pub(crate) fn environment(self) -> u128 {
-        environment_id(self.job, self.session)
+        environment_id(self.job, self.environment_digest)
     }
 }
 
@@ -148,7 +152,7 @@ impl Work {
     pub(crate) fn purpose(&self) -> Purpose {
         Purpose::new(
             self.job,
-            self.payload.session,
+            self.payload.environment_digest,
             self.payload.language,
             self.tries,
         )
@@ -158,7 +162,8 @@ impl Work {
     /// worker, or leftover state may have. Interpreters and sessions have no separate executor for checks, so they need
     /// a fresh one too.
     pub(crate) fn wants_fresh(&self) -> bool {
-        let is_shared = self.payload.language.needs_interpreter() || self.payload.session.is_some();
+        let is_shared =
+            self.payload.language.needs_interpreter() || self.payload.environment_digest.is_some();
         self.tries == Tries::Later && (self.is_alone || is_shared)
     }
 
@@ -209,7 +214,7 @@ impl Work {
                     .data()
                     .map_or_else(Language::default, |it| it.language),
                 files: data.and_then(|data| data.files.clone()),
-                session: data.and_then(|data| data.session),
+                environment_digest: data.and_then(|data| data.environment_digest),
                 memory_mb: data.map_or(SCRIPT_MEMORY_MB, |data| data.memory_mb),
                 max_output_bytes: data.map_or(0, |data| data.max_output_bytes),
                 has_items: run.items().is_some(),

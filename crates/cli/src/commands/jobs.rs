@@ -126,7 +126,7 @@ pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failu
 /// Appends an explanation to the API's error codes.
 fn explained(error: CallError, job: &str) -> Failure {
     let meaning = match &error {
-        CallError::Refused { text, .. } => match text.as_str() {
+        CallError::Rejected { text, .. } => match text.as_str() {
             "terminal" => "the job has ended already".to_owned(),
             "job_not_found" => format!("the server knows no job {job}"),
             "not_sharded" => "only a sharded job can be paused; `cluster cancel` ends any".into(),

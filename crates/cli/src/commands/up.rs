@@ -9,7 +9,7 @@ use std::time::Duration;
 use sdk::Client;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use shared::api::{InviteCreated, InviteWish};
+use shared::api::{InviteCreated, InviteRequest};
 use shared::ids::Digest32;
 use shared::qr;
 
@@ -135,11 +135,11 @@ fn new_key() -> Result<String, Failure> {
 /// Creates the link by which this machine's worker joins its group. It is never shown, and has no short code that the
 /// list of invites could show.
 fn own_link(server: &Server, client: &Client) -> Result<String, Failure> {
-    let invite: InviteCreated = client.invite(&InviteWish {
+    let invite: InviteCreated = client.invite(&InviteRequest {
         ttl_sec: Some(INVITE_TTL_SEC),
         group: Some(LOCAL_GROUP.parse().expect("a valid group name")),
         short_links: Some(false),
-        ..InviteWish::default()
+        ..InviteRequest::default()
     })?;
     Ok(format!(
         "{}/worker?invite={}",
@@ -185,9 +185,9 @@ struct Links {
 
 impl Links {
     fn new(server: &Server, client: &Client) -> Result<Self, Failure> {
-        let invite: InviteCreated = client.invite(&InviteWish {
+        let invite: InviteCreated = client.invite(&InviteRequest {
             ttl_sec: Some(INVITE_TTL_SEC),
-            ..InviteWish::default()
+            ..InviteRequest::default()
         })?;
         let local_path = match invite.short_code {
             Some(code) => format!("j/{code}"),

@@ -81,10 +81,10 @@ pub(super) fn control(args: &WorkerArgs, action: WorkerAction) -> Result<(), Fai
 
 fn explained(error: CallError) -> Failure {
     let hint = match &error {
-        CallError::Refused { text, .. } if text == "Worker not found." => {
+        CallError::Rejected { text, .. } if text == "Worker not found." => {
             " `cluster workers` lists those that are connected"
         }
-        CallError::Refused { .. }
+        CallError::Rejected { .. }
         | CallError::InvalidResponse { .. }
         | CallError::Unreachable(_) => {
             return error.into();

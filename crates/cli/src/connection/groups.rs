@@ -8,11 +8,11 @@ use crate::terminal::failure::Failure;
 
 pub(crate) fn list(client: &Client) -> Result<GroupList, Failure> {
     client.groups().map_err(|error| match error {
-        CallError::Refused { status, .. } if status.as_u16() == 404 => Failure::message(format!(
+        CallError::Rejected { status, .. } if status.as_u16() == 404 => Failure::message(format!(
             "{} has no device groups or private jobs, so nothing was sent. Upgrade the server.",
             client.host()
         )),
-        CallError::Refused { .. }
+        CallError::Rejected { .. }
         | CallError::InvalidResponse { .. }
         | CallError::Unreachable(_) => error.into(),
     })

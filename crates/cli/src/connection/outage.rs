@@ -31,7 +31,7 @@ impl Outage {
             CallError::Unreachable(_) => {
                 format!("Note: {host} cannot be reached; waiting for it to come back")
             }
-            CallError::Refused { status, .. } | CallError::InvalidResponse { status, .. } => {
+            CallError::Rejected { status, .. } | CallError::InvalidResponse { status, .. } => {
                 format!("Note: {host} is temporarily unavailable (status {status}); retrying")
             }
         };

@@ -53,7 +53,7 @@ impl<'s> Uploader<'s> {
                 Err(CallError::Unreachable(error)) if error.is_unreadable_body() => {
                     Ok(Err(error.cause.into_io().into()))
                 }
-                Err(CallError::Refused { status, text, .. }) if status == 400 => {
+                Err(CallError::Rejected { status, text, .. }) if status == 400 => {
                     Ok(Err(FileError {
                         reason: format!(
                             "it changed during the upload ({text}); run the command again"
@@ -91,7 +91,7 @@ impl From<io::Error> for FileError {
 /// Picks out the errors that mean a file is malformed or too large, and passes on the others.
 pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
     match &error {
-        CallError::Refused { status, text, .. } if matches!(status.as_u16(), 400 | 413) => {
+        CallError::Rejected { status, text, .. } if matches!(status.as_u16(), 400 | 413) => {
             Ok(FileError {
                 reason: output::one_line(text),
             })
@@ -99,7 +99,7 @@ pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
         CallError::InvalidResponse { status, .. } if *status == 413 => Ok(FileError {
             reason: "it is larger than the proxy in front of the server allows (status 413)".into(),
         }),
-        CallError::Refused { .. }
+        CallError::Rejected { .. }
         | CallError::InvalidResponse { .. }
         | CallError::Unreachable(_) => Err(error),
     }

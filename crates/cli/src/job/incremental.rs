@@ -146,7 +146,7 @@ impl Incremental {
             Err(reason) => return none(reason),
         };
         let earlier = match client.job::<JobState>(&record.job) {
-            Err(CallError::Refused { status, .. }) if status == 404 => {
+            Err(CallError::Rejected { status, .. }) if status == 404 => {
                 return none("this server does not have the job of the last run");
             }
             earlier => earlier?,

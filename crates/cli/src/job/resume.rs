@@ -44,7 +44,7 @@ impl Bookmark {
                 Ok(Some(job))
             }
             Ok(_) => Ok(None),
-            Err(CallError::Refused { status, .. }) if status == 404 => Ok(None),
+            Err(CallError::Rejected { status, .. }) if status == 404 => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

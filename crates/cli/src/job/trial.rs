@@ -170,7 +170,7 @@ impl TrialPage {
 fn unread(client: &Client, error: &serde_json::Error) -> Failure {
     trial_failure(
         client,
-        &InspectorError::Refused(format!("it answers {error}")),
+        &InspectorError::Rejected(format!("it answers {error}")),
     )
 }
 

@@ -68,7 +68,7 @@ impl From<InspectorError> for PageError {
         Self::Transient(Failure::message(match error {
             InspectorError::Disconnected(cause) => format!("The browser has stopped: {cause}"),
             InspectorError::Timeout => "The browser is not responding".to_owned(),
-            InspectorError::Refused(cause) => format!("The worker page failed: {cause}"),
+            InspectorError::Rejected(cause) => format!("The worker page failed: {cause}"),
         }))
     }
 }

@@ -69,18 +69,18 @@ impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         let text = output::one_line(&error.to_string());
         match error {
-            CallError::Refused { status, .. } if status == 401 => {
+            CallError::Rejected { status, .. } if status == 401 => {
                 let hint = output::hint(&format!(
                     "{KEY_LOCATION}; `cluster login` saves it on this machine"
                 ));
                 Self::WithReason(Reason::KeyRejected, text + &hint)
             }
             CallError::Unreachable(_) => Self::WithReason(Reason::Unreachable, text),
-            CallError::Refused { status, .. } if status == 404 && text == "Not found." => {
+            CallError::Rejected { status, .. } if status == 404 && text == "Not found." => {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";
                 Self::Message(text + &output::hint(hint))
             }
-            CallError::Refused { .. } | CallError::InvalidResponse { .. } => Self::Message(text),
+            CallError::Rejected { .. } | CallError::InvalidResponse { .. } => Self::Message(text),
         }
     }
 }

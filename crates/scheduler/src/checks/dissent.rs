@@ -17,10 +17,10 @@ impl Dissent {
     /// Records a shard whose votes differed.
     pub(super) fn note(&mut self, vote_set: &[Vote], is_right: impl Fn(&Vote) -> bool) {
         for vote in vote_set.iter().filter(|vote| !is_right(vote)) {
-            note(&mut self.devices, vote.voter.profile);
-            note(&mut self.networks, vote.voter.network);
+            note(&mut self.devices, vote.device.profile);
+            note(&mut self.networks, vote.device.network);
         }
-        let has_differed = |vote: &Vote| self.networks.contains(&vote.voter.network);
+        let has_differed = |vote: &Vote| self.networks.contains(&vote.device.network);
         self.is_widespread |= self.devices.len() == WIDESPREAD
             && (self.networks.len() == WIDESPREAD || vote_set.iter().all(has_differed));
     }

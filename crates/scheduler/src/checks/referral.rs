@@ -31,7 +31,7 @@ impl Checks {
                 network,
                 class,
                 ..
-            } = it.voter;
+            } = it.device;
             let (worker, excerpt) = (it.worker.clone(), it.excerpt.clone());
             (
                 worker, profile.0, network.0, class, it.digest, excerpt, it.run_us,
@@ -53,7 +53,7 @@ impl Checks {
         }
         let vote = |(worker, profile, network, class, digest, excerpt, run_us)| Vote {
             worker,
-            voter: DeviceIdentity {
+            device: DeviceIdentity {
                 profile: Profile(profile),
                 network: Network(network),
                 class,
@@ -72,8 +72,8 @@ impl Checks {
             self.disputed.insert(shard);
             self.shown.difference.get_or_insert(difference);
         }
-        let voters = votes.iter().map(|it| it.voter).collect();
+        let devices = votes.iter().map(|it| it.device).collect();
         self.shard_votes.insert(shard, votes);
-        voters
+        devices
     }
 }

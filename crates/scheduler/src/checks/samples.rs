@@ -29,14 +29,14 @@ impl Checks {
         else {
             return None;
         };
-        if self.outvoted.contains(&from.voter.profile) || self.is_verifier(from.voter) {
+        if self.outvoted.contains(&from.device.profile) || self.is_verifier(from.device) {
             return None;
         }
-        let trust_scope = self.trust_scope(from.voter);
+        let trust_scope = self.trust_scope(from.device);
         let spared = trust.spared(trust_scope, shard_us, share)?;
-        let queue = self.queues.entry((from.voter.profile, from.session));
-        let queue = queue.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.voter));
-        queue.voter = from.voter;
+        let queue = self.queues.entry((from.device.profile, from.session));
+        let queue = queue.or_insert_with(|| UncheckedQueue::new(from.worker.clone(), from.device));
+        queue.device = from.device;
         let most = MAX_UNCOVERED.saturating_sub(queue.uncovered());
         Some(UncheckedResults {
             queue,
@@ -73,7 +73,7 @@ impl Checks {
     /// Handles a vote that will never be decided. Results that waited for it wait for another sample, or are
     /// all checked if it `is_disputed`.
     pub(super) fn leave_open(&mut self, vote: &Vote, is_disputed: bool) {
-        let profile = vote.voter.profile;
+        let profile = vote.device.profile;
         if self.samples.remove(&(profile, vote.position)).is_some() {
             let confirmed = self
                 .samples
@@ -134,7 +134,7 @@ impl Checks {
     /// Returns the shards with their voters.
     pub(crate) fn close(&mut self) -> Vec<(u64, DeviceIdentity)> {
         let outvoted = self.outvoted.clone();
-        self.ask_after_all(|queue| match outvoted.contains(&queue.voter.profile) {
+        self.ask_after_all(|queue| match outvoted.contains(&queue.device.profile) {
             true => queue.results.len(),
             false => queue.uncovered().min(1),
         })
@@ -147,7 +147,7 @@ impl Checks {
         is_alone: impl Fn(DeviceIdentity) -> bool,
     ) -> Vec<(u64, DeviceIdentity)> {
         self.ask_after_all(|queue| {
-            if is_alone(queue.voter) {
+            if is_alone(queue.device) {
                 queue.results.len()
             } else {
                 0
@@ -168,16 +168,16 @@ impl Checks {
                 };
                 self.bytes -= last.result.row_bytes();
                 queue.covered_to = position;
-                self.samples.insert((queue.voter.profile, position), false);
-                taken.push((position, last, *session, queue.worker.clone(), queue.voter));
+                self.samples.insert((queue.device.profile, position), false);
+                taken.push((position, last, *session, queue.worker.clone(), queue.device));
             }
         }
         let asked = taken
             .into_iter()
-            .map(|(position, last, session, worker, voter)| {
+            .map(|(position, last, session, worker, device)| {
                 let vote = Vote {
                     worker,
-                    voter,
+                    device,
                     keeper: last.kept.map(|attempt| Holder { session, attempt }),
                     digest: self.digest(&last.result),
                     excerpt: excerpt(&last.result),
@@ -187,7 +187,7 @@ impl Checks {
                     is_foreign: false,
                 };
                 self.shard_votes.entry(last.shard).or_default().push(vote);
-                (last.shard, voter)
+                (last.shard, device)
             });
         let asked = asked.collect();
         self.queues.retain(|_, queue| !queue.results.is_empty());

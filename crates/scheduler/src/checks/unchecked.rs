@@ -99,7 +99,7 @@ pub(crate) struct Waited {
 #[derive(Debug)]
 pub(super) struct UncheckedQueue {
     pub(super) worker: WorkerId,
-    pub(super) voter: DeviceIdentity,
+    pub(super) device: DeviceIdentity,
     pub(super) results: VecDeque<Packed>,
     /// Number of results that are released and about to be taken.
     released: usize,
@@ -109,10 +109,10 @@ pub(super) struct UncheckedQueue {
 }
 
 impl UncheckedQueue {
-    pub(super) const fn new(worker: WorkerId, voter: DeviceIdentity) -> Self {
+    pub(super) const fn new(worker: WorkerId, device: DeviceIdentity) -> Self {
         Self {
             worker,
-            voter,
+            device,
             results: VecDeque::new(),
             released: 0,
             bytes: 0,

@@ -24,7 +24,7 @@ impl Checks {
         let mut follows = Confirmed::default();
         let is_right = |vote: &Vote| Some(vote.digest) == agreed;
         let right = || vote_set.iter().filter(|vote| is_right(vote));
-        let is_like_right = |class| right().any(|it| it.voter.class == class);
+        let is_like_right = |class| right().any(|it| it.device.class == class);
         let run_us = right().map(|it| it.run_us).min();
         let shard_us = self.shard_us.or(run_us).unwrap_or_default();
         self.shown.checked += 1;
@@ -36,14 +36,14 @@ impl Checks {
                 .get_or_insert_with(|| difference.clone());
             self.dissent.note(&vote_set, is_right);
         }
-        let networks = || vote_set.iter().map(|it| it.voter.network);
+        let networks = || vote_set.iter().map(|it| it.device.network);
         let has_neighbour = |(position, own)| networks().take(position).any(|it| it == own);
         let is_in_one_network =
             self.verifiers.is_none() && networks().enumerate().any(has_neighbour);
         self.shown.in_one_network += u64::from(is_in_one_network);
         for vote in &vote_set {
-            let DeviceIdentity { profile, class, .. } = vote.voter;
-            let trust_scope = self.trust_scope(vote.voter);
+            let DeviceIdentity { profile, class, .. } = vote.device;
+            let trust_scope = self.trust_scope(vote.device);
             if is_right(vote) {
                 if !vote.is_foreign {
                     trust.confirm(trust_scope, shard_us);
@@ -54,10 +54,10 @@ impl Checks {
                 }
             } else if is_clear && is_like_right(class) {
                 let worker = vote.worker.clone();
-                self.stats.refuted(profile, vote.is_sample);
+                self.stats.outvoted(profile, vote.is_sample);
                 self.shown.refuted += 1;
-                follows.refuted.push(worker.clone());
-                self.refuted.push(Outvoted {
+                follows.outvoted_workers.push(worker.clone());
+                self.outvoted_workers.push(Outvoted {
                     profile,
                     worker,
                     lost: trust.reset_trust(profile),
@@ -71,7 +71,7 @@ impl Checks {
                 // loses its trust in this scope.
                 trust.doubt(trust_scope);
                 if self.verifiers.is_some() {
-                    self.stats.refuted(profile, vote.is_sample);
+                    self.stats.outvoted(profile, vote.is_sample);
                 }
                 self.discard(profile, &mut follows.dropped);
             } else {
@@ -107,18 +107,18 @@ impl Checks {
     /// workers with their strike counts.
     pub(crate) fn strike(&mut self, is_over: bool, trust: &mut Trust) -> Vec<(WorkerId, u32)> {
         let is_clear = is_over || self.shown.checked > FIRST_CHECKS;
-        if self.judged == self.refuted.len() || !is_clear {
+        if self.judged == self.outvoted_workers.len() || !is_clear {
             return Vec::new();
         }
-        let judged = std::mem::replace(&mut self.judged, self.refuted.len());
+        let judged = std::mem::replace(&mut self.judged, self.outvoted_workers.len());
         // One verifier outvotes every honest device if the program is non-deterministic.
         if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
             && (self.dissent.is_widespread || self.verifiers.is_some())
         {
             return Vec::new();
         }
-        let refuted = self.refuted.iter().skip(judged);
-        let struck = refuted.filter(|it| !it.is_foreign && self.struck.insert(it.profile));
+        let outvoted = self.outvoted_workers.iter().skip(judged);
+        let struck = outvoted.filter(|it| !it.is_foreign && self.struck.insert(it.profile));
         let strikes = struck.map(|it| {
             let strikes = trust.strike(it.profile, &it.worker);
             (it.worker.clone(), strikes)
@@ -130,12 +130,12 @@ impl Checks {
     fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
         let mut retracted = Vec::new();
         for (shard, vote_set) in &mut self.shard_votes {
-            let own = vote_set.extract_if(.., |vote| vote.voter.profile == profile);
+            let own = vote_set.extract_if(.., |vote| vote.device.profile == profile);
             retracted.extend(own.map(|vote| (*shard, vote)));
         }
         self.shard_votes.retain(|_, vote_set| !vote_set.is_empty());
         for (shard, vote) in retracted {
-            follows.retracted.push((shard, vote.voter));
+            follows.retracted.push((shard, vote.device));
             follows.to_dismiss.extend(self.release(&vote));
         }
     }
@@ -145,7 +145,7 @@ impl Checks {
         self.shown.is_unrepeatable = true;
         self.shown.refuted = 0;
         self.judged = 0;
-        for Outvoted { worker, lost, .. } in std::mem::take(&mut self.refuted) {
+        for Outvoted { worker, lost, .. } in std::mem::take(&mut self.outvoted_workers) {
             trust.restore(lost);
             follows.cleared.push(worker);
         }
@@ -155,12 +155,12 @@ impl Checks {
         for profile in std::mem::take(&mut self.struck) {
             trust.take_back_strike(profile);
         }
-        follows.refuted.clear();
+        follows.outvoted_workers.clear();
         // Votes hold only digests, not results, so the next result of each undecided shard counts, from any device.
         self.disputed.clear();
         for (shard, vote_set) in std::mem::take(&mut self.shard_votes) {
             for vote in vote_set {
-                follows.retracted.push((shard, vote.voter));
+                follows.retracted.push((shard, vote.device));
                 follows.to_dismiss.extend(self.release(&vote));
             }
         }

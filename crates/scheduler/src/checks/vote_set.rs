@@ -15,7 +15,7 @@ const EXCERPT_CHARS: usize = 80;
 #[derive(Debug)]
 pub(super) struct Vote {
     pub(super) worker: WorkerId,
-    pub(super) voter: DeviceIdentity,
+    pub(super) device: DeviceIdentity,
     /// The holder that keeps the result until its disposition.
     pub(super) keeper: Option<Holder>,
     pub(super) digest: [u8; 16],
@@ -36,7 +36,7 @@ pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
         return false;
     }
     let digests: BTreeSet<_> = vote_set.iter().map(|vote| vote.digest).collect();
-    let classes: BTreeSet<_> = vote_set.iter().map(|it| it.voter.class).collect();
+    let classes: BTreeSet<_> = vote_set.iter().map(|it| it.device.class).collect();
     digests.len() == vote_set.len() && classes.len() == 1
 }
 
@@ -44,9 +44,9 @@ pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
 /// its voters.
 pub(super) fn blamed(vote_set: &[Vote], digest: [u8; 16], class: u64) -> usize {
     let (right, wrong): (Vec<_>, Vec<_>) = vote_set.iter().partition(|it| it.digest == digest);
-    let classes: BTreeSet<u64> = right.iter().map(|it| it.voter.class).collect();
+    let classes: BTreeSet<u64> = right.iter().map(|it| it.device.class).collect();
     let is_alike = |vote: &&&Vote| {
-        let own = vote.voter.class;
+        let own = vote.device.class;
         own == class || classes.contains(&own)
     };
     wrong.iter().filter(is_alike).count()
@@ -67,7 +67,7 @@ pub(super) fn is_exhausted(
     for vote in vote_set.iter().chain([last]) {
         let (votes, networks) = equal.entry(vote.digest).or_default();
         *votes += 1;
-        networks.insert(vote.voter.network);
+        networks.insert(vote.device.network);
     }
     // If voting ends now, the last result counts. So the limit is doubled if another result has at least as many votes
     // from more networks, and more devices can be asked.
@@ -93,7 +93,7 @@ pub(super) fn difference(vote_set: &[Vote]) -> Option<String> {
     }
     let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
     vote_set.iter().find_map(|vote| {
-        let first = *classes.entry(vote.voter.class).or_insert(vote);
+        let first = *classes.entry(vote.device.class).or_insert(vote);
         (first.digest != vote.digest).then(|| format!("{} and {}", first.excerpt, vote.excerpt))
     })
 }

@@ -102,7 +102,7 @@ impl Job {
             if self.pending_shards.fail(
                 slot.shard,
                 by,
-                (worker, from.voter),
+                (worker, from.device),
                 self.exclusions.verifiers.is_some(),
             ) {
                 self.contribution(worker).failed += 1;
@@ -153,17 +153,17 @@ impl Job {
         // A worker that was given the shard before its first vote may not be independent enough to vote now.
         if self
             .pending_shards
-            .is_too_near(shard, from.voter, candidates)
+            .is_too_near(shard, from.device, candidates)
         {
             self.pending_shards.take_back(shard, by);
             return Err(Reply::AtOnce(Disposition::Stale));
         }
-        let has_others = |voters: &[DeviceIdentity]| candidates.has_plenty(voters);
+        let has_others = |devices: &[DeviceIdentity]| candidates.has_plenty(devices);
         let asked = (is_plain, has_others);
         let (result, follows) =
             match checks.record_vote(shard, asked, (from, attempt), result, trust) {
                 Decision::Ask { is_kept } => {
-                    self.pending_shards.ask_others(shard, by, from.voter);
+                    self.pending_shards.ask_others(shard, by, from.device);
                     return Err(match is_kept {
                         true => Reply::Pending,
                         false => self.defer_disposition(by.session, by.attempt, Disposition::Stale),
@@ -179,7 +179,7 @@ impl Job {
             };
         let mut follows = *follows;
         // A verifier can outvote its own earlier result, from before it joined the group.
-        follows.refuted.retain(|it| it != from.worker);
+        follows.outvoted_workers.retain(|it| it != from.worker);
         self.follow(follows);
         if self.is_ending {
             return Err(self.defer_disposition(by.session, by.attempt, Disposition::Stale));
@@ -192,13 +192,13 @@ impl Job {
         let Confirmed {
             accepted,
             dropped,
-            refuted,
+            outvoted_workers,
             cleared,
             retracted,
             to_settle,
             to_dismiss,
         } = follows;
-        for worker in &refuted {
+        for worker in &outvoted_workers {
             self.refused_by(worker);
         }
         for worker in &cleared {
@@ -207,8 +207,8 @@ impl Job {
         for source in to_settle {
             self.defer_disposition(source.session, source.attempt, Disposition::Durable);
         }
-        for (shard, voter) in retracted {
-            self.pending_shards.retract(shard, voter);
+        for (shard, device) in retracted {
+            self.pending_shards.retract(shard, device);
         }
         for source in to_dismiss {
             self.defer_disposition(source.session, source.attempt, Disposition::Stale);
@@ -313,22 +313,22 @@ impl Job {
         if result.has_returned() {
             return false;
         }
-        if self.exclusions.needs_verifier(from.voter) {
+        if self.exclusions.needs_verifier(from.device) {
             return true;
         }
         let candidates = self.candidates(active).for_checks();
         let (failures, tried) = self
             .pending_shards
             .failures_with(slot.shard, attempt, from.worker);
-        let voters = self.pending_shards.voters(slot.shard);
-        let witnesses = [self.pending_shards.witnesses(slot.shard), &[from.voter]].concat();
+        let devices = self.pending_shards.devices(slot.shard);
+        let witnesses = [self.pending_shards.witnesses(slot.shard), &[from.device]].concat();
         let is_doubted = self.is_checked()
             && self.exclusions.verifiers.is_none()
             && failures.attempts < MAX_WITNESSES
-            && !candidates.believe(&witnesses, voters);
+            && !candidates.believe(&witnesses, devices);
         let is_sharded = matches!(self.plan, Plan::Sharded(_)) && self.reducer.is_some();
         let has_tries = failures.workers < MAX_SHARD_ATTEMPTS
-            && (failures.attempts < MAX_SHARD_ATTEMPTS || candidates.has_untried(&tried, voters));
+            && (failures.attempts < MAX_SHARD_ATTEMPTS || candidates.has_untried(&tried, devices));
         is_doubted || (is_sharded && has_tries)
     }
 
@@ -337,19 +337,19 @@ impl Job {
     fn believes_compile_error(
         &mut self,
         error: &str,
-        (ResultSource { worker, voter, .. }, held): (ResultSource<'_>, u32),
+        (ResultSource { worker, device, .. }, held): (ResultSource<'_>, u32),
         active: &Active,
     ) -> bool {
         self.refused_by(worker);
         if self.exclusions.verifiers.is_some() {
-            return !self.exclusions.needs_verifier(voter);
+            return !self.exclusions.needs_verifier(device);
         }
         self.compile_error.get_or_insert_with(|| error.to_owned());
         let known = &self.uncompiled;
-        let is_new = voter.is_apart_from(known)
-            || (known.len() < MAX_SHARD_ATTEMPTS && voter.is_new_to(known));
+        let is_new = device.is_apart_from(known)
+            || (known.len() < MAX_SHARD_ATTEMPTS && device.is_new_to(known));
         if is_new {
-            self.uncompiled.push(voter);
+            self.uncompiled.push(device);
         }
         // A paused or disconnected device is no candidate, but may still be running the program.
         let is_awaited = self.uncompiled.len() < MAX_SHARD_ATTEMPTS

@@ -226,12 +226,12 @@ impl Job {
         }
         let exclusions = &self.exclusions;
         let candidates = Candidates::new(active, exclusions);
-        let goes = |voters: &[DeviceIdentity]| {
-            !candidates.has_voter(voters)
-                && voters.len() < workers.saturating_add(candidates.devices())
+        let goes = |devices: &[DeviceIdentity]| {
+            !candidates.has_other_device(devices)
+                && devices.len() < workers.saturating_add(candidates.devices())
         };
-        for (shard, voter) in checks.close_for(|voter| goes(&[voter])) {
-            self.pending_shards.ask_after_all(shard, voter);
+        for (shard, device) in checks.close_for(|device| goes(&[device])) {
+            self.pending_shards.ask_after_all(shard, device);
         }
         let mut verdicts = Vec::new();
         for shard in self
@@ -252,7 +252,7 @@ impl Job {
 
     /// Returns how many more devices, across all nodes, are needed to confirm the remaining shards. `is_stuck` means
     /// that no local device may vote on them.
-    pub(super) fn missing_voters(
+    pub(super) fn missing_devices(
         &self,
         candidates: Candidates<'_>,
         is_stuck: bool,

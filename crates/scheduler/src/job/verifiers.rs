@@ -29,15 +29,15 @@ impl Job {
 
     /// Returns the number of further attempts that a worker may be given before verifiers have checked its earlier ones.
     pub(crate) fn allowance(&self, session: &Session, trust: &Trust) -> u32 {
-        if !self.exclusions.needs_verifier(session.voter) {
+        if !self.exclusions.needs_verifier(session.device) {
             return u32::MAX;
         }
-        let queued = self.pending_shards.unverified(session.voter);
+        let queued = self.pending_shards.unverified(session.device);
         let left = MAX_UNVERIFIED.saturating_sub(u32::try_from(queued).unwrap_or(u32::MAX));
         let is_sampled = self
             .checks
             .as_ref()
-            .is_some_and(|it| it.samples_only(session.voter, trust));
+            .is_some_and(|it| it.samples_only(session.device, trust));
         if is_sampled && left > 0 {
             return u32::MAX;
         }

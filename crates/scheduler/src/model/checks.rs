@@ -85,11 +85,11 @@ impl Checks {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter,
+                device,
                 credit,
                 ..
             } => {
-                self.networks.insert(worker.clone(), voter.network);
+                self.networks.insert(worker.clone(), device.network);
                 self.connected(*session, worker, *credit);
             }
             Event::WorkerResumed {
@@ -138,8 +138,11 @@ impl Checks {
                     }
                 }
             }
-            Event::Refused { session, refusals } => {
-                for range in refusals.iter().filter_map(|refusal| refusal.range) {
+            Event::Rejected {
+                session,
+                rejections,
+            } => {
+                for range in rejections.iter().filter_map(|rejection| rejection.range) {
                     for attempt in range.attempts().take(MAX_ATTEMPTS_PER_LEAF) {
                         self.unmark_live(*session, attempt);
                     }
@@ -401,7 +404,7 @@ impl Checks {
                         "the result of {attempt:?} is lost"
                     );
                 }
-                Disposition::Refused => {
+                Disposition::Rejected => {
                     let is_known = self.known.contains(&attempt.nonce);
                     assert!(sent.is_none() || !is_known, "{attempt:?} was given");
                 }

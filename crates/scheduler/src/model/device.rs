@@ -6,7 +6,7 @@ use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
 use shared::job::Redundancy;
 use shared::time::Millis;
 use shared::wire::{
-    AttemptRange, Disposed, Held, RefusalReason, Refused, ResultBatch, ResultRow, ShardResult,
+    AttemptRange, Disposed, Held, Rejected, RejectionReason, ResultBatch, ResultRow, ShardResult,
     Stage, to_ranges,
 };
 
@@ -71,7 +71,7 @@ impl Work<'_> {
 #[derive(Debug)]
 pub(super) struct Device {
     pub(super) worker: WorkerId,
-    pub(super) voter: DeviceIdentity,
+    pub(super) identity: DeviceIdentity,
     /// The tab is hidden.
     pub(super) is_hidden: bool,
     pub(super) slots: u16,
@@ -99,7 +99,7 @@ impl Device {
     pub(super) const fn new(worker: WorkerId, slots: u16, credit: u32) -> Self {
         Self {
             worker,
-            voter: NOBODY,
+            identity: NOBODY,
             is_lying: false,
             is_hidden: false,
             slots,
@@ -193,12 +193,15 @@ impl Device {
             self.forget(*range);
         }
         if !ranges.is_empty() {
-            let refusals = ranges.into_iter().map(|range| Refused {
+            let rejections = ranges.into_iter().map(|range| Rejected {
                 range: Some(range),
-                reason: RefusalReason::JobRefused,
+                reason: RejectionReason::JobRefused,
             });
-            let refusals = refusals.collect();
-            self.outbox.push_back(Event::Refused { session, refusals });
+            let rejections = rejections.collect();
+            self.outbox.push_back(Event::Rejected {
+                session,
+                rejections,
+            });
         }
     }
 

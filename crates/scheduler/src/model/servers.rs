@@ -224,7 +224,7 @@ impl Cluster {
                         for assignment in &jobs {
                             self.rows[&assignment.job]
                                 .spec
-                                .assert_may_reach(voter(number).group);
+                                .assert_may_reach(device(number).group);
                         }
                         worker.held.extend(given);
                         worker.tickets.insert(nonce, jobs);
@@ -390,7 +390,7 @@ impl Cluster {
         let event = Event::WorkerResumed {
             session,
             worker: it.name.clone(),
-            voter: voter(worker),
+            device: device(worker),
             slots: 2,
             credit: 4_096,
             held,
@@ -419,7 +419,7 @@ impl Cluster {
         let event = Event::WorkerJoined {
             session,
             worker: it.name.clone(),
-            voter: voter(worker),
+            device: device(worker),
             slots: 2,
             credit: 4_096,
         };
@@ -478,7 +478,7 @@ impl Cluster {
 }
 
 /// Every second worker is in the group, and so is the only worker of a small cluster.
-fn voter(worker: usize) -> DeviceIdentity {
+fn device(worker: usize) -> DeviceIdentity {
     DeviceIdentity {
         profile: Profile(worker as u128),
         network: Network(worker as u128),

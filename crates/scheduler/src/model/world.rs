@@ -7,7 +7,7 @@ use shared::ids::{AttemptId, JobId, Nonce, SessionId};
 use shared::job::FeatureSet;
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::time::Millis;
-use shared::wire::{RefusalReason, Refused, ResultBatch, ResultRow};
+use shared::wire::{Rejected, RejectionReason, ResultBatch, ResultRow};
 use shared::wire::{ShardUpdate, Stage};
 
 use super::checks::Checks;
@@ -49,7 +49,7 @@ pub(super) struct World {
     /// Separate generator for store rejections, so that saved seeds keep their schedules.
     rejection_rng: Rng,
     /// Chance per step that the store starts to reject a job, in percent.
-    refusals: u64,
+    rejections: u64,
     /// Source of status reports, and the chance of one per step in percent.
     reports: Rng,
     reporting: u64,
@@ -103,7 +103,7 @@ impl World {
         // A separate generator, for the same reason.
         let mut topology_rng = Rng::new(seed.rotate_left(32));
         for (device, place) in devices.iter_mut().zip(0..) {
-            device.voter = DeviceIdentity {
+            device.identity = DeviceIdentity {
                 profile: Profile(place),
                 network: Network(place * u128::from(topology_rng.below(2))),
                 class: 0,
@@ -125,7 +125,7 @@ impl World {
         }
         Self {
             devices,
-            refusals: rejection_rng.pick(&[0, 0, 0, 1]),
+            rejections: rejection_rng.pick(&[0, 0, 0, 1]),
             rejection_rng,
             reports: Rng::new(seed.rotate_left(16)),
             reporting: if has_reports && seed.is_multiple_of(2) {
@@ -155,7 +155,7 @@ impl World {
     pub(super) fn live(&mut self) {
         for _ in 0..self.rng.in_range(100, 600) {
             self.let_time_pass();
-            if self.rejection_rng.percent(self.refusals) {
+            if self.rejection_rng.percent(self.rejections) {
                 self.some_job_is_refused();
             }
             if self.reports.percent(self.reporting) {
@@ -272,7 +272,7 @@ impl World {
                     || self.scheduler.was_given(session, spec.job)
                     || self.scheduler.holds(session, spec.job)
                 {
-                    spec.assert_may_reach(device.voter.group);
+                    spec.assert_may_reach(device.identity.group);
                 }
             }
         }
@@ -366,7 +366,7 @@ impl World {
 
     fn deliver_response(&mut self, has_mischief: bool) -> bool {
         // A store that rejects deltas responds exactly once to each, in order.
-        let has_mischief = has_mischief && self.refusals == 0;
+        let has_mischief = has_mischief && self.rejections == 0;
         match self.store.response(&mut self.rng, has_mischief) {
             Some(response) => {
                 self.step(response);
@@ -434,14 +434,15 @@ impl World {
             .session
             .filter(|_| device.is_joined && self.reports.percent(20))
         {
-            let refusals = device.drop_waiting(5).into_iter().map(|range| Refused {
+            let rejections = device.drop_waiting(5).into_iter().map(|range| Rejected {
                 range: Some(range),
-                reason: RefusalReason::DataLimit,
+                reason: RejectionReason::DataLimit,
             });
-            let refusals = refusals.collect();
-            device
-                .outbox
-                .push_back(Event::Refused { session, refusals });
+            let rejections = rejections.collect();
+            device.outbox.push_back(Event::Rejected {
+                session,
+                rejections,
+            });
         }
     }
 
@@ -547,12 +548,12 @@ impl World {
         let is_draining = self.draining.contains(&session);
         let credit = if is_draining { 0 } else { device.credit };
         let (worker, slots) = (device.worker.clone(), device.slots);
-        let (voter, is_suspended) = (device.voter, device.is_hidden);
+        let (identity, is_suspended) = (device.identity, device.is_hidden);
         let event = if session == fresh {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter,
+                device: identity,
                 slots,
                 credit,
             }
@@ -560,7 +561,7 @@ impl World {
             Event::WorkerResumed {
                 session,
                 worker,
-                voter,
+                device: identity,
                 slots,
                 credit,
                 held: device.held(),
@@ -642,22 +643,23 @@ impl World {
     fn refuse(&mut self, index: usize, session: SessionId) {
         let reason = match self.rng.below(4) {
             0 => return self.devices[index].turn_against_some_job(),
-            1 => RefusalReason::BadSignature,
-            _ => RefusalReason::ExpiredInQueue,
+            1 => RejectionReason::BadSignature,
+            _ => RejectionReason::ExpiredInQueue,
         };
         let most = self.rng.pick(&[1, 5, 2_000]);
         let device = &mut self.devices[index];
-        let refusals = device
+        let rejections = device
             .drop_waiting(most)
             .into_iter()
-            .map(|range| Refused {
+            .map(|range| Rejected {
                 range: Some(range),
                 reason,
             })
             .collect();
-        device
-            .outbox
-            .push_back(Event::Refused { session, refusals });
+        device.outbox.push_back(Event::Rejected {
+            session,
+            rejections,
+        });
     }
 
     fn deliver_message(&mut self, index: usize) -> bool {
@@ -701,7 +703,7 @@ impl World {
             let willing = devices.filter(|device| {
                 !device.is_mute
                     && !device.unwanted.contains(&job)
-                    && self.specs[&job].relies_on(device.voter.group)
+                    && self.specs[&job].relies_on(device.identity.group)
             });
             let command = if willing.count() >= self.specs[&job].devices() {
                 Command::Resume
@@ -791,7 +793,7 @@ fn form_groups(seed: u64, devices: &mut [Device], mut specs: Vec<Spec>) -> Vec<S
         return specs;
     }
     for device in &mut *devices {
-        device.voter.group = rng.pick(&groups);
+        device.identity.group = rng.pick(&groups);
     }
     if kind == 0 {
         for spec in &mut specs {
@@ -800,7 +802,7 @@ fn form_groups(seed: u64, devices: &mut [Device], mut specs: Vec<Spec>) -> Vec<S
         return specs;
     }
     for device in devices {
-        device.is_lying = device.voter.group != Some(lab) && rng.percent(70);
+        device.is_lying = device.identity.group != Some(lab) && rng.percent(70);
     }
     specs
         .into_iter()

@@ -72,7 +72,7 @@ pub(super) struct Tracked {
     /// Number of speculative copies made.
     pub(super) copies: u32,
     /// Devices that have voted on the shard, sorted.
-    pub(super) voters: Vec<DeviceIdentity>,
+    pub(super) devices: Vec<DeviceIdentity>,
     /// The shard has failed in a job with verifiers, and is now left to them.
     pub(super) awaits_verifier: bool,
     /// Attempts that workers hold. While there are any, the shard is in no queue.
@@ -97,17 +97,17 @@ impl Tracked {
         }
     }
 
-    pub(super) fn note_vote(&mut self, voter: DeviceIdentity) {
-        if let Err(position) = self.voters.binary_search(&voter) {
-            self.voters.insert(position, voter);
+    pub(super) fn note_vote(&mut self, device: DeviceIdentity) {
+        if let Err(position) = self.devices.binary_search(&device) {
+            self.devices.insert(position, device);
         }
     }
 
     /// Returns the devices whose results or failures wait for a check; empty if there are none.
     pub(super) fn unverified(&self) -> &[DeviceIdentity] {
-        match self.voters.is_empty() && self.awaits_verifier {
+        match self.devices.is_empty() && self.awaits_verifier {
             true => &self.witnesses,
-            false => &self.voters,
+            false => &self.devices,
         }
     }
 
@@ -139,17 +139,17 @@ impl Tracked {
 
     /// Whether the shard has taken down `DEADLY_WORKERS` workers, none on this device's network, and the device has not
     /// voted on it.
-    fn is_last_resort(&self, voter: DeviceIdentity) -> bool {
+    fn is_last_resort(&self, device: DeviceIdentity) -> bool {
         self.lost_on.len() >= DEADLY_WORKERS
-            && self.lost_on.iter().all(|(_, it)| *it != voter.network)
-            && voter.is_new_to(&self.voters)
+            && self.lost_on.iter().all(|(_, it)| *it != device.network)
+            && device.is_new_to(&self.devices)
     }
 
     /// Whether a device more independent of the earlier voters could vote instead.
-    pub(super) fn is_too_near(&self, voter: DeviceIdentity, candidates: Candidates<'_>) -> bool {
+    pub(super) fn is_too_near(&self, device: DeviceIdentity, candidates: Candidates<'_>) -> bool {
         let is_kept = self.is_kept_for_others(candidates);
         let is_wanted = |it| !is_kept || self.is_last_resort(it);
-        candidates.is_too_near(voter, (&self.tried, &self.voters), is_wanted)
+        candidates.is_too_near(device, (&self.tried, &self.devices), is_wanted)
     }
 
     /// Returns the workers whose loss is blamed on the shard.
@@ -164,7 +164,7 @@ impl Tracked {
         candidates: Candidates<'_>,
     ) -> bool {
         self.candidates(candidates)
-            .may_get(worker, &self.tried, &self.voters)
+            .may_get(worker, &self.tried, &self.devices)
     }
 
     /// Whether the worker may get this suspect shard to run alone.
@@ -215,14 +215,14 @@ impl Tracked {
     pub(super) fn note_failure(
         &mut self,
         attempt: AttemptId,
-        (worker, voter): (&WorkerId, DeviceIdentity),
+        (worker, device): (&WorkerId, DeviceIdentity),
     ) -> bool {
         let is_new = !self.failed.contains(&attempt);
         if is_new {
             self.failed.push(attempt);
         }
         note(&mut self.failed_on, worker);
-        note(&mut self.witnesses, &voter);
+        note(&mut self.witnesses, &device);
         self.note_tried(worker);
         is_new
     }

@@ -62,7 +62,7 @@ impl Filling {
 /// Attempts of the job that the worker should hold if it were its only job; at least 1. A device on probation
 /// gets only one in a cross-checked job, and a device has one GPU slot.
 pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
-    if job.needs_gpu() || (job.is_checked() && trust.is_on_probation(session.voter.profile)) {
+    if job.needs_gpu() || (job.is_checked() && trust.is_on_probation(session.device.profile)) {
         return 1;
     }
     match job.kind {

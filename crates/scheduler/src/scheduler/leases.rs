@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use shared::ids::{AttemptId, JobId, SessionId, WorkerId};
 use shared::limits::{LEASE_MS, MAX_ATTEMPTS_PER_LEAF};
-use shared::wire::{AttemptRange, Held, RefusalReason, Refused, Stage};
+use shared::wire::{AttemptRange, Held, Rejected, RejectionReason, Stage};
 
 use super::Scheduler;
 use crate::assignment_batch::{Second, Slot, SlotState, attempt, has_begun};
@@ -128,37 +128,37 @@ impl Scheduler {
     }
 
     /// Backs a worker off after too many consecutive refusals.
-    pub(super) fn count_refusal(&mut self, id: SessionId) {
+    pub(super) fn count_rejection(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.change(id)
-            && let Some(pause_ms) = session.note_refusal()
+            && let Some(pause_ms) = session.note_rejection()
         {
             session.is_paused = true;
             self.timers.set(Timer::Pause(id), self.now.plus(pause_ms));
         }
     }
 
-    pub(super) fn on_refused(&mut self, id: SessionId, refusals: &[Refused]) {
+    pub(super) fn on_refused(&mut self, id: SessionId, rejections: &[Rejected]) {
         // A job that is refused for its data is not offered again, so no backoff is needed.
-        if refusals
+        if rejections
             .iter()
-            .any(|it| it.reason != RefusalReason::DataLimit)
+            .any(|it| it.reason != RejectionReason::DataLimit)
         {
-            self.count_refusal(id);
+            self.count_rejection(id);
         }
         let mut budget = MAX_LISTED;
-        for refusal in refusals {
-            let Some(range) = refusal.range else {
+        for rejection in rejections {
+            let Some(range) = rejection.range else {
                 continue;
             };
             let most = budget.min(MAX_ATTEMPTS_PER_LEAF);
             for attempt in range.attempts().take(most) {
                 budget -= 1;
-                self.give_back(id, attempt, refusal.reason);
+                self.give_back(id, attempt, rejection.reason);
             }
         }
     }
 
-    fn give_back(&mut self, id: SessionId, attempt: AttemptId, reason: RefusalReason) {
+    fn give_back(&mut self, id: SessionId, attempt: AttemptId, reason: RejectionReason) {
         let holder = Holder {
             session: id,
             attempt,
@@ -171,13 +171,15 @@ impl Scheduler {
             }
             return;
         }
-        if matches!(reason, RefusalReason::JobRefused | RefusalReason::DataLimit)
-            && let Some(session) = self.sessions.get(&id)
+        if matches!(
+            reason,
+            RejectionReason::JobRefused | RejectionReason::DataLimit
+        ) && let Some(session) = self.sessions.get(&id)
             && let Some(batch) = session.batches.get(&attempt.nonce)
             && let Some((job, _)) = batch.segment(attempt.index)
             && let Some(job) = self.jobs.change(job)
         {
-            if reason == RefusalReason::DataLimit {
+            if reason == RejectionReason::DataLimit {
                 job.exclusions.set_lacks_data(&session.worker, true);
             } else {
                 job.refused_by(&session.worker);

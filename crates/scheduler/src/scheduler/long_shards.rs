@@ -105,7 +105,7 @@ impl Scheduler {
         let mut held = self.held_by(id).into_iter();
         let is_held = held.any(|it| session.held_shard(it.attempt) == Some((job, shard)));
         (is_held && known.kind == JobKind::Program).then(|| CheckpointAccess {
-            device: known.is_checked().then_some(session.voter.profile),
+            device: known.is_checked().then_some(session.device.profile),
             may_resume: known.pending_shards.failures_since_checkpoint(shard) < 2,
         })
     }

@@ -27,12 +27,12 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         slots: u16,
         credit: u32,
     ) {
         self.discard_session(id, SessionEnd::Orderly);
-        self.open_session(id, worker, voter, slots, credit);
+        self.open_session(id, worker, device, slots, credit);
         self.outbox.welcome(id, Vec::new());
     }
 
@@ -40,17 +40,17 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         slots: u16,
         credit: u32,
         held: &[Held],
     ) {
         self.forgive(&worker);
         match self.sessions.change(id) {
-            Some(session) if session.worker == worker && session.voter.group == voter.group => {
+            Some(session) if session.worker == worker && session.device.group == device.group => {
                 session.is_connected = true;
                 session.is_suspended = false;
-                session.voter = voter;
+                session.device = device;
                 session.set_slots(slots);
                 session.limit = credit;
                 session.busy_since = self.now;
@@ -61,7 +61,7 @@ impl Scheduler {
             }
             Some(_) | None => {
                 self.discard_session(id, SessionEnd::Orderly);
-                self.open_session(id, worker, voter, slots, credit);
+                self.open_session(id, worker, device, slots, credit);
             }
         }
         let unknown = self.expect_tickets(id, held);
@@ -128,7 +128,7 @@ impl Scheduler {
         &mut self,
         id: SessionId,
         worker: WorkerId,
-        voter: DeviceIdentity,
+        device: DeviceIdentity,
         slots: u16,
         credit: u32,
     ) {
@@ -136,7 +136,7 @@ impl Scheduler {
             self.end_session(old, SessionEnd::Vanished);
             self.workers.insert(worker.clone(), id);
         }
-        let session = Session::new(worker, voter, slots, credit, self.now);
+        let session = Session::new(worker, device, slots, credit, self.now);
         self.sessions.insert(id, session);
     }
 

@@ -97,7 +97,7 @@ impl Queues {
         self.note_clearing(id, false);
         self.jobs.replace_loads(&positions.loads, &[]);
         self.reserved -= usize::from(positions.is_reserved);
-        self.replace_slots(session.voter.group, positions.counted_slots, 0);
+        self.replace_slots(session.device.group, positions.counted_slots, 0);
         if positions.limits.is_some() {
             self.active.remove(&session.worker);
         }
@@ -175,12 +175,12 @@ impl Queues {
         self.note_clearing(id, session.is_clearing);
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
-        self.replace_slots(session.voter.group, old.counted_slots, new.counted_slots);
+        self.replace_slots(session.device.group, old.counted_slots, new.counted_slots);
         match new.limits {
             _ if new.limits == old.limits => {}
             Some(limits) => self
                 .active
-                .insert(session.worker.clone(), session.voter, limits),
+                .insert(session.worker.clone(), session.device, limits),
             None => self.active.remove(&session.worker),
         }
         self.active.out_of_data += usize::from(new.is_out_of_data);

@@ -50,9 +50,9 @@ impl Scheduler {
             self.take_back_unsuitable(id, new.resources);
         }
         let has_more_data = new.data_left.unwrap_or(u64::MAX) > old.data_left.unwrap_or(u64::MAX);
-        // Counted as a refusal, so that alternating refusals and reports end in a backoff.
+        // Counted as a rejection, so that alternating rejections and reports end in a backoff.
         if has_more_data && self.lift_data_limit(id) {
-            self.count_refusal(id);
+            self.count_rejection(id);
         }
     }
 

@@ -83,7 +83,7 @@ impl IncomingResults<'_> {
         while let Some(row) = rows.peek() {
             let Some((job, indices)) = batch.segment(row.index) else {
                 let stray = AttemptRange::one(attempt(nonce, row.index));
-                self.dispose(stray, Disposition::Refused);
+                self.dispose(stray, Disposition::Rejected);
                 rows.next();
                 continue;
             };
@@ -99,7 +99,7 @@ impl IncomingResults<'_> {
         for row in &results.rows {
             let range = AttemptRange::one(attempt(results.nonce, row.index));
             let disposition =
-                closed.map_or(Disposition::Refused, |batch| batch.disposition(row.index));
+                closed.map_or(Disposition::Rejected, |batch| batch.disposition(row.index));
             self.dispose(range, disposition);
         }
     }
@@ -279,7 +279,7 @@ const fn result_source(id: SessionId, session: &Session) -> ResultSource<'_> {
     ResultSource {
         session: id,
         worker: &session.worker,
-        voter: session.voter,
+        device: session.device,
         may_wait: !session.is_draining,
     }
 }

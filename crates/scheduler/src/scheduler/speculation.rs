@@ -186,7 +186,7 @@ impl Scheduler {
         let issued = job
             .pending_shards
             .double(shard, holder, second, &session.worker, self.now);
-        job.pending_shards.note_late_voter(shard, &late);
+        job.pending_shards.note_late_device(shard, &late);
         self.speculating.insert(id);
         let capacity = capacity(session, job, &self.trust);
         let mut filling = Filling::new(

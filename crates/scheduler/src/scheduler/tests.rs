@@ -8,7 +8,7 @@ use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, Sum};
 use shared::time::Millis;
 use shared::wire::{
-    AttemptRange, Disposed, Disposition, Held, RefusalReason, Refused, ResultBatch, ResultRow,
+    AttemptRange, Disposed, Disposition, Held, Rejected, RejectionReason, ResultBatch, ResultRow,
     ResultStatus, ShardResult, Stage,
 };
 
@@ -38,8 +38,8 @@ mod requirements;
 mod restart;
 mod sharing;
 mod speculation;
-mod strangers;
 mod suspects;
+mod sybil;
 mod time_limits;
 
 /// A scheduler with a clock, and the effects of its last step.
@@ -132,7 +132,7 @@ impl Bench {
         self.step(Event::WorkerJoined {
             session,
             worker: worker(name),
-            voter: voter(name),
+            device: device(name),
             slots,
             credit: 4096,
         });
@@ -199,15 +199,18 @@ impl Bench {
         self.step(resumed(name, held));
     }
 
-    fn refuse(&mut self, session: SessionId, given: &[Given], reason: RefusalReason) {
-        let refusals = given
+    fn refuse(&mut self, session: SessionId, given: &[Given], reason: RejectionReason) {
+        let rejections = given
             .iter()
-            .map(|given| Refused {
+            .map(|given| Rejected {
                 range: Some(given.range()),
                 reason,
             })
             .collect();
-        self.step(Event::Refused { session, refusals });
+        self.step(Event::Rejected {
+            session,
+            rejections,
+        });
     }
 
     /// Presents the ticket of a batch with attempts of the last job.
@@ -372,7 +375,7 @@ fn resumed(name: u8, held: Vec<Held>) -> Event {
     Event::WorkerResumed {
         session: session(name),
         worker: worker(name),
-        voter: voter(name),
+        device: device(name),
         slots: 4,
         credit: 4096,
         held,
@@ -422,7 +425,7 @@ fn network(name: u8) -> Network {
     Network(name.into())
 }
 
-fn voter(name: u8) -> DeviceIdentity {
+fn device(name: u8) -> DeviceIdentity {
     DeviceIdentity {
         profile: Profile(name.into()),
         network: network(name),

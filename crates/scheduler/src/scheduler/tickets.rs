@@ -63,7 +63,7 @@ impl Scheduler {
         };
         // Restoring an attempt would let the session fetch the job's files and checkpoints.
         let mut known = jobs.iter().filter_map(|it| self.jobs.get(&it.job));
-        if !known.all(|it| it.exclusions.required.admits(session.voter.group)) {
+        if !known.all(|it| it.exclusions.required.admits(session.device.group)) {
             return self.revoke_unknown(id, &held);
         }
         let (_, serial) = self.nonces.peek();

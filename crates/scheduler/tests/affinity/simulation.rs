@@ -125,7 +125,7 @@ impl Simulation<'_> {
             self.step(Event::WorkerJoined {
                 session,
                 worker: format!("device-{index}").parse().expect("a valid name"),
-                voter: DeviceIdentity {
+                device: DeviceIdentity {
                     profile: Profile(index as u128),
                     network: Network(0),
                     class: 0,

@@ -101,7 +101,7 @@ impl World {
         self.step(Event::WorkerJoined {
             session,
             worker: format!("device-{number}").parse().expect("a valid name"),
-            voter: DeviceIdentity {
+            device: DeviceIdentity {
                 profile: Profile(number),
                 network: Network(number),
                 class: 0,

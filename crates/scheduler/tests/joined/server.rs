@@ -250,7 +250,10 @@ impl Server {
             ToServer::Credit { limit } => Event::Credit { session, limit },
             ToServer::Slots { slots } => Event::Slots { session, slots },
             ToServer::Beat { held } => Event::Beat { session, held },
-            ToServer::Refused(refusals) => Event::Refused { session, refusals },
+            ToServer::Rejected(rejections) => Event::Rejected {
+                session,
+                rejections,
+            },
             ToServer::Leave => Event::WorkerLeft { session },
             ToServer::Device(device) => Event::WorkerSuspended {
                 session,
@@ -310,7 +313,7 @@ impl Server {
             Event::WorkerResumed {
                 session,
                 worker,
-                voter: DeviceIdentity::default(),
+                device: DeviceIdentity::default(),
                 slots,
                 credit,
                 held,
@@ -319,7 +322,7 @@ impl Server {
             Event::WorkerJoined {
                 session,
                 worker,
-                voter: DeviceIdentity::default(),
+                device: DeviceIdentity::default(),
                 slots,
                 credit,
             }

@@ -7,7 +7,7 @@ use scheduler::{Delta, Event, JobEnd};
 use shared::ids::{AttemptId, JobId, WorkerSecret};
 use shared::session::{Action, Input, LinkStatus, Notice};
 use shared::wire::{
-    self, Disposition, RefusalReason, ResultDetails, ResultStatus, ShardResult, ToWorker,
+    self, Disposition, RejectionReason, ResultDetails, ResultStatus, ShardResult, ToWorker,
 };
 
 use crate::keys::Keys;
@@ -376,7 +376,7 @@ impl World {
             Disposition::Duplicate | Disposition::Stale => {
                 self.outcome.duplicates += u64::from(entry.range.count);
             }
-            Disposition::Refused => self.outcome.refused += u64::from(entry.range.count),
+            Disposition::Rejected => self.outcome.refused += u64::from(entry.range.count),
         }
     }
 
@@ -494,13 +494,13 @@ impl World {
                 self.after(1, 200, Happening::Fetched(index, load, hash));
             }
             // An assignment may expire while the tab sleeps or waits for the server's time.
-            Action::Notice(Notice::Refused {
-                reason: RefusalReason::Expired,
+            Action::Notice(Notice::Rejected {
+                reason: RejectionReason::Expired,
                 ..
             }) => {
                 self.outcome.expired += 1;
             }
-            Action::Notice(Notice::Refused { reason, detail }) => {
+            Action::Notice(Notice::Rejected { reason, detail }) => {
                 panic!("an honest server's envelope was refused: {reason:?} ({detail})");
             }
             Action::Stop(_) | Action::Notice(_) => {}

@@ -15,7 +15,7 @@ use shared::reduce::{Collect, Reducer, ReducerState};
 use shared::rng::ShardRandom;
 use shared::time::Millis;
 use shared::wire::{
-    AttemptRange, RefusalReason, Refused, ResultBatch, ResultRow, ResultStatus, ShardResult,
+    AttemptRange, Rejected, RejectionReason, ResultBatch, ResultRow, ResultStatus, ShardResult,
 };
 
 pub(crate) const SHARDS: u64 = 10_000;
@@ -144,7 +144,7 @@ pub(crate) fn run_in(
         cluster.step(Event::WorkerJoined {
             session: SessionId::from_bytes([device; 16]),
             worker: format!("device-{device}").parse().expect("a name"),
-            voter: DeviceIdentity {
+            device: DeviceIdentity {
                 profile: Profile(device.into()),
                 network: Network(device.into()),
                 class: 0,
@@ -238,11 +238,14 @@ impl Cluster {
             let checkpoint = (finished.shard, access.device);
             if self.population.is_liar(device) && finished.shard % 10 == 0 {
                 self.forged.insert(checkpoint);
-                let refusals = vec![Refused {
+                let rejections = vec![Rejected {
                     range: Some(AttemptRange::one(attempt)),
-                    reason: RefusalReason::Interrupted,
+                    reason: RejectionReason::Interrupted,
                 }];
-                return self.step(Event::Refused { session, refusals });
+                return self.step(Event::Rejected {
+                    session,
+                    rejections,
+                });
             }
             if access.may_resume && self.forged.contains(&checkpoint) {
                 value += SHARDS;

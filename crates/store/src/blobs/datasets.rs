@@ -7,7 +7,7 @@ use std::sync::Arc;
 use datasets::{Options, Sink};
 use memchr::memmem::Finder;
 use serde_json::Value;
-use shared::api::{DatasetItems, DatasetList, DatasetView, Understood};
+use shared::api::{DatasetItems, DatasetList, DatasetSummary, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 use tempfile::TempDir;
 
@@ -68,7 +68,7 @@ impl BlobStore {
         let storage = Arc::clone(self);
         let read =
             move || Reading::new(&storage, text.reservation.account.clone())?.read(&text, &options);
-        self.in_turn(&account, read).await
+        self.run_parser(&account, read).await
     }
 
     /// Stores a parsed dataset.
@@ -76,14 +76,14 @@ impl BlobStore {
         self: Arc<Self>,
         read: ReadDataset,
         owner: String,
-        answer: impl FnOnce(&DatasetView) -> Option<IdempotencyRecord>,
+        idempotency: impl FnOnce(&DatasetView) -> Option<IdempotencyRecord>,
     ) -> Result<DatasetView, BlobError> {
         let dataset = DatasetId::from_bytes(random::bytes());
         let created_at = self.clock.wall();
         let view = self.view(StoredDataset {
             dataset,
             created_at,
-            understood: read.understood.clone(),
+            summary: read.summary.clone(),
             removability: Removability {
                 serial: 0,
                 used_at: self.clock.running(),
@@ -99,9 +99,9 @@ impl BlobStore {
             owner: owner.clone(),
             created_at,
             bytes: read.disk_bytes + row_blocks * BLOCK_BYTES,
-            understood: read.understood,
+            summary: read.summary,
             files: read.files.into_iter().collect(),
-            answer: answer(&view),
+            idempotency: idempotency(&view),
         };
         // The lock prevents deletions while the dataset is on disk but has no row yet.
         let no_deletions = self.changes.read().await;
@@ -226,7 +226,7 @@ pub struct ReadDataset {
     directory: TempDir,
     reservation: Reservation,
     disk_bytes: u64,
-    understood: Understood,
+    summary: DatasetSummary,
     files: BTreeSet<Digest32>,
 }
 
@@ -245,7 +245,7 @@ impl Reading {
     }
 
     fn read(mut self, text: &Draft, options: &Options) -> Result<ReadDataset, BlobError> {
-        let understood = datasets::read(text.file.as_file(), options, &mut self)?;
+        let summary = datasets::read(text.file.as_file(), options, &mut self)?;
         self.items.finish()?;
         let disk_bytes = disk_bytes(self.directory.path())?;
         self.reservation.reach(disk_bytes)?;
@@ -253,7 +253,7 @@ impl Reading {
             directory: self.directory,
             reservation: self.reservation,
             disk_bytes,
-            understood,
+            summary,
             files: self.files,
         })
     }

@@ -22,7 +22,7 @@ impl BlobStore {
         self: Arc<Self>,
         file: FileDraft,
         owner: String,
-        answer: Option<IdempotencyRecord>,
+        idempotency: Option<IdempotencyRecord>,
     ) -> Result<(FileStored, bool), BlobError> {
         let FileStored { hash, bytes } = file.stored();
         // The lock prevents deletions while the file is on disk but has no row yet.
@@ -34,7 +34,7 @@ impl BlobStore {
             hash,
             bytes,
             owner: owner.clone(),
-            answer,
+            idempotency,
         };
         let is_new = self.store.add_file(new).await?;
         self.count_file(&owner, hash, bytes);

@@ -137,7 +137,7 @@ impl BlobStore {
     }
 
     /// Runs `read`, which parses an upload, on a blocking thread. Waits while `MAX_READING` others are running.
-    pub async fn in_turn<T: Send + 'static>(
+    pub async fn run_parser<T: Send + 'static>(
         &self,
         account: &Account,
         read: impl FnOnce() -> Result<T, BlobError> + Send + 'static,
@@ -168,18 +168,18 @@ impl BlobStore {
     }
 
     pub(super) fn view(&self, stored: StoredDataset) -> DatasetView {
-        let understood = stored.understood;
+        let summary = stored.summary;
         DatasetView {
             dataset: stored.dataset,
-            items: understood.items,
-            bytes: understood.bytes,
-            format: understood.format,
-            encoding: understood.encoding,
-            delimiter: understood.delimiter,
-            sheet: understood.sheet,
-            columns: understood.columns,
-            sample: understood.sample,
-            notes: understood.notes,
+            items: summary.items,
+            bytes: summary.bytes,
+            format: summary.format,
+            encoding: summary.encoding,
+            delimiter: summary.delimiter,
+            sheet: summary.sheet,
+            columns: summary.columns,
+            sample: summary.sample,
+            notes: summary.notes,
             created_at: IsoTime(stored.created_at),
             expires_at: self.expiry(stored.removability),
             jobs: stored.removability.jobs,

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use scheduler::{Delta, JobEnd};
-use shared::api::{DataFormat, Language, Understood};
+use shared::api::{DataFormat, DatasetSummary, Language};
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{CheckRule, Data, JobFile, JobSpec, KnownResult, Program, Redundancy};
 use shared::time::UnixMillis;
@@ -19,7 +19,7 @@ async fn add_file(store: &dyn Store, text: &str, owner: &str) -> Digest32 {
         hash,
         bytes: 10,
         owner: owner.into(),
-        answer: None,
+        idempotency: None,
     };
     assert!(store.add_file(file).await.unwrap());
     hash
@@ -31,7 +31,7 @@ pub(crate) fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
         owner: String::new(),
         created_at: UnixMillis(1),
         bytes: 100,
-        understood: Understood {
+        summary: DatasetSummary {
             items: 1,
             bytes: 2,
             format: DataFormat::Lines,
@@ -43,7 +43,7 @@ pub(crate) fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
             notes: Vec::new(),
         },
         files,
-        answer: None,
+        idempotency: None,
     }
 }
 
@@ -118,7 +118,7 @@ pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(location: &dyn St
         job: super::samples::job_id(2),
         ..job
     };
-    assert_eq!(store.insert_job(late).await, Err(StoreError::Refused));
+    assert_eq!(store.insert_job(late).await, Err(StoreError::Rejected));
 }
 
 pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(

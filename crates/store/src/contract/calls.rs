@@ -27,7 +27,10 @@ async fn usage(store: &dyn Store) -> u64 {
 /// Returns the position and shard of each stored result.
 async fn stored(store: &dyn Store, number: u8) -> Vec<(u64, u64)> {
     let arrivals = store.arrivals(job_id(number), 0).await.unwrap();
-    arrivals.iter().map(|it| (it.place, it.shard.0)).collect()
+    arrivals
+        .iter()
+        .map(|it| (it.position, it.shard.0))
+        .collect()
 }
 
 pub(crate) async fn program_is_stored_once_and_deleted_with_its_last_job(

@@ -196,7 +196,7 @@ pub(crate) async fn private_job_is_visible_to_its_owner_and_admins(location: &dy
         let new = NewJob {
             job,
             owner: "ada".into(),
-            answer: None,
+            idempotency: None,
             created_at: UnixMillis(1),
             spec,
             high_water: 1,

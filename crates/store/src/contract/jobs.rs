@@ -189,10 +189,10 @@ pub(crate) async fn result_rows_are_paged_in_arrival_order(location: &dyn StoreL
         .unwrap();
     let arrived = async |store: &dyn Store, after| {
         let arrivals = store.arrivals(id, after).await.unwrap();
-        let places = arrivals
+        let positions = arrivals
             .iter()
-            .map(|it| (it.place, it.shard.0, it.result.has_returned()));
-        places.collect::<Vec<_>>()
+            .map(|it| (it.position, it.shard.0, it.result.has_returned()));
+        positions.collect::<Vec<_>>()
     };
     let first = [(1, 3, false), (2, 5, true), (3, 0, true)];
     assert_eq!(arrived(&*store, 0).await, first);

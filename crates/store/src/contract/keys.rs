@@ -41,16 +41,16 @@ pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(
         route: "POST /api/jobs".into(),
         key: key.into(),
     };
-    let answer = |body: &str| StoredResponse {
+    let response = |body: &str| StoredResponse {
         request: Digest32::of(body.as_bytes()),
         status: 201,
         body: body.into(),
     };
     let job = |number, owner: &str, key: &str| NewJob {
         owner: owner.into(),
-        answer: Some(IdempotencyRecord {
+        idempotency: Some(IdempotencyRecord {
             name: name(owner, key),
-            answer: answer(key),
+            response: response(key),
         }),
         ..sharded_job(number)
     };
@@ -60,13 +60,16 @@ pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(
     assert!(store.insert_job(job(2, "ada", "three")).await.is_err());
     drop(store);
     let store = location.open();
-    assert_eq!(store.answer(name("", "one")).await, Ok(Some(answer("one"))));
     assert_eq!(
-        store.answer(name("ada", "two")).await,
-        Ok(Some(answer("two")))
+        store.stored_response(name("", "one")).await,
+        Ok(Some(response("one")))
     );
-    assert_eq!(store.answer(name("ada", "one")).await, Ok(None));
-    assert_eq!(store.answer(name("ada", "three")).await, Ok(None));
+    assert_eq!(
+        store.stored_response(name("ada", "two")).await,
+        Ok(Some(response("two")))
+    );
+    assert_eq!(store.stored_response(name("ada", "one")).await, Ok(None));
+    assert_eq!(store.stored_response(name("ada", "three")).await, Ok(None));
     let owner = store.owner(sharded_job(2).job).await;
     assert_eq!(owner, Ok(Some("ada".into())));
     let key = StoredKey {
@@ -78,5 +81,5 @@ pub(crate) async fn idempotency_record_is_stored_atomically_with_its_job(
     };
     store.add_key(key).await.unwrap();
     store.remove_key("her key".into()).await.unwrap();
-    assert_eq!(store.answer(name("ada", "two")).await, Ok(None));
+    assert_eq!(store.stored_response(name("ada", "two")).await, Ok(None));
 }

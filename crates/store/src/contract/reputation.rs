@@ -6,18 +6,18 @@ use super::samples::{StoreLocation, entry, named};
 use crate::Admission;
 use crate::admin_actions::BannedDevice;
 
-fn proofs(answers: [(u64, Language, u32); 3]) -> Reputation {
-    let proof = |(class, language, answers): (u64, Language, u32)| {
+fn proofs(results: [(u64, Language, u32); 3]) -> Reputation {
+    let proof = |(class, language, results): (u64, Language, u32)| {
         let skill = TrustScope {
             profile: Profile(u128::MAX),
             class,
             language,
         };
-        let work_us = u64::from(answers) * 1_000;
-        (skill, TrustEvidence { answers, work_us })
+        let work_us = u64::from(results) * 1_000;
+        (skill, TrustEvidence { results, work_us })
     };
     Reputation {
-        proofs: answers.into_iter().map(proof).collect(),
+        proofs: results.into_iter().map(proof).collect(),
         ..Reputation::default()
     }
 }
@@ -51,7 +51,7 @@ pub(crate) async fn reputation_entries_are_updated_and_deleted_individually(
         expected.update(later);
         expected.update(strikes(Profile(2), 1));
         expected.strikes.remove(&Profile(1));
-        expected.proofs.retain(|_, proof| proof.answers > 0);
+        expected.proofs.retain(|_, proof| proof.results > 0);
         store.close().await.unwrap();
     }
     assert_eq!(location.open().reputation().await, Ok(expected));

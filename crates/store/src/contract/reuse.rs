@@ -47,7 +47,7 @@ pub(crate) async fn reused_results_are_completed_shards_that_outlive_their_sourc
     assert_eq!(resumed.stored.progress.completed, 3);
     assert_eq!(store.rows(job_id(2), ShardIndex(0)).await.unwrap().len(), 3);
     let arrivals = store.arrivals(job_id(2), 0).await.unwrap().into_iter();
-    let arrivals = arrivals.map(|it| (it.place, it.shard.0, it.result.value.unwrap().len()));
+    let arrivals = arrivals.map(|it| (it.position, it.shard.0, it.result.value.unwrap().len()));
     assert_eq!(Vec::from_iter(arrivals), [(1, 0, 3), (2, 2, 1), (3, 3, 2)]);
 }
 

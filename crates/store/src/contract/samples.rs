@@ -44,7 +44,7 @@ pub(crate) fn call_job(number: u8, code: &str) -> NewJob {
         ProgramRequest::read_with_items(&serde_json::json!({"code": "1"}), Some(items), &LIMITS);
     let mut program = request
         .unwrap()
-        .understood(Default::default(), &LIMITS, 1)
+        .into_program(Default::default(), &LIMITS, 1)
         .unwrap();
     program.run.code = code.to_owned().into();
     NewJob {
@@ -94,7 +94,7 @@ pub(crate) fn sharded_job(number: u8) -> NewJob {
     NewJob {
         job: job_id(number),
         owner: String::new(),
-        answer: None,
+        idempotency: None,
         created_at: UnixMillis(1_000 + u64::from(number)),
         spec: parse_run_js(&body, &LIMITS, u64::MAX).unwrap(),
         high_water: 100,

@@ -6,7 +6,7 @@ use shared::ids::JobId;
 
 use super::MoveError;
 use super::tables::check;
-use crate::postgres::{Columns, Session};
+use crate::postgres::{Columns, PgConnection};
 use crate::ranges::between;
 use crate::records::{encode_result, encode_state};
 use crate::sql::number;
@@ -40,17 +40,17 @@ impl Sums {
     }
 
     /// Computes the totals in PostgreSQL, including each node's part of a job.
-    pub(super) fn of_server(session: &mut Session) -> Result<Self, MoveError> {
+    pub(super) fn of_server(connection: &mut PgConnection) -> Result<Self, MoveError> {
         let states = "SELECT count(*) AS jobs, (coalesce(sum(completed), 0) + \
                       (SELECT coalesce(sum(completed), 0) FROM job_parts))::bigint AS completed \
                       FROM job_states WHERE outcome IS NULL OR outcome <> 5";
-        let (jobs, completed) = session
+        let (jobs, completed) = connection
             .first(states, &[], |row| {
                 Ok((row.count("jobs")?, row.count("completed")?))
             })?
             .unwrap_or_default();
         let rows = ROWS.replace("sum(length(result)), 0)", "sum(length(result)), 0)::bigint");
-        let (results, bytes) = session
+        let (results, bytes) = connection
             .first(&rows, &[], |row| {
                 Ok((row.count("results")?, row.count("bytes")?))
             })?
@@ -71,7 +71,10 @@ impl Sums {
     }
 }
 
-pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result<Sums, MoveError> {
+pub(super) fn to_server(
+    file: &Transaction<'_>,
+    connection: &mut PgConnection,
+) -> Result<Sums, MoveError> {
     let sql = "SELECT job, updated_ms, seq, completed, failed_shards, reducer_state, paused, outcome, result, error, \
                ended_ms, sweep, checks, workers FROM job_states WHERE outcome IS NULL OR outcome <> 5";
     let mut statement = file.prepare(sql)?;
@@ -93,7 +96,7 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
                       $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15::text::int8multirange, $16::text::int8multirange)";
         let error: Option<String> = row.get("error")?;
         let checks: Option<String> = row.get("checks")?;
-        session.execute(
+        connection.execute(
             insert,
             &[
                 &id.as_slice(),
@@ -114,7 +117,7 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
                 &postgres::set_to_text(&sqlite::skipped(file, job)?),
             ],
         )?;
-        bytes += rows_to_server(file, session, job)?;
+        bytes += rows_to_server(file, connection, job)?;
     }
     Ok(Sums {
         bytes,
@@ -125,19 +128,19 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
 /// Returns the bytes of results written.
 fn rows_to_server(
     file: &Transaction<'_>,
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
 ) -> Result<u64, MoveError> {
     let (mut last, mut bytes) = (0, 0);
     while let Some(page) = sqlite::arrivals(file, job, last)?.filter(|page| !page.is_empty()) {
-        last = page.last().map_or(last, |arrival| arrival.place);
+        last = page.last().map_or(last, |arrival| arrival.position);
         let shards: Vec<i64> = page.iter().map(|it| number(it.shard.0)).collect();
-        let positions: Vec<i64> = page.iter().map(|it| number(it.place)).collect();
+        let positions: Vec<i64> = page.iter().map(|it| number(it.position)).collect();
         let results: Vec<Vec<u8>> = page.iter().map(|it| encode_result(&it.result)).collect();
         bytes += results.iter().map(|it| it.len() as u64).sum::<u64>();
         let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, * FROM \
                    unnest($2::bigint[], $3::bigint[], $4::bytea[])";
-        session.execute(
+        connection.execute(
             sql,
             &[&job.as_bytes().as_slice(), &shards, &positions, &results],
         )?;
@@ -145,7 +148,7 @@ fn rows_to_server(
     let sql = "UPDATE job_states SET arrived = $2, row_bytes = \
                (SELECT coalesce(sum(length(result) + $3::bigint), 0) FROM job_rows WHERE job = $1) WHERE job = $1";
     let arrived = sqlite::arrived(file, job)?.max(last);
-    session.execute(
+    connection.execute(
         sql,
         &[
             &job.as_bytes().as_slice(),
@@ -156,12 +159,15 @@ fn rows_to_server(
     Ok(bytes)
 }
 
-pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<Sums, MoveError> {
+pub(super) fn to_file(
+    connection: &mut PgConnection,
+    file: &Transaction<'_>,
+) -> Result<Sums, MoveError> {
     let sql = "SELECT job FROM job_states WHERE outcome IS NULL OR outcome <> 5";
-    let jobs = session.all(sql, &[], |row| row.id("job").map(JobId::from_bytes))?;
+    let jobs = connection.all(sql, &[], |row| row.id("job").map(JobId::from_bytes))?;
     let mut bytes = 0;
     for job in jobs {
-        let state = postgres::whole_job(session, job)?;
+        let state = postgres::whole_job(connection, job)?;
         let (stored, completed) = (&state.stored, &state.completed);
         let progress = &stored.progress;
         let checks = stored
@@ -199,7 +205,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<S
         if !progress.skipped.is_empty() {
             sqlite::add_skipped(file, job, progress.seq, &progress.skipped)?;
         }
-        let last = rows_to_file(session, file, job, &mut bytes)?;
+        let last = rows_to_file(connection, file, job, &mut bytes)?;
         if state.arrived > last {
             // The positions of results that were deleted for a retry stay taken.
             sqlite::add_arrivals(file, job, state.arrived + 1, &RangeSetBlaze::new())?;
@@ -207,18 +213,20 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<S
     }
     Ok(Sums {
         bytes,
-        ..Sums::of_server(session)?
+        ..Sums::of_server(connection)?
     })
 }
 
 fn rows_to_file(
-    session: &mut Session,
+    connection: &mut PgConnection,
     file: &Transaction<'_>,
     job: JobId,
     bytes: &mut u64,
 ) -> Result<u64, MoveError> {
     let mut last = 0;
-    while let Some(page) = postgres::arrivals(session, job, last)?.filter(|page| !page.is_empty()) {
+    while let Some(page) =
+        postgres::arrivals(connection, job, last)?.filter(|page| !page.is_empty())
+    {
         let sql = "INSERT INTO job_rows (job, shard, result) VALUES (?1, ?2, ?3)";
         let mut insert = file.prepare_cached(sql)?;
         for arrival in &page {
@@ -227,11 +235,11 @@ fn rows_to_file(
             insert.execute(params![job.as_bytes(), arrival.shard.0, result])?;
         }
         // Each run has consecutive positions and ascending shards. Gaps are left by results that were retried.
-        for run in page.chunk_by(|a, b| a.place + 1 == b.place && a.shard < b.shard) {
+        for run in page.chunk_by(|a, b| a.position + 1 == b.position && a.shard < b.shard) {
             let shards: RangeSetBlaze<u64> = run.iter().map(|it| it.shard.0).collect();
-            sqlite::add_arrivals(file, job, run[0].place, &shards)?;
+            sqlite::add_arrivals(file, job, run[0].position, &shards)?;
         }
-        last = page.last().map_or(last, |arrival| arrival.place);
+        last = page.last().map_or(last, |arrival| arrival.position);
     }
     Ok(last)
 }

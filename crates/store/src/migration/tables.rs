@@ -4,7 +4,7 @@ use rusqlite::types::Value;
 use rusqlite::{Transaction, params_from_iter};
 
 use super::MoveError;
-use crate::postgres::{PostgresError, Session, from_postgres};
+use crate::postgres::{PgConnection, PostgresError, from_postgres};
 use crate::sql::{Param, Sql};
 
 struct Table {
@@ -112,7 +112,10 @@ const TABLES: [Table; 21] = [
 ];
 
 /// Copies all `TABLES` from SQLite to PostgreSQL, and returns the number of rows.
-pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result<u64, MoveError> {
+pub(super) fn to_server(
+    file: &Transaction<'_>,
+    connection: &mut PgConnection,
+) -> Result<u64, MoveError> {
     let mut all = 0;
     for table in &TABLES {
         let (name, columns) = (table.name, table.columns.join(", "));
@@ -125,7 +128,7 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
             "INSERT INTO {name} ({columns}) OVERRIDING SYSTEM VALUE VALUES ({})",
             placeholders.join(", ")
         );
-        session.run(&format!("DELETE FROM {name}"))?;
+        connection.run(&format!("DELETE FROM {name}"))?;
         let sql = format!(
             "SELECT {read} FROM {name} {} ORDER BY {order}",
             without_removed(name)
@@ -137,14 +140,14 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
             let values = (0..table.columns.len()).map(|index| row.get(index));
             let values: Vec<Value> = values.collect::<Result<_, _>>()?;
             let values: Vec<&dyn Param> = values.iter().map(|it| it as _).collect();
-            session
+            connection
                 .execute_each(&insert, &[&values])
                 .map_err(PostgresError::from)?;
             count += 1;
         }
-        check(name, count, session.count(name)?)?;
+        check(name, count, connection.count(name)?)?;
         if let Some(serial) = table.serial {
-            session.run(&format!(
+            connection.run(&format!(
                 "SELECT setval(pg_get_serial_sequence('{name}', '{serial}'), \
                  coalesce((SELECT max({serial}) FROM {name}), 0) + 1, false)"
             ))?;
@@ -155,7 +158,10 @@ pub(super) fn to_server(file: &Transaction<'_>, session: &mut Session) -> Result
 }
 
 /// Copies all `TABLES` from PostgreSQL to SQLite, and returns the number of rows.
-pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u64, MoveError> {
+pub(super) fn to_file(
+    connection: &mut PgConnection,
+    file: &Transaction<'_>,
+) -> Result<u64, MoveError> {
     let mut all = 0;
     for table in &TABLES {
         let (name, columns) = (table.name, table.columns.join(", "));
@@ -169,7 +175,7 @@ pub(super) fn to_file(session: &mut Session, file: &Transaction<'_>) -> Result<u
             "SELECT {columns} FROM {name} {} ORDER BY {order}",
             without_removed(name)
         );
-        let rows = session.all(&sql, &[], |row| {
+        let rows = connection.all(&sql, &[], |row| {
             (0..row.len())
                 .map(|index| from_postgres(row, index))
                 .collect::<Result<Vec<Value>, _>>()

@@ -106,7 +106,7 @@ async fn data_round_trips_from_sqlite_through_postgres() {
     assert_eq!(snapshot(&store).await, before);
     let seq = store.job(job_id(5)).await.unwrap().unwrap().progress.seq;
     add_rows(&store, 5, seq + 1, &[2], 10).await;
-    assert_eq!(store.arrivals(job_id(5), 0).await.unwrap()[0].place, 3);
+    assert_eq!(store.arrivals(job_id(5), 0).await.unwrap()[0].position, 3);
 }
 
 #[test]

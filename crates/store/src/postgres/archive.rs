@@ -3,11 +3,11 @@
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
 use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
 use super::ranges;
-use super::session::{Columns, Session};
 use super::usage::ROW_OVERHEAD_BYTES;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
@@ -24,7 +24,7 @@ impl ArchiveStore for PostgresStore {
         after: Option<JobId>,
         limit: usize,
     ) -> StoreFuture<Vec<StoredJob>> {
-        self.read(move |session| {
+        self.read(move |connection| {
             let sql = format!(
                 "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} \
                  WHERE outcome IS DISTINCT FROM $1 \
@@ -33,12 +33,12 @@ impl ArchiveStore for PostgresStore {
             );
             let after = after.as_ref().map(|after| after.as_bytes().as_slice());
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-            session.all(&sql, &[&REMOVED, &after, &limit, &viewer.owner()], stored_job)
+            connection.all(&sql, &[&REMOVED, &after, &limit, &viewer.owner()], stored_job)
         })
     }
 
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
-        self.write(move |context| remove(context.session, id))
+        self.write(move |context| remove(context.connection, id))
     }
 
     fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
@@ -46,35 +46,35 @@ impl ArchiveStore for PostgresStore {
     }
 }
 
-fn remove(session: &mut Session, id: JobId) -> Result<JobRemoval, PostgresError> {
-    let Some(stored) = job(session, id)? else {
+fn remove(connection: &mut PgConnection, id: JobId) -> Result<JobRemoval, PostgresError> {
+    let Some(stored) = job(connection, id)? else {
         return Ok(JobRemoval::Unknown);
     };
     if stored.outcome.is_none() {
         return Ok(JobRemoval::Unfinished);
     }
     let sql = "UPDATE job_states SET outcome = $2, sweep = true WHERE job = $1";
-    session.execute(sql, &[&id.as_bytes().as_slice(), &REMOVED])?;
-    let files = deletion::free(session, id)?;
+    connection.execute(sql, &[&id.as_bytes().as_slice(), &REMOVED])?;
+    let files = deletion::free(connection, id)?;
     Ok(JobRemoval::Removed(Box::new(stored), files))
 }
 
 /// Returns the shards whose last result is a failure, whether stored as a row or skipped.
 pub(super) fn failed_shards(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
 ) -> Result<RangeSetBlaze<u64>, PostgresError> {
     // A record's second byte is its status; 0 is `ResultStatus::Returned`.
     let sql = "SELECT shard FROM job_rows WHERE job = $1 AND get_byte(result, 1) <> 0";
-    let kept = session.all(sql, &[&job.as_bytes().as_slice()], |row| row.count("shard"))?;
-    Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(session, job)?)
+    let kept = connection.all(sql, &[&job.as_bytes().as_slice()], |row| row.count("shard"))?;
+    Ok(kept.into_iter().collect::<RangeSetBlaze<u64>>() | skipped(connection, job)?)
 }
 
 fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
-    let session = &mut *context.session;
+    let connection = &mut *context.connection;
     let key = id.as_bytes().as_slice();
     let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
-    let outcome = session.first(sql, &[&key, &REMOVED], |row| {
+    let outcome = connection.first(sql, &[&key, &REMOVED], |row| {
         row.value::<Option<i16>>("outcome")
     })?;
     match outcome {
@@ -83,31 +83,31 @@ fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
         Some(Some(REDUCED)) => {}
         Some(Some(_)) => return Ok(Reopening::NothingFailed),
     }
-    let failed = failed_shards(session, id)?;
-    let Some(stored) = job(session, id)?.filter(|_| !failed.is_empty()) else {
+    let failed = failed_shards(connection, id)?;
+    let Some(stored) = job(connection, id)?.filter(|_| !failed.is_empty()) else {
         return Ok(Reopening::NothingFailed);
     };
-    if !blob_refs::all_exist(session, &stored.spec)? {
+    if !blob_refs::all_exist(connection, &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
-    blob_refs::hold(session, id, &stored.spec)?;
+    blob_refs::hold(connection, id, &stored.spec)?;
     let failed_text = ranges::to_text(&failed);
     let sql = "WITH gone AS (DELETE FROM job_rows WHERE job = $1 AND shard <@ $2::text::int8multirange \
                RETURNING length(result) + $3::bigint AS bytes) \
                UPDATE job_states SET row_bytes = row_bytes - (SELECT coalesce(sum(bytes), 0) FROM gone) WHERE job = $1";
-    session.execute(sql, &[&key, &failed_text, &ROW_OVERHEAD_BYTES])?;
+    connection.execute(sql, &[&key, &failed_text, &ROW_OVERHEAD_BYTES])?;
     // The remaining results are renumbered in shard order. `arrived` stays, so a client that has read them all
     // continues with the retried ones.
     let sql = "UPDATE job_rows r SET place = kept.place FROM \
                (SELECT shard, row_number() OVER (ORDER BY shard) AS place FROM job_rows WHERE job = $1) kept \
                WHERE r.job = $1 AND r.shard = kept.shard AND r.place <> kept.place";
-    session.execute(sql, &[&key])?;
+    connection.execute(sql, &[&key])?;
     let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = $2, failed_shards = 0, \
                skipped = '{}', completed = completed - $3, free = $4::text::int8multirange, \
                changed = pg_current_xact_id() WHERE job = $1";
     let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
     let now = number(context.now.0);
-    session.execute(sql, &[&key, &now, &count, &failed_text])?;
-    let reopened = unfinished_job(session, context.node, id)?;
+    connection.execute(sql, &[&key, &now, &count, &failed_text])?;
+    let reopened = unfinished_job(connection, context.node, id)?;
     Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))
 }

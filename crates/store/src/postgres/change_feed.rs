@@ -13,12 +13,12 @@ use shared::reduce::Reducer;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::handle::PostgresStore;
 use super::jobs::{ended_since, unfinished_job};
 use super::node::{LEASE_SEC, application_name, release};
 use super::reducers::Reducers;
-use super::session::{Columns, Session};
 use super::{messages, parts, usage};
 use crate::error::{StoreFuture, corrupt};
 use crate::jobs::UnfinishedJob;
@@ -39,38 +39,40 @@ impl NodeStore for PostgresStore {
             let figures = serde_json::to_vec(&figures).map_err(corrupt)?;
             let sql = "UPDATE nodes SET figures = $2 WHERE node = $1";
             let node = context.node.0.as_slice();
-            context.session.execute(sql, &[&node, &figures])?;
-            usage::compact(context.session)?;
-            retire_expired(context.session, context.node)
+            context.connection.execute(sql, &[&node, &figures])?;
+            usage::compact(context.connection)?;
+            retire_expired(context.connection, context.node)
         })
     }
 
     fn nodes(&self) -> StoreFuture<Vec<Node>> {
         let own = self.node;
-        self.read(move |session| nodes(session, own))
+        self.read(move |connection| nodes(connection, own))
     }
 
-    fn news(&self, since: Mark) -> StoreFuture<ChangeFeed> {
+    fn change_feed(&self, since: Mark) -> StoreFuture<ChangeFeed> {
         let (own, reducers) = (self.node, Arc::clone(&self.reducers));
-        self.read(move |session| news(session, own, since, &reducers))
+        self.read(move |connection| change_feed(connection, own, since, &reducers))
     }
 
     fn unfinished_job(&self, job: JobId) -> StoreFuture<Option<UnfinishedJob>> {
         let own = self.node;
-        self.read(move |session| unfinished_job(session, own, job))
+        self.read(move |connection| unfinished_job(connection, own, job))
     }
 
     fn agree(&self, settings: Vec<CommonSetting>) -> StoreFuture<Option<String>> {
-        self.write(move |context| common_settings::agree(context.session, context.node, &settings))
+        self.write(move |context| {
+            common_settings::agree(context.connection, context.node, &settings)
+        })
     }
 
     fn send_message(&self, to: Option<NodeId>, body: Vec<u8>) -> StoreFuture<()> {
-        self.write(move |context| messages::send(context.session, (context.node, to), &body))
+        self.write(move |context| messages::send(context.connection, (context.node, to), &body))
     }
 
     fn messages(&self, since: MessageCursor) -> StoreFuture<(MessageCursor, Vec<NodeMessage>)> {
         let own = self.node;
-        self.read(move |session| messages::fetch(session, own, &since))
+        self.read(move |connection| messages::fetch(connection, own, &since))
     }
 
     fn doorbell(&self) -> Arc<Notify> {
@@ -83,50 +85,50 @@ impl NodeStore for PostgresStore {
 }
 
 /// Retires the nodes whose lease has expired, and releases their shards. They can never write again.
-fn retire_expired(session: &mut Session, own: NodeId) -> Result<(), PostgresError> {
+fn retire_expired(connection: &mut PgConnection, own: NodeId) -> Result<(), PostgresError> {
     // After a database outage all leases have expired, so only a node that has been back for a whole lease may retire
     // others.
     let sql = "SELECT node FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen < clock_timestamp() - make_interval(secs => $2) \
                AND EXISTS (SELECT 1 FROM nodes me WHERE me.node = $1 \
                            AND me.since < clock_timestamp() - make_interval(secs => $2))";
-    let silent = session.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
+    let silent = connection.all(sql, &[&own.0.as_slice(), &LEASE_SEC], |row| {
         row.id("node").map(NodeId)
     })?;
     for node in silent {
-        retire(session, node)?;
+        retire(connection, node)?;
     }
     Ok(())
 }
 
 /// Retires one node. The statements are separate because each must see what was committed while the previous one
 /// waited.
-fn retire(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+fn retire(connection: &mut PgConnection, node: NodeId) -> Result<(), PostgresError> {
     // A node that was suspended in the middle of a transaction still holds its locks.
     let sql =
         "SELECT pg_terminate_backend(pid, 1000) FROM pg_stat_activity WHERE application_name = $1";
-    session.run("SAVEPOINT terminate")?;
-    match session.has(sql, &[&application_name(node)]) {
+    connection.run("SAVEPOINT terminate")?;
+    match connection.has(sql, &[&application_name(node)]) {
         // That node uses another login. Its idle timeout releases the locks, and a later heartbeat retires it.
-        Err(error) if error.is_permission_denied() => session.run("ROLLBACK TO terminate")?,
+        Err(error) if error.is_permission_denied() => connection.run("ROLLBACK TO terminate")?,
         terminated => terminated.map(drop)?,
     }
     let key = node.0.as_slice();
     let sql = "UPDATE nodes SET retired = true WHERE node = (SELECT node FROM nodes WHERE node = $1 AND NOT retired \
                AND seen < clock_timestamp() - make_interval(secs => $2) FOR UPDATE SKIP LOCKED)";
-    if session.execute(sql, &[&key, &LEASE_SEC])? == 0 {
+    if connection.execute(sql, &[&key, &LEASE_SEC])? == 0 {
         return Ok(());
     }
-    let jobs = release(session, node)?;
+    let jobs = release(connection, node)?;
     tracing::warn!(node = %node, jobs, "a node timed out; the other nodes take over its shards");
     Ok(())
 }
 
-fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError> {
+fn nodes(connection: &mut PgConnection, own: NodeId) -> Result<Vec<Node>, PostgresError> {
     let sql = "SELECT node, name, started_ms, figures, draining, \
                (extract(epoch FROM clock_timestamp() - seen) * 1000)::bigint AS silent_ms FROM nodes \
                WHERE NOT retired ORDER BY node <> $1, started_ms, node";
-    session.all(sql, &[&own.0.as_slice()], |row| {
+    connection.all(sql, &[&own.0.as_slice()], |row| {
         let figures: Option<&[u8]> = row.try_get("figures")?;
         let figures = figures.map(serde_json::from_slice::<NodeFigures>);
         let silent_ms: i64 = row.value("silent_ms")?;
@@ -141,21 +143,21 @@ fn nodes(session: &mut Session, own: NodeId) -> Result<Vec<Node>, PostgresError>
     })
 }
 
-fn news(
-    session: &mut Session,
+fn change_feed(
+    connection: &mut PgConnection,
     own: NodeId,
     since: Mark,
     reducers: &Reducers,
 ) -> Result<ChangeFeed, PostgresError> {
     let key = own.0.as_slice();
     let sql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text AS mark";
-    let mark = session.first(sql, &[], |row| {
+    let mark = connection.first(sql, &[], |row| {
         let mark: String = row.value("mark")?;
         Ok(Mark(mark.parse().map_err(corrupt)?))
     })?;
-    let mut all = nodes(session, own)?;
+    let mut all = nodes(connection, own)?;
     let others = all.split_off(1);
-    let numbers = session.all("SELECT subject, number FROM changes", &[], |row| {
+    let numbers = connection.all("SELECT subject, number FROM changes", &[], |row| {
         Ok((row.value::<String>("subject")?, row.count("number")?))
     })?;
     let numbers: BTreeMap<String, u64> = numbers.into_iter().collect();
@@ -169,7 +171,7 @@ fn news(
                OR EXISTS (SELECT 1 FROM job_ballots b WHERE b.job = s.job) \
                AS is_new FROM job_states s LEFT JOIN job_parts own ON own.job = s.job AND own.node = $2 \
                WHERE outcome IS NULL";
-    let jobs = session.all(
+    let jobs = connection.all(
         sql,
         &[&since.0.to_string(), &key, &!others.is_empty()],
         |row| {
@@ -180,8 +182,8 @@ fn news(
     )?;
     let mut changed = Vec::new();
     for (job, ..) in jobs.iter().filter(|(.., is_new)| *is_new) {
-        let reducer = reducers.of(session, *job)?;
-        if let Some(mut elsewhere) = elsewhere(session, own, *job, reducer.as_ref())? {
+        let reducer = reducers.of(connection, *job)?;
+        if let Some(mut elsewhere) = elsewhere(connection, own, *job, reducer.as_ref())? {
             elsewhere.has_servers = !others.is_empty();
             elsewhere.workers = others.iter().map(|node| node.figures.workers).sum();
             changed.push((*job, elsewhere));
@@ -197,7 +199,7 @@ fn news(
         is_draining: all.iter().any(|node| node.is_draining),
         others,
         unfinished,
-        ended: ended_since(session, since)?,
+        ended: ended_since(connection, since)?,
         changed,
         admin_actions: number(ADMIN_ACTIONS),
         keys: number(KEYS),
@@ -207,14 +209,14 @@ fn news(
 
 /// Returns a job's progress on the other nodes, or `None` once it has ended.
 fn elsewhere(
-    session: &mut Session,
+    connection: &mut PgConnection,
     own: NodeId,
     job: JobId,
     reducer: Option<&Reducer>,
 ) -> Result<Option<RemoteState>, PostgresError> {
     let sql = "SELECT free::text AS free, paused, seq, completed, failed_shards, reducer_state, checks \
                FROM job_states WHERE job = $1 AND outcome IS NULL";
-    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+    let found = connection.first(sql, &[&job.as_bytes().as_slice()], |row| {
         Ok((
             parts::done(row)?,
             row.set("free")?.len(),
@@ -224,7 +226,7 @@ fn elsewhere(
     let Some((before, free, is_paused)) = found else {
         return Ok(None);
     };
-    let parts = parts::of_job(session, job)?.into_iter();
+    let parts = parts::of_job(connection, job)?.into_iter();
     let (own, mut others): (Vec<_>, Vec<_>) = parts.partition(|part| part.node == Some(own));
     let held: RangeSetBlaze<u64> = others.iter().flat_map(|it| it.wanted.ranges()).collect();
     let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();

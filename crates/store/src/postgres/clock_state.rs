@@ -1,7 +1,7 @@
 //! The row of the persistent clocks in PostgreSQL.
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
-use super::session::{Columns, Session};
 use crate::clock::{Clock, OwnTimes};
 use crate::clock_state;
 use crate::clock_state::{ClockSaver, SaveInterval};
@@ -11,22 +11,22 @@ use crate::sql::number;
 pub(super) fn save(
     times: &mut ClockSaver,
     interval: SaveInterval,
-    session: &mut Session,
+    connection: &mut PgConnection,
 ) -> Result<(), PostgresError> {
     times.save(interval, |OwnTimes { running, signing }| {
         let sql = "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, $1, $2) \
                    ON CONFLICT (id) DO UPDATE SET \
                    running_ms = greatest(own_times.running_ms, $1), \
                    signing_ms = greatest(own_times.signing_ms, $2)";
-        session.execute(sql, &[&number(running.0), &number(signing.0)])?;
+        connection.execute(sql, &[&number(running.0), &number(signing.0)])?;
         Ok(())
     })
 }
 
 /// Resumes the clocks from their saved readings.
-pub(super) fn resume(session: &mut Session) -> Result<Clock, PostgresError> {
+pub(super) fn resume(connection: &mut PgConnection) -> Result<Clock, PostgresError> {
     let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
-    let saved = session.first(sql, &[], |row| {
+    let saved = connection.first(sql, &[], |row| {
         Ok(OwnTimes {
             running: row.time("running_ms")?,
             signing: row.time("signing_ms")?,
@@ -35,6 +35,6 @@ pub(super) fn resume(session: &mut Session) -> Result<Clock, PostgresError> {
     clock_state::resume(saved, || {
         let sql = "SELECT ended_ms FROM job_states WHERE outcome IS NOT NULL \
                    ORDER BY ended_ms DESC LIMIT 1";
-        session.first(sql, &[], |row| row.time("ended_ms"))
+        connection.first(sql, &[], |row| row.time("ended_ms"))
     })
 }

@@ -9,8 +9,8 @@ use tokio_postgres::{AsyncMessage, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::address::Address;
+use super::connection::{Background, PgConnection};
 use super::errors::{OpenError, PostgresError};
-use super::session::{Background, Session};
 use crate::error::StoreError;
 use crate::pool::Connector;
 
@@ -70,7 +70,7 @@ impl Database {
 
     /// Connects, after making sure that no pooler shares server connections between clients. Settings, prepared
     /// statements and `LISTEN` would then get lost at unpredictable times.
-    pub(super) fn connect_checked(&self) -> Result<Session, OpenError> {
+    pub(super) fn connect_checked(&self) -> Result<PgConnection, OpenError> {
         let sessions = [self.connect_bare()?, self.connect_bare()?];
         let mut backends = [None, None];
         // A pooler that reuses its newest connection gives both the same backend; one that rotates changes it.
@@ -82,19 +82,19 @@ impl Database {
                 return Err(OpenError::Pooler);
             }
         }
-        let [mut session, _] = sessions;
-        session.run(SESSION_SETTINGS)?;
-        Ok(session)
+        let [mut connection, _] = sessions;
+        connection.run(SESSION_SETTINGS)?;
+        Ok(connection)
     }
 
     /// Connects to the first listed host that accepts writes.
-    pub(super) fn connect(&self) -> Result<Session, PostgresError> {
-        let mut session = self.connect_bare()?;
-        session.run(SESSION_SETTINGS)?;
-        Ok(session)
+    pub(super) fn connect(&self) -> Result<PgConnection, PostgresError> {
+        let mut connection = self.connect_bare()?;
+        connection.run(SESSION_SETTINGS)?;
+        Ok(connection)
     }
 
-    fn connect_bare(&self) -> Result<Session, PostgresError> {
+    fn connect_bare(&self) -> Result<PgConnection, PostgresError> {
         let connected = self
             .config
             .connect(MakeRustlsConnect::new(self.tls.clone()));
@@ -111,20 +111,20 @@ impl Database {
                 }
             }
         });
-        Ok(Session::new(client, Arc::clone(&self.runtime)))
+        Ok(PgConnection::new(client, Arc::clone(&self.runtime)))
     }
 }
 
 impl Connector for Database {
-    type Connection = Session;
+    type Connection = PgConnection;
     type Error = PostgresError;
 
-    fn open(&self) -> Result<Session, StoreError> {
+    fn open(&self) -> Result<PgConnection, StoreError> {
         self.connect().map_err(|error| self.report(&error))
     }
 
-    fn is_usable(session: &Session) -> bool {
-        !session.is_closed()
+    fn is_usable(connection: &PgConnection) -> bool {
+        !connection.is_closed()
     }
 
     fn classify(&self, error: &PostgresError) -> StoreError {

@@ -4,8 +4,8 @@ use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
-use super::session::{Columns, Session};
 use super::{parts, ranges, rows};
 use crate::merged_deltas::{Found, MergedDelta};
 use crate::nodes::NodeId;
@@ -29,13 +29,13 @@ const OVER: Written = Written {
 
 /// Looks up whether a job is open, and the last sequence number that this node stored for it.
 pub(super) fn find(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
 ) -> Result<Found, PostgresError> {
     let sql = "SELECT s.seq AS last, p.seq AS own, outcome IS NULL AS open FROM job_states s \
                LEFT JOIN job_parts p ON p.job = s.job AND p.node = $2 WHERE s.job = $1";
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
-    let found = session.first(sql, &[&key, &own], |row| {
+    let found = connection.first(sql, &[&key, &own], |row| {
         let last = row.count("last")?;
         let own: Option<i64> = row.value("own")?;
         Ok(match row.value("open")? {
@@ -48,7 +48,7 @@ pub(super) fn find(
 
 /// Writes a job's merged deltas. `now` is wall time and running time.
 pub(super) fn write(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     folded: &MergedDelta<'_>,
     now: (UnixMillis, UnixMillis),
@@ -64,7 +64,7 @@ pub(super) fn write(
         || last.end.is_some();
     let mut free = RangeSetBlaze::new();
     if changes_job {
-        match parts::lock(session, job)? {
+        match parts::lock(connection, job)? {
             Some(found) => free = found,
             // Another node has ended the job since `find`, so the deltas are discarded.
             None => return Ok(OVER),
@@ -72,15 +72,15 @@ pub(super) fn write(
     }
     if is_alone {
         let taken = &free & &between(0, last.high_water);
-        ensure_part(session, (job, node), last.seq, now.0)?;
+        ensure_part(connection, (job, node), last.seq, now.0)?;
         if !taken.is_empty() {
-            parts::take(session, (job, node), &taken, 0)?;
+            parts::take(connection, (job, node), &taken, 0)?;
         }
     }
     if folded.is_readable() {
-        rows::add(session, job, &folded.rows)?;
+        rows::add(connection, job, &folded.rows)?;
     }
-    let Some(is_done) = update_part(session, (job, node), folded, now.0)? else {
+    let Some(is_done) = update_part(connection, (job, node), folded, now.0)? else {
         return Ok(OVER);
     };
     if !folded.skipped.is_empty() || folded.pause_request.is_some() {
@@ -88,33 +88,33 @@ pub(super) fn write(
                    paused = coalesce($3, paused), changed = pg_current_xact_id() WHERE job = $1";
         let skipped = ranges::to_text(&folded.skipped);
         let key = job.as_bytes().as_slice();
-        session.execute(sql, &[&key, &skipped, &folded.pause_request])?;
+        connection.execute(sql, &[&key, &skipped, &folded.pause_request])?;
     }
     if let Some((seq, claim)) = folded.asks.filter(|_| last.end.is_none()) {
         if claim.leaves {
-            parts::leave(session, (job, node), seq)?;
+            parts::leave(connection, (job, node), seq)?;
         } else {
-            parts::claim(session, (job, node), free, (seq, claim))?;
+            parts::claim(connection, (job, node), free, (seq, claim))?;
         }
     }
     if let Some(end) = &last.end {
-        parts::end(session, job, end, last.seq, now)?;
+        parts::end(connection, job, end, last.seq, now)?;
         return Ok(Written {
             has_ended: true,
             has_garbage: !folded.is_readable(),
         });
     }
     let may_be_complete = is_done && !is_alone;
-    let is_open = may_be_complete && (changes_job || parts::lock(session, job)?.is_some());
+    let is_open = may_be_complete && (changes_job || parts::lock(connection, job)?.is_some());
     Ok(Written {
-        has_ended: is_open && parts::end_if_complete(session, job, last.seq, now)?,
+        has_ended: is_open && parts::end_if_complete(connection, job, last.seq, now)?,
         has_garbage: false,
     })
 }
 
 /// Creates this node's part of a job, unless it exists.
 fn ensure_part(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     seq: u64,
     now: UnixMillis,
@@ -122,14 +122,14 @@ fn ensure_part(
     let sql = "INSERT INTO job_parts (job, node, seq, updated_ms) VALUES ($1, $2, $3, $4) \
                ON CONFLICT (job, node) DO NOTHING";
     let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
-    session.execute(sql, &[&job, &node, &number(seq), &number(now.0)])?;
+    connection.execute(sql, &[&job, &node, &number(seq), &number(now.0)])?;
     Ok(())
 }
 
 /// Records completed shards, all of which must be open on this node. Returns whether the node has no open shards left,
 /// or `None` if the job has ended.
 fn update_part(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     folded: &MergedDelta<'_>,
     now: UnixMillis,
@@ -147,7 +147,7 @@ fn update_part(
     let state = folded.reducer_state.map(encode_state);
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
     for is_first in [true, false] {
-        let done = session.first(
+        let done = connection.first(
             sql,
             &[
                 &key,
@@ -164,9 +164,9 @@ fn update_part(
         )?;
         match done {
             Some(done) => return Ok(Some(done)),
-            None if parts::over(session, job)?.is_some() => return Ok(None),
+            None if parts::over(connection, job)?.is_some() => return Ok(None),
             None if is_first && folded.completed.is_empty() => {
-                ensure_part(session, (job, node), last.seq, now)?;
+                ensure_part(connection, (job, node), last.seq, now)?;
             }
             None => break,
         }

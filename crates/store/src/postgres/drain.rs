@@ -7,9 +7,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use super::connect::Database;
+use super::connection::PgConnection;
 use super::errors::{OpenError, PostgresError};
 use super::node::{APPLICATION, LEASE_SEC, of_dir};
-use super::session::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -49,16 +49,16 @@ impl fmt::Display for Drained {
 /// Drains the node that runs on `data_dir`, and returns once it has exited.
 pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
     let directory = of_dir(data_dir)?;
-    let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
-    if !is_there(&mut session, "folder = $1", &directory)? {
+    let mut connection = Database::new(url, APPLICATION)?.connect_checked()?;
+    if !is_there(&mut connection, "folder = $1", &directory)? {
         return Err(DrainError::Nobody);
     }
-    if !is_there(&mut session, "folder <> $1 AND NOT draining", &directory)? {
+    if !is_there(&mut connection, "folder <> $1 AND NOT draining", &directory)? {
         return Err(DrainError::Alone);
     }
     let sql = "UPDATE nodes SET draining = true WHERE folder = $1 AND NOT retired";
-    session.execute(sql, &[&directory.as_slice()])?;
-    while is_there(&mut session, "folder = $1 AND draining", &directory)? {
+    connection.execute(sql, &[&directory.as_slice()])?;
+    while is_there(&mut connection, "folder = $1 AND draining", &directory)? {
         sleep(POLL_INTERVAL);
     }
     Ok(Drained)
@@ -66,7 +66,7 @@ pub fn drain(data_dir: &Path, url: &str) -> Result<Drained, DrainError> {
 
 /// Returns whether a node that matches the SQL condition `what` has a current lease.
 fn is_there(
-    session: &mut Session,
+    connection: &mut PgConnection,
     what: &str,
     directory: &[u8; 16],
 ) -> Result<bool, PostgresError> {
@@ -74,5 +74,5 @@ fn is_there(
         "SELECT 1 FROM nodes WHERE {what} AND NOT retired \
          AND seen > clock_timestamp() - make_interval(secs => $2)"
     );
-    session.has(&sql, &[&directory.as_slice(), &LEASE_SEC])
+    connection.has(&sql, &[&directory.as_slice(), &LEASE_SEC])
 }

@@ -119,7 +119,7 @@ fn of_code(code: &SqlState) -> StoreError {
         // Connection exception, operator intervention, insufficient resources (such as too many connections).
         Some("08" | "57" | "53") => StoreError::Away,
         // Data exception, constraint violation, program limit exceeded.
-        Some("22" | "23" | "54") => StoreError::Refused,
+        Some("22" | "23" | "54") => StoreError::Rejected,
         // Transaction rollback (such as a deadlock), object not in prerequisite state (such as a lock timeout).
         Some("40" | "55") => StoreError::Locked,
         Some("58") => StoreError::Disk,

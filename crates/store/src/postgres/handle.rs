@@ -7,9 +7,9 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::connect::Database;
+use super::connection::PgConnection;
 use super::errors::PostgresError;
 use super::reducers::Reducers;
-use super::session::Session;
 use super::{rows, usage};
 use crate::blob_index::JobUsage;
 use crate::change::Backend;
@@ -34,7 +34,7 @@ impl Backend for Postgres {
 /// An open transaction, with the times and caches that writes need.
 #[derive(Debug)]
 pub(super) struct WriteContext<'w> {
-    pub(super) session: &'w mut Session,
+    pub(super) connection: &'w mut PgConnection,
     /// Wall time.
     pub(super) now: UnixMillis,
     pub(super) running: UnixMillis,
@@ -74,7 +74,7 @@ impl PostgresStore {
     /// Runs a query on a blocking thread.
     pub(super) fn read<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&mut Session) -> Result<T, PostgresError> + Send + 'static,
+        query: impl FnOnce(&mut PgConnection) -> Result<T, PostgresError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.readers.read(query)
     }
@@ -106,7 +106,7 @@ impl SqlStore for PostgresStore {
         Box::new(move || {
             queue.write(move |context| {
                 Ok(change(&mut Tx {
-                    db: context.session,
+                    db: context.connection,
                     now: context.now,
                     running: context.running,
                     worker_ids: context.worker_ids,

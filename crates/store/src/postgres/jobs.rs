@@ -8,11 +8,11 @@ use shared::job::{JobSpec, OnShardError};
 use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
 use super::rows;
-use super::session::{Columns, Session};
 use crate::error::{StoreError, StoreFuture, corrupt};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
@@ -36,16 +36,16 @@ impl JobStore for PostgresStore {
     }
 
     fn job(&self, id: JobId) -> StoreFuture<Option<StoredJob>> {
-        self.read(move |session| job(session, id))
+        self.read(move |connection| job(connection, id))
     }
 
     fn rows(&self, job: JobId, from: ShardIndex) -> StoreFuture<Vec<(ShardIndex, ShardResult)>> {
-        let page = self.read(move |session| rows::by_shard(session, job, from));
+        let page = self.read(move |connection| rows::by_shard(connection, job, from));
         Box::pin(async move { page.await?.ok_or(StoreError::UnknownJob) })
     }
 
     fn arrivals(&self, job: JobId, after: u64) -> StoreFuture<Vec<Arrival>> {
-        let page = self.read(move |session| rows::by_position(session, job, after));
+        let page = self.read(move |connection| rows::by_position(connection, job, after));
         Box::pin(async move { page.await?.ok_or(StoreError::UnknownJob) })
     }
 
@@ -54,55 +54,55 @@ impl JobStore for PostgresStore {
             // The count starts again after a restart, so keep the maximum.
             let sql = "UPDATE job_states SET workers = greatest(workers, $2) WHERE job = $1";
             let key = job.as_bytes().as_slice();
-            context.session.execute(sql, &[&key, &number(workers)])?;
+            context.connection.execute(sql, &[&key, &number(workers)])?;
             Ok(())
         })
     }
 
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.read(move |session| {
+        self.read(move |connection| {
             let sql = "SELECT owner FROM jobs JOIN job_states ON job = id \
                        WHERE id = $1 AND outcome IS DISTINCT FROM $2";
-            session.first(sql, &[&job.as_bytes().as_slice(), &REMOVED], |row| {
+            connection.first(sql, &[&job.as_bytes().as_slice(), &REMOVED], |row| {
                 row.value("owner")
             })
         })
     }
 
     fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.read(move |session| {
+        self.read(move |connection| {
             let sql = "SELECT owner FROM jobs WHERE id = $1 AND private <> 0";
-            session.first(sql, &[&job.as_bytes().as_slice()], |row| row.value("owner"))
+            connection.first(sql, &[&job.as_bytes().as_slice()], |row| row.value("owner"))
         })
     }
 
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {
         let node = self.node;
-        self.read(move |session| unfinished_jobs(session, node))
+        self.read(move |connection| unfinished_jobs(connection, node))
     }
 
     fn ended_jobs(&self, newest: usize) -> StoreFuture<EndedJobs> {
-        self.read(move |session| ended_jobs(session, newest))
+        self.read(move |connection| ended_jobs(connection, newest))
     }
 }
 
 pub(super) fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
     let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
     let node = context.node.0.as_slice();
-    let session = &mut *context.session;
-    programs::insert_job(session, job)?;
+    let connection = &mut *context.connection;
+    programs::insert_job(connection, job)?;
     let total = job.spec.plan().total_shards();
     let (mark, total) = (number(job.high_water.min(total)), number(total));
     let sql = "INSERT INTO job_states (job, updated_ms, seq, free, completed, failed_shards) \
                VALUES ($1, $2, 0, int8multirange(int8range($3, $4)), 0, 0)";
-    session.execute(sql, &[&id, &created, &mark, &total])?;
+    connection.execute(sql, &[&id, &created, &mark, &total])?;
     let sql = "INSERT INTO job_parts (job, node, seq, updated_ms, open) \
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
-    session.execute(sql, &[&id, &node, &created, &mark])?;
-    blob_refs::hold(session, job.job, &job.spec)?;
-    receipts::insert(session, job, context.running)?;
-    match &job.answer {
-        Some(record) => Ok(idempotency::keep(session, record, context.running)?),
+    connection.execute(sql, &[&id, &node, &created, &mark])?;
+    blob_refs::hold(connection, job.job, &job.spec)?;
+    receipts::insert(connection, job, context.running)?;
+    match &job.idempotency {
+        Some(record) => Ok(idempotency::keep(connection, record, context.running)?),
         None => Ok(()),
     }
 }
@@ -118,21 +118,24 @@ pub(super) const JOB_TABLES: &str = "job_states s JOIN jobs ON id = s.job LEFT J
      (SELECT max(updated_ms) AS last_ms, max(p.seq) AS last, sum(p.completed) AS done, sum(p.failed_shards) AS failed \
       FROM job_parts p WHERE p.job = s.job) parts ON true";
 
-pub(super) fn job(session: &mut Session, job: JobId) -> Result<Option<StoredJob>, PostgresError> {
+pub(super) fn job(
+    connection: &mut PgConnection,
+    job: JobId,
+) -> Result<Option<StoredJob>, PostgresError> {
     let sql = format!(
         "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} WHERE id = $1 AND outcome IS DISTINCT FROM $2"
     );
     let id = job.as_bytes().as_slice();
-    let found = session.first(&sql, &[&id, &REMOVED], stored_job)?;
+    let found = connection.first(&sql, &[&id, &REMOVED], stored_job)?;
     let Some(mut stored) = found else {
         return Ok(None);
     };
     let on_error = stored.spec.policy().on_shard_error;
     if matches!(on_error, OnShardError::Skip | OnShardError::Record) {
-        stored.progress.skipped = skipped(session, job)?;
+        stored.progress.skipped = skipped(connection, job)?;
     }
     if stored.outcome.is_none() {
-        let parts = parts::of_job(session, job)?;
+        let parts = parts::of_job(connection, job)?;
         add_states(&mut stored, &parts);
     }
     Ok(Some(stored))
@@ -151,30 +154,30 @@ fn add_states(stored: &mut StoredJob, parts: &[Part]) {
 
 /// Returns the failed shards that were left out of the result.
 pub(super) fn skipped(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
 ) -> Result<RangeSetBlaze<u64>, PostgresError> {
     let sql = "SELECT skipped::text AS skipped FROM job_states WHERE job = $1";
-    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("skipped"))?;
+    let found = connection.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("skipped"))?;
     Ok(found.unwrap_or_default())
 }
 
 fn unfinished_jobs(
-    session: &mut Session,
+    connection: &mut PgConnection,
     node: NodeId,
 ) -> Result<Vec<UnfinishedJob>, PostgresError> {
     let sql = "SELECT id FROM job_states JOIN jobs ON id = job WHERE outcome IS NULL ORDER BY created_ms, serial";
-    let jobs = session.all(sql, &[], |row| row.id("id").map(JobId::from_bytes))?;
+    let jobs = connection.all(sql, &[], |row| row.id("id").map(JobId::from_bytes))?;
     let mut unfinished = Vec::with_capacity(jobs.len());
     for job in jobs {
-        unfinished.extend(unfinished_job(session, node, job)?);
+        unfinished.extend(unfinished_job(connection, node, job)?);
     }
     Ok(unfinished)
 }
 
 /// Returns a job with the part of `node`, or `None` once it has ended.
 pub(super) fn unfinished_job(
-    session: &mut Session,
+    connection: &mut PgConnection,
     node: NodeId,
     job: JobId,
 ) -> Result<Option<UnfinishedJob>, PostgresError> {
@@ -182,7 +185,7 @@ pub(super) fn unfinished_job(
         "SELECT {JOB_COLUMNS}, s.seq AS first, completed AS before, failed_shards AS failed_before \
                        FROM {JOB_TABLES} WHERE id = $1 AND outcome IS NULL"
     );
-    let found = session.first(&sql, &[&job.as_bytes().as_slice()], |row| {
+    let found = connection.first(&sql, &[&job.as_bytes().as_slice()], |row| {
         let before = Part {
             seq: row.count("first")?,
             completed: row.count("before")?,
@@ -195,7 +198,7 @@ pub(super) fn unfinished_job(
         return Ok(None);
     };
     before.state.clone_from(&stored.progress.reducer_state);
-    let parts = parts::of_job(session, job)?;
+    let parts = parts::of_job(connection, job)?;
     add_states(&mut stored, &parts);
     let total = stored.spec.plan().total_shards();
     let open = parts
@@ -227,11 +230,11 @@ pub(super) fn unfinished_job(
     }))
 }
 
-fn ended_jobs(session: &mut Session, newest: usize) -> Result<EndedJobs, PostgresError> {
+fn ended_jobs(connection: &mut PgConnection, newest: usize) -> Result<EndedJobs, PostgresError> {
     let mut ended = EndedJobs::default();
     let sql = "SELECT outcome, count(*) AS jobs, sum(completed)::bigint AS completed FROM job_states \
                WHERE outcome IS NOT NULL AND outcome <> $1 GROUP BY outcome";
-    let counts = session.all(sql, &[&REMOVED], |row| {
+    let counts = connection.all(sql, &[&REMOVED], |row| {
         let outcome: i16 = row.value("outcome")?;
         Ok((outcome, row.count("jobs")?, row.count("completed")?))
     })?;
@@ -242,13 +245,13 @@ fn ended_jobs(session: &mut Session, newest: usize) -> Result<EndedJobs, Postgre
                FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
                ORDER BY ended_ms DESC LIMIT $2";
     let most = i64::try_from(newest).unwrap_or(i64::MAX);
-    ended.newest = session.all(sql, &[&REMOVED, &most], ended_job)?;
+    ended.newest = connection.all(sql, &[&REMOVED, &most], ended_job)?;
     Ok(ended)
 }
 
 /// Returns the jobs that have ended since the poll at `since`, possibly with a few that were reported before.
 pub(super) fn ended_since(
-    session: &mut Session,
+    connection: &mut PgConnection,
     since: Mark,
 ) -> Result<Vec<EndedJob>, PostgresError> {
     if since == Mark::default() {
@@ -259,7 +262,7 @@ pub(super) fn ended_since(
                FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
                AND ended_ms > (SELECT max(ended_ms) - 3600000 FROM job_states WHERE outcome IS NOT NULL) \
                AND changed >= $2::text::xid8 ORDER BY ended_ms";
-    session.all(sql, &[&REMOVED, &since.0.to_string()], ended_job)
+    connection.all(sql, &[&REMOVED, &since.0.to_string()], ended_job)
 }
 
 fn ended_job(row: &Row) -> Result<EndedJob, PostgresError> {

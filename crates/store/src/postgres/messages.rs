@@ -3,8 +3,8 @@
 //! A poll returns the messages that were invisible in the previous poll's snapshot, so each arrives exactly once. A
 //! notification is only a hint to poll.
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
-use super::session::{Columns, Session};
 use crate::nodes::{MessageCursor, NodeId, NodeMessage};
 
 /// How long a message is kept.
@@ -16,8 +16,8 @@ fn channel(node: Option<NodeId>) -> String {
 }
 
 /// Subscribes the connection to notifications of messages for `node`.
-pub(super) fn listen(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
-    session.run(&format!(
+pub(super) fn listen(connection: &mut PgConnection, node: NodeId) -> Result<(), PostgresError> {
+    connection.run(&format!(
         "LISTEN {}; LISTEN {}",
         channel(None),
         channel(Some(node))
@@ -25,7 +25,7 @@ pub(super) fn listen(session: &mut Session, node: NodeId) -> Result<(), Postgres
 }
 
 pub(super) fn send(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (from, to): (NodeId, Option<NodeId>),
     body: &[u8],
 ) -> Result<(), PostgresError> {
@@ -34,7 +34,7 @@ pub(super) fn send(
                new AS (INSERT INTO node_letters (sender, receiver, body) VALUES ($1, $2, $3)) \
                SELECT pg_notify($5, '')";
     let receiver = to.as_ref().map(|node| node.0.as_slice());
-    session.has(
+    connection.has(
         sql,
         &[
             &from.0.as_slice(),
@@ -49,14 +49,14 @@ pub(super) fn send(
 
 /// Returns a new cursor and the messages since `since`. The first poll returns no messages.
 pub(super) fn fetch(
-    session: &mut Session,
+    connection: &mut PgConnection,
     own: NodeId,
     since: &MessageCursor,
 ) -> Result<(MessageCursor, Vec<NodeMessage>), PostgresError> {
     let sql = "SELECT pg_current_snapshot()::text AS mark, sender, body FROM (SELECT $2::text::pg_snapshot AS last) look \
                LEFT JOIN node_letters ON changed >= pg_snapshot_xmin(last) AND NOT pg_visible_in_snapshot(changed, last) \
                AND sender <> $1 AND coalesce(receiver, $1) = $1 ORDER BY sent";
-    let rows = session.all(sql, &[&own.0.as_slice(), &since.0], |row| {
+    let rows = connection.all(sql, &[&own.0.as_slice(), &since.0], |row| {
         let message = match row.value("body")? {
             Some(body) => Some(NodeMessage {
                 from: NodeId(row.id("sender")?),

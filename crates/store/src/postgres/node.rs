@@ -7,8 +7,8 @@ use std::path::Path;
 
 use shared::ids::Digest32;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::{OpenError, PostgresError};
-use super::session::{Columns, Session};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::nodes::NodeId;
@@ -31,7 +31,7 @@ const ENTER_ATTEMPTS: u32 = 5;
 
 /// Registers this node, and takes over the shards of the previous node on the same data directory, which has ended.
 pub(super) fn enter(
-    session: &mut Session,
+    connection: &mut PgConnection,
     node: NodeId,
     directory: [u8; 16],
     clock: Clock,
@@ -39,9 +39,9 @@ pub(super) fn enter(
 ) -> Result<(), PostgresError> {
     let mut attempts = 1;
     loop {
-        match try_enter(session, node, directory, clock, schema_version) {
+        match try_enter(connection, node, directory, clock, schema_version) {
             Err(error) if error.is_collision() && attempts < ENTER_ATTEMPTS => {
-                session.run("ROLLBACK")?
+                connection.run("ROLLBACK")?
             }
             outcome => return outcome,
         }
@@ -50,7 +50,7 @@ pub(super) fn enter(
 }
 
 fn try_enter(
-    session: &mut Session,
+    connection: &mut PgConnection,
     node: NodeId,
     directory: [u8; 16],
     clock: Clock,
@@ -58,10 +58,10 @@ fn try_enter(
 ) -> Result<(), PostgresError> {
     let (node, directory) = (node.0.as_slice(), directory.as_slice());
     let name = machine_name();
-    session.run("BEGIN")?;
+    connection.run("BEGIN")?;
     let sql = "INSERT INTO nodes (node, folder, name, started_ms, settings, schema_version) \
                VALUES ($1, $2, $3, $4, '[]', $5)";
-    session.execute(
+    connection.execute(
         sql,
         &[
             &node,
@@ -74,63 +74,66 @@ fn try_enter(
     // If a snapshot of the directory runs beside the original with the same id, the later start wins.
     let sql = "UPDATE nodes SET retired = true WHERE folder = $1 AND node <> $2 AND NOT retired \
                RETURNING node";
-    let before = session.all(sql, &[&directory, &node], |row| {
+    let before = connection.all(sql, &[&directory, &node], |row| {
         Ok(row.try_get::<_, Vec<u8>>("node")?)
     })?;
     if let Some(before) = before.last() {
         let sql = "UPDATE job_parts SET node = $1, changed = pg_current_xact_id() WHERE node = $2";
-        session.execute(sql, &[&node, before])?;
+        connection.execute(sql, &[&node, before])?;
     }
     // Rows of nodes that were retired long ago are no longer needed.
     let sql = "DELETE FROM nodes WHERE retired AND seen < clock_timestamp() - interval '1 day'";
-    session.execute(sql, &[])?;
-    session.run("COMMIT")
+    connection.execute(sql, &[])?;
+    connection.run("COMMIT")
 }
 
 /// Renews the node's lease as the first statement of every transaction, and returns this transaction's number. Fails if
 /// the node was retired, or if the database has fewer than `commits` of its commits: a promoted standby may have lost
 /// some, which leaves the node's memory ahead of it for good.
 pub(super) fn fence(
-    session: &mut Session,
+    connection: &mut PgConnection,
     node: NodeId,
     commits: i64,
 ) -> Result<i64, PostgresError> {
     let sql = "UPDATE nodes SET commits = commits + 1, seen = clock_timestamp(), since = CASE \
                WHEN seen < clock_timestamp() - make_interval(secs => $2) THEN clock_timestamp() ELSE since END \
                WHERE node = $1 AND NOT retired AND commits >= $3 RETURNING commits";
-    let number = session.first(sql, &[&node.0.as_slice(), &LEASE_SEC, &commits], |row| {
+    let number = connection.first(sql, &[&node.0.as_slice(), &LEASE_SEC, &commits], |row| {
         row.value("commits")
     })?;
     number.ok_or(PostgresError::Taken)
 }
 
 /// Returns whether another node has a current lease.
-pub(super) fn has_others(session: &mut Session, node: NodeId) -> Result<bool, PostgresError> {
+pub(super) fn has_others(
+    connection: &mut PgConnection,
+    node: NodeId,
+) -> Result<bool, PostgresError> {
     let sql = "SELECT 1 FROM nodes WHERE NOT retired AND node <> $1 \
                AND seen > clock_timestamp() - make_interval(secs => $2)";
-    session.has(sql, &[&node.0.as_slice(), &LEASE_SEC])
+    connection.has(sql, &[&node.0.as_slice(), &LEASE_SEC])
 }
 
 /// Retires this node and releases its shards, if other nodes are live. Otherwise the next start on its data directory
 /// inherits them.
-pub(super) fn leave(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
-    if !has_others(session, node)? {
+pub(super) fn leave(connection: &mut PgConnection, node: NodeId) -> Result<(), PostgresError> {
+    if !has_others(connection, node)? {
         return Ok(());
     }
     let sql = "UPDATE nodes SET retired = true WHERE node = $1";
-    session.execute(sql, &[&node.0.as_slice()])?;
-    release(session, node).map(|_| ())
+    connection.execute(sql, &[&node.0.as_slice()])?;
+    release(connection, node).map(|_| ())
 }
 
 /// Frees the shards of a retired node, and returns the number of jobs affected.
-pub(super) fn release(session: &mut Session, node: NodeId) -> Result<u64, PostgresError> {
+pub(super) fn release(connection: &mut PgConnection, node: NodeId) -> Result<u64, PostgresError> {
     let key = node.0.as_slice();
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() FROM job_parts p \
                WHERE p.node = $1 AND p.job = s.job AND NOT isempty(p.open)";
-    let jobs = session.execute(sql, &[&key])?;
+    let jobs = connection.execute(sql, &[&key])?;
     let sql = "UPDATE job_parts SET open = '{}', changed = pg_current_xact_id() \
                WHERE node = $1 AND NOT isempty(open)";
-    session.execute(sql, &[&key])?;
+    connection.execute(sql, &[&key])?;
     Ok(jobs)
 }
 

@@ -12,9 +12,9 @@ use shared::reduce::{ReduceError, Reducer, ReducerState};
 use shared::time::UnixMillis;
 use tokio_postgres::Row;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::node::LEASE_SEC;
-use super::session::{Columns, Session};
 use super::{ranges, shard_votes};
 use crate::error::corrupt;
 use crate::nodes::{NodeId, SharedJobEnd};
@@ -46,11 +46,14 @@ pub(super) struct Part {
     pub(super) checked: Option<Checked>,
 }
 
-pub(super) fn of_job(session: &mut Session, job: JobId) -> Result<Vec<Part>, PostgresError> {
+pub(super) fn of_job(
+    connection: &mut PgConnection,
+    job: JobId,
+) -> Result<Vec<Part>, PostgresError> {
     let sql = "SELECT node, seq, open::text AS open, completed, failed_shards, reducer_state, checks, \
                CASE WHEN wanted_until > clock_timestamp() THEN wanted::text ELSE '{}' END AS wanted \
                FROM job_parts WHERE job = $1 ORDER BY node";
-    session.all(sql, &[&job.as_bytes().as_slice()], |row| {
+    connection.all(sql, &[&job.as_bytes().as_slice()], |row| {
         Ok(Part {
             node: Some(NodeId(row.id("node")?)),
             open: row.set("open")?,
@@ -124,17 +127,17 @@ pub(super) fn elsewhere<'p>(
 
 /// Locks a job's row and returns its free shards, or `None` if the job has ended.
 pub(super) fn lock(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
 ) -> Result<Option<RangeSetBlaze<u64>>, PostgresError> {
     let sql =
         "SELECT free::text AS free FROM job_states WHERE job = $1 AND outcome IS NULL FOR UPDATE";
-    session.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("free"))
+    connection.first(sql, &[&job.as_bytes().as_slice()], |row| row.set("free"))
 }
 
 /// Assigns `shards` to a node in response to its delta `seq`. The job must be locked.
 pub(super) fn take(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     shards: &RangeSetBlaze<u64>,
     seq: u64,
@@ -147,17 +150,17 @@ pub(super) fn take(
     if !shards.is_empty() {
         let sql = "UPDATE job_states SET free = free - $2::text::int8multirange, \
                    changed = pg_current_xact_id() WHERE job = $1";
-        session.execute(sql, &[&job, &text])?;
+        connection.execute(sql, &[&job, &text])?;
     }
     let sql = "UPDATE job_parts SET open = open + $3::text::int8multirange, claim = $4, \
                claimed = $3::text::int8multirange, changed = pg_current_xact_id() WHERE job = $1 AND node = $2";
-    session.execute(sql, &[&job, &node, &text, &number(seq)])?;
+    connection.execute(sql, &[&job, &node, &text, &number(seq)])?;
     Ok(())
 }
 
 /// Applies the claim in a node's delta `seq`. The job must be locked, and `free` must be its free shards.
 pub(super) fn claim(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     mut free: RangeSetBlaze<u64>,
     (seq, claim): (u64, &Claim),
@@ -168,7 +171,7 @@ pub(super) fn claim(
                    WHERE job = $1 AND node = $2 AND open @> $3::text::int8multirange RETURNING job) \
                    UPDATE job_states SET free = free + $3::text::int8multirange, changed = pg_current_xact_id() \
                    WHERE job IN (SELECT job FROM given)";
-        if session.execute(sql, &[&key, &own, &ranges::to_text(&claim.gives)])? == 0 {
+        if connection.execute(sql, &[&key, &own, &ranges::to_text(&claim.gives)])? == 0 {
             return Err(PostgresError::Taken);
         }
         free |= &claim.gives;
@@ -177,21 +180,21 @@ pub(super) fn claim(
         let sql = "UPDATE job_parts SET wanted_until = clock_timestamp() + make_interval(secs => $4), \
                    wanted = $3::text::int8multirange * (SELECT coalesce(range_agg(r), '{}') \
                    FROM job_parts o, unnest(o.open) r WHERE o.job = $1 AND o.node <> $2) WHERE job = $1 AND node = $2";
-        session.execute(
+        connection.execute(
             sql,
             &[&key, &own, &ranges::to_text(&claim.held), &LEASE_SEC],
         )?;
     }
-    shard_votes::give(session, (job, node), &claim.shard_votes)?;
+    shard_votes::give(connection, (job, node), &claim.shard_votes)?;
     let held = &free & &claim.held;
-    let free = shard_votes::without_own(session, (job, node), free - &held)?;
-    let any = share(session, (job, node), free, claim.wanted)?;
-    take(session, (job, node), &(held | any), seq)
+    let free = shard_votes::without_own(connection, (job, node), free - &held)?;
+    let any = share(connection, (job, node), free, claim.wanted)?;
+    take(connection, (job, node), &(held | any), seq)
 }
 
 /// Picks the lowest free shards, leaving enough for the other nodes so that all finish at about the same time.
 fn share(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     free: RangeSetBlaze<u64>,
     wanted: u64,
@@ -201,7 +204,7 @@ fn share(
          AND seen > clock_timestamp() - make_interval(secs => $3)"
     );
     let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
-    let found = session.first(&sql, &[&job, &node, &LEASE_SEC], |row| {
+    let found = connection.first(&sql, &[&job, &node, &LEASE_SEC], |row| {
         Ok((row.count("nodes")?, row.set("reserved")?))
     })?;
     let (nodes, reserved) = found.unwrap_or_default();
@@ -228,23 +231,23 @@ fn first(set: &RangeSetBlaze<u64>, most: u64) -> RangeSetBlaze<u64> {
 
 /// Releases all of a node's open shards. The job must be locked.
 pub(super) fn leave(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     seq: u64,
 ) -> Result<(), PostgresError> {
     let (job, node) = (job.as_bytes().as_slice(), node.0.as_slice());
     let sql = "UPDATE job_states s SET free = s.free + p.open, changed = pg_current_xact_id() \
                FROM job_parts p WHERE s.job = $1 AND p.job = $1 AND p.node = $2";
-    session.execute(sql, &[&job, &node])?;
+    connection.execute(sql, &[&job, &node])?;
     let sql = "UPDATE job_parts SET open = '{}', wanted = '{}', claim = $3, claimed = '{}', \
                changed = pg_current_xact_id() WHERE job = $1 AND node = $2";
-    session.execute(sql, &[&job, &node, &number(seq)])?;
+    connection.execute(sql, &[&job, &node, &number(seq)])?;
     Ok(())
 }
 
 /// Returns the shards granted to a node's delta `seq`, or `None` if that was not its latest claim.
 pub(super) fn granted(
-    session: &mut Session,
+    connection: &mut PgConnection,
     (job, node): (JobId, NodeId),
     seq: u64,
 ) -> Result<Option<Granted>, PostgresError> {
@@ -253,28 +256,28 @@ pub(super) fn granted(
          FROM job_parts JOIN job_states USING (job) WHERE job = $1 AND node = $2 AND claim = $3"
     );
     let values = (job.as_bytes().as_slice(), node.0.as_slice());
-    let found = session.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
+    let found = connection.first(&sql, &[&values.0, &values.1, &number(seq)], |row| {
         Ok((row.set("claimed")?, row.set("free")?, row.set("wanted")?))
     })?;
     let Some((shards, free, pending)) = found else {
         return Ok(None);
     };
-    let free = shard_votes::without_own(session, (job, node), free)?;
+    let free = shard_votes::without_own(connection, (job, node), free)?;
     Ok(Some(Granted {
         shards,
         free: u64::try_from(free.len()).unwrap_or(u64::MAX),
         pending,
-        shard_votes: shard_votes::granted(session, (job, node))?,
+        shard_votes: shard_votes::granted(connection, (job, node))?,
     }))
 }
 
 /// Returns how a job ended, or `None` while it is open. A deleted job is reported as cancelled.
 pub(super) fn over(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
 ) -> Result<Option<SharedJobEnd>, PostgresError> {
     let sql = "SELECT outcome, completed, failed_shards FROM job_states WHERE job = $1";
-    let found = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+    let found = connection.first(sql, &[&job.as_bytes().as_slice()], |row| {
         let outcome: Option<i16> = row.value("outcome")?;
         Ok((
             outcome,
@@ -298,7 +301,7 @@ pub(super) fn over(
 
 /// Ends a locked job if all its shards are completed, and returns whether it did.
 pub(super) fn end_if_complete(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     seq: u64,
     now: (UnixMillis, UnixMillis),
@@ -306,28 +309,28 @@ pub(super) fn end_if_complete(
     // A separate statement, so that it sees what was committed during the wait for the lock.
     let sql = "SELECT 1 FROM job_states s WHERE job = $1 AND isempty(free) \
                AND NOT EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND NOT isempty(p.open))";
-    let is_complete = session.has(sql, &[&job.as_bytes().as_slice()])?;
+    let is_complete = connection.has(sql, &[&job.as_bytes().as_slice()])?;
     if is_complete {
-        end(session, job, &JobEnd::Reduced, seq, now)?;
+        end(connection, job, &JobEnd::Reduced, seq, now)?;
     }
     Ok(is_complete)
 }
 
 /// Ends a locked job with the merged progress of all nodes. `seq` is that of the delta that ends it.
 pub(super) fn end(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     end: &JobEnd,
     seq: u64,
     (now, running): (UnixMillis, UnixMillis),
 ) -> Result<(), PostgresError> {
     let key = job.as_bytes().as_slice();
-    let mut parts = of_job(session, job)?;
+    let mut parts = of_job(connection, job)?;
     let sql = "SELECT seq, completed, failed_shards, reducer_state, checks FROM job_states WHERE job = $1";
-    parts.extend(session.first(sql, &[&key], done)?);
+    parts.extend(connection.first(sql, &[&key], done)?);
     let has_states = parts.iter().filter(|part| part.state.is_some()).count() > 1;
     let spec = match has_states {
-        true => session.first("SELECT spec FROM jobs WHERE id = $1", &[&key], |row| {
+        true => connection.first("SELECT spec FROM jobs WHERE id = $1", &[&key], |row| {
             Ok(decode_spec(row.try_get("spec")?)?)
         })?,
         false => None,
@@ -355,7 +358,7 @@ pub(super) fn end(
                reducer_state = $6, checks = $7, outcome = $8, result = $9, error = $10, ended_ms = $11, \
                sweep = ($12 AND EXISTS (SELECT 1 FROM job_rows r WHERE r.job = $1)), \
                changed = pg_current_xact_id() WHERE job = $1";
-    session.execute(
+    connection.execute(
         sql,
         &[
             &key,
@@ -372,9 +375,9 @@ pub(super) fn end(
             &!is_readable,
         ],
     )?;
-    session.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
-    shard_votes::forget(session, job)?;
-    Ok(blob_refs::release(session, job, running)?)
+    connection.execute("DELETE FROM job_parts WHERE job = $1", &[&key])?;
+    shard_votes::forget(connection, job)?;
+    Ok(blob_refs::release(connection, job, running)?)
 }
 
 fn counts_only(parts: &[Part]) -> Part {

@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use shared::ids::JobId;
 use shared::reduce::Reducer;
 
+use super::connection::PgConnection;
 use super::errors::PostgresError;
-use super::session::Session;
 use crate::records::decode_spec;
 
 /// The reducers of unfinished jobs. They never change, and each poll needs them to merge other nodes' states.
@@ -17,7 +17,7 @@ pub(super) struct Reducers(Mutex<HashMap<JobId, Option<Reducer>>>);
 impl Reducers {
     pub(super) fn of(
         &self,
-        session: &mut Session,
+        connection: &mut PgConnection,
         job: JobId,
     ) -> Result<Option<Reducer>, PostgresError> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -25,7 +25,7 @@ impl Reducers {
             return Ok(reducer.clone());
         }
         let sql = "SELECT spec FROM jobs WHERE id = $1";
-        let spec = session.first(sql, &[&job.as_bytes().as_slice()], |row| {
+        let spec = connection.first(sql, &[&job.as_bytes().as_slice()], |row| {
             Ok(decode_spec(row.try_get("spec")?)?)
         })?;
         let reducer = spec.and_then(|spec| spec.reducer().cloned());

@@ -15,7 +15,7 @@ use crate::tables::reuse;
 
 impl ReuseStore for PostgresStore {
     fn failed_shards(&self, job: JobId) -> StoreFuture<RangeSetBlaze<u64>> {
-        self.read(move |session| archive::failed_shards(session, job))
+        self.read(move |connection| archive::failed_shards(connection, job))
     }
 
     fn insert_reusing(&self, mut job: NewJob, results: ReusedResults) -> StoreFuture<Reusing> {
@@ -29,19 +29,19 @@ fn insert(
     job: &NewJob,
     results: &ReusedResults,
 ) -> Result<Reusing, PostgresError> {
-    if !reuse::is_done(context.session, results.job)? {
+    if !reuse::is_done(context.connection, results.job)? {
         return Ok(Reusing::EarlierChanged);
     }
     jobs::insert(context, job)?;
-    let (session, id) = (&mut *context.session, job.job);
-    reuse::copy(session, id, results)?;
+    let (connection, id) = (&mut *context.connection, job.job);
+    reuse::copy(connection, id, results)?;
     let sql = "UPDATE job_states SET free = free - $2::text::int8multirange, completed = $3, arrived = $3, \
                row_bytes = (SELECT sum(length(result) + $4::bigint) FROM job_rows WHERE job = $1) WHERE job = $1";
     let (key, completed) = (
         id.as_bytes().as_slice(),
         ranges::to_text(&results.completed()),
     );
-    session.execute(
+    connection.execute(
         sql,
         &[
             &key,
@@ -51,7 +51,7 @@ fn insert(
         ],
     )?;
     // No node would send the delta that ends a job with nothing to compute.
-    parts::end_if_complete(session, id, 0, (context.now, context.running))?;
-    let unfinished = jobs::unfinished_job(session, context.node, id)?;
+    parts::end_if_complete(connection, id, 0, (context.now, context.running))?;
+    let unfinished = jobs::unfinished_job(connection, context.node, id)?;
     Ok(unfinished.map_or(Reusing::Done, |job| Reusing::Unfinished(Box::new(job))))
 }

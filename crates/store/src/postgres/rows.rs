@@ -4,8 +4,8 @@ use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
 use tokio_postgres::Row;
 
+use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
-use super::session::{Columns, Session};
 use super::usage::ROW_OVERHEAD_BYTES;
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
@@ -20,7 +20,7 @@ const PAGE_ROWS: i64 = 8192;
 
 /// Appends results at the job's next arrival positions.
 pub(super) fn add(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     rows: &[&[(ShardIndex, ShardResult)]],
 ) -> Result<(), PostgresError> {
@@ -38,14 +38,14 @@ pub(super) fn add(
     let bytes = count * ROW_OVERHEAD_BYTES + number(results.iter().map(Vec::len).sum::<usize>());
     let sql = "UPDATE job_states SET arrived = arrived + $2, row_bytes = row_bytes + $3 WHERE job = $1 \
                RETURNING arrived - $2 AS before";
-    let before = session.first(sql, &[&id, &count, &bytes], |row| {
+    let before = connection.first(sql, &[&id, &count, &bytes], |row| {
         row.value::<i64>("before")
     })?;
     let shards: Vec<i64> = rows.iter().map(|(shard, _)| number(shard.0)).collect();
     let sql = "INSERT INTO job_rows (job, shard, place, result) SELECT $1, shard, $2 + nth, result \
                FROM unnest($3::bigint[], $4::bytea[]) WITH ORDINALITY AS t (shard, result, nth)";
     let before = before.unwrap_or_default();
-    session.execute(sql, &[&id, &before, &shards, &results])?;
+    connection.execute(sql, &[&id, &before, &shards, &results])?;
     Ok(())
 }
 
@@ -74,27 +74,27 @@ pub(super) fn delete_through(
 /// Returns a page of results in shard order, starting at `from`. Returns `None` if rows may be missing, because the job
 /// was deleted or results were acknowledged.
 pub(super) fn by_shard(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     from: ShardIndex,
 ) -> Result<Option<Vec<(ShardIndex, ShardResult)>>, PostgresError> {
-    let page = page(session, job, "shard", from.0, |row| {
+    let page = page(connection, job, "shard", from.0, |row| {
         let shard = ShardIndex(row.count("shard")?);
         Ok((shard, decode_result(row.try_get("result")?)?))
     })?;
-    let is_whole = receipts::deleted_through(session, job)? == 0;
+    let is_whole = receipts::deleted_through(connection, job)? == 0;
     Ok(page.filter(|_| is_whole))
 }
 
 /// Returns a page of results in arrival order, starting after position `after`, or `None` if the job was deleted.
 pub(super) fn by_position(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     after: u64,
 ) -> Result<Option<Vec<Arrival>>, PostgresError> {
-    page(session, job, "place", after.saturating_add(1), |row| {
+    page(connection, job, "place", after.saturating_add(1), |row| {
         Ok(Arrival {
-            place: row.count("place")?,
+            position: row.count("place")?,
             shard: ShardIndex(row.count("shard")?),
             result: decode_result(row.try_get("result")?)?,
         })
@@ -102,7 +102,7 @@ pub(super) fn by_position(
 }
 
 fn page<T>(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     order: &str,
     from: u64,
@@ -115,11 +115,11 @@ fn page<T>(
          WHERE before < $4 ORDER BY {order}"
     );
     let id = job.as_bytes().as_slice();
-    let rows = session.all(&sql, &[&id, &number(from), &PAGE_ROWS, &PAGE_BYTES], read)?;
-    Ok(is_known(session, job)?.then_some(rows))
+    let rows = connection.all(&sql, &[&id, &number(from), &PAGE_ROWS, &PAGE_BYTES], read)?;
+    Ok(is_known(connection, job)?.then_some(rows))
 }
 
-fn is_known(session: &mut Session, job: JobId) -> Result<bool, PostgresError> {
+fn is_known(connection: &mut PgConnection, job: JobId) -> Result<bool, PostgresError> {
     let sql = "SELECT 1 FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
-    session.has(sql, &[&job.as_bytes().as_slice(), &REMOVED])
+    connection.has(sql, &[&job.as_bytes().as_slice(), &REMOVED])
 }

@@ -5,10 +5,10 @@
 //!
 //! Text columns sort by bytes, as Rust does. User-supplied text may contain NUL and is stored as `bytea`.
 
+use super::connection::{Columns, PgConnection};
 use super::errors::{OpenError, PostgresError};
 use super::node::{APPLICATION, LEASE_SEC};
 use super::ranges;
-use super::session::{Columns, Session};
 use crate::ranges::between;
 use crate::records::decode_spec;
 
@@ -40,7 +40,7 @@ const VERSION_1_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1668052339, 1) AS
 /// An advisory lock that lets one node at a time migrate.
 const MIGRATION_LOCK: &str = "SELECT pg_advisory_xact_lock(1668052339, 2)";
 
-type Fill = fn(&mut Session) -> Result<(), PostgresError>;
+type Fill = fn(&mut PgConnection) -> Result<(), PostgresError>;
 
 /// A step from one version to the next.
 struct Migration {
@@ -61,10 +61,10 @@ impl Migration {
 }
 
 /// Marks all uncompleted shards as free, because version 1 did not assign shards to nodes.
-fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
+fn free_open_shards(connection: &mut PgConnection) -> Result<(), PostgresError> {
     let sql = "SELECT id, spec, high_water, open::text AS open FROM job_states JOIN jobs ON id = job \
                WHERE outcome IS NULL";
-    let jobs = session.all(sql, &[], |row| {
+    let jobs = connection.all(sql, &[], |row| {
         let (open, mark): (String, u64) = (row.value("open")?, row.count("high_water")?);
         let total = decode_spec(row.try_get("spec")?)?.plan().total_shards();
         let free = ranges::from_text(&open)? | between(mark, total);
@@ -72,16 +72,16 @@ fn free_open_shards(session: &mut Session) -> Result<(), PostgresError> {
     })?;
     for (job, free) in jobs {
         let sql = "UPDATE job_states SET free = $2::text::int8multirange WHERE job = $1";
-        session.execute(sql, &[&job.as_slice(), &free])?;
+        connection.execute(sql, &[&job.as_slice(), &free])?;
     }
     Ok(())
 }
 
 /// Fails if PostgreSQL is older than `MIN_SERVER`.
-pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
+pub(super) fn check_version(connection: &mut PgConnection) -> Result<(), OpenError> {
     let sql = "SELECT current_setting('server_version_num')::int AS number, \
                current_setting('server_version') AS name";
-    let version = session.first(sql, &[], |row| {
+    let version = connection.first(sql, &[], |row| {
         Ok((row.value("number")?, row.value("name")?))
     })?;
     match version {
@@ -93,18 +93,18 @@ pub(super) fn check_version(session: &mut Session) -> Result<(), OpenError> {
 }
 
 /// Creates the tables, or migrates them to the current version.
-pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
-    session.run("BEGIN")?;
-    session.has(MIGRATION_LOCK, &[])?;
+pub(super) fn migrate(connection: &mut PgConnection) -> Result<(), OpenError> {
+    connection.run("BEGIN")?;
+    connection.has(MIGRATION_LOCK, &[])?;
     // `IF NOT EXISTS` would need CREATE on the database even if the schema exists.
-    if !session.has("SELECT 1 FROM pg_namespace WHERE nspname = 'cluster'", &[])? {
-        match session.run("CREATE SCHEMA cluster") {
+    if !connection.has("SELECT 1 FROM pg_namespace WHERE nspname = 'cluster'", &[])? {
+        match connection.run("CREATE SCHEMA cluster") {
             Err(error) if error.is_permission_denied() => return Err(OpenError::NoSchema),
             created => created?,
         }
     }
-    session.run("CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)")?;
-    let found = session.first("SELECT version FROM schema_version", &[], |row| {
+    connection.run("CREATE TABLE IF NOT EXISTS schema_version (version int NOT NULL)")?;
+    let found = connection.first("SELECT version FROM schema_version", &[], |row| {
         row.value::<i32>("version")
     })?;
     let version = usize::try_from(found.unwrap_or_default()).unwrap_or_default();
@@ -115,41 +115,41 @@ pub(super) fn migrate(session: &mut Session) -> Result<(), OpenError> {
             known: VERSION,
         });
     };
-    let is_free = session.first(VERSION_1_LOCK, &[], |row| row.value::<bool>("taken"))?;
+    let is_free = connection.first(VERSION_1_LOCK, &[], |row| row.value::<bool>("taken"))?;
     if version == 1 && is_free != Some(true) {
         return Err(OpenError::InUse);
     }
-    if version >= 2 && !missing.is_empty() && has_running_nodes(session)? {
+    if version >= 2 && !missing.is_empty() && has_running_nodes(connection)? {
         return Err(OpenError::InUse);
     }
-    session.run("SET LOCAL statement_timeout = 0")?;
+    connection.run("SET LOCAL statement_timeout = 0")?;
     for Migration { sql, fill, after } in missing {
-        session.run(sql)?;
+        connection.run(sql)?;
         if let Some(fill) = fill {
-            fill(session)?;
+            fill(connection)?;
         }
-        session.run(after)?;
+        connection.run(after)?;
     }
-    add(session)?;
-    Ok(session.run(&format!(
+    add(connection)?;
+    Ok(connection.run(&format!(
         "DELETE FROM schema_version; INSERT INTO schema_version VALUES ({VERSION}); COMMIT"
     ))?)
 }
 
 /// Returns whether a node has both a lease and a connection. One that was just stopped has only its lease.
-fn has_running_nodes(session: &mut Session) -> Result<bool, PostgresError> {
+fn has_running_nodes(connection: &mut PgConnection) -> Result<bool, PostgresError> {
     let sql = "SELECT 1 FROM nodes JOIN pg_stat_activity ON application_name = $1 || ' ' || encode(node, 'hex') \
                WHERE NOT retired AND seen > clock_timestamp() - make_interval(secs => $2)";
-    session.has(sql, &[&APPLICATION, &LEASE_SEC])
+    connection.has(sql, &[&APPLICATION, &LEASE_SEC])
 }
 
 /// Applies the missing additions. Those of later releases may be present too.
-fn add(session: &mut Session) -> Result<(), PostgresError> {
-    session.run("CREATE TABLE IF NOT EXISTS schema_additions (number int PRIMARY KEY)")?;
+fn add(connection: &mut PgConnection) -> Result<(), PostgresError> {
+    connection.run("CREATE TABLE IF NOT EXISTS schema_additions (number int PRIMARY KEY)")?;
     for (sql, number) in ADDITIONS.iter().zip(1_i32..) {
         let note = "INSERT INTO schema_additions VALUES ($1) ON CONFLICT DO NOTHING";
-        if session.execute(note, &[&number])? == 1 {
-            session.run(sql)?;
+        if connection.execute(note, &[&number])? == 1 {
+            connection.run(sql)?;
         }
     }
     Ok(())

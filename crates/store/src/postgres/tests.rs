@@ -44,13 +44,13 @@ impl TestNode {
         own
     }
 
-    fn connect(&self) -> Session {
+    fn connect(&self) -> PgConnection {
         blocking(|| Database::new(&self.url, "test").unwrap().connect().unwrap())
     }
 
     fn run(&self, sql: &str) {
-        let mut session = self.connect();
-        blocking(|| session.run(sql)).unwrap();
+        let mut connection = self.connect();
+        blocking(|| connection.run(sql)).unwrap();
     }
 
     /// Returns the location of another node on the same database.
@@ -327,8 +327,8 @@ async fn shards_of_migrated_worker_are_reserved_for_its_new_node() {
     };
     let grant = granted(&two, 1, held(shards([2..=4, 10..=10]))).await;
     assert_eq!(grant, (shards([10..=10]), shards([3..=4]), 0));
-    let news = one.news(Mark::default()).await.unwrap();
-    assert_eq!(news.changed[0].1.wanted, shards([3..=4]));
+    let change_feed = one.change_feed(Mark::default()).await.unwrap();
+    assert_eq!(change_feed.changed[0].1.wanted, shards([3..=4]));
 
     let gives = Claim {
         gives: shards([3..=5]),
@@ -411,27 +411,27 @@ async fn change_feed_reports_other_nodes_changes() {
     let postgres = Postgres::start();
     let first = TestNode::new(&postgres);
     let one = first.try_open().unwrap();
-    let alone = one.news(Mark::default()).await.unwrap();
+    let alone = one.change_feed(Mark::default()).await.unwrap();
     assert!(alone.others.is_empty() && alone.unfinished.is_empty());
     let two = first.another().try_open().unwrap();
     two.insert_job(sharded_job(1)).await.unwrap();
-    let news = one.news(alone.mark).await.unwrap();
-    assert_eq!(news.others.len(), 1);
-    assert_eq!(news.unfinished, [(job_id(1), false)]);
-    let [(_, elsewhere)] = &news.changed[..] else {
-        panic!("{news:?}");
+    let change_feed = one.change_feed(alone.mark).await.unwrap();
+    assert_eq!(change_feed.others.len(), 1);
+    assert_eq!(change_feed.unfinished, [(job_id(1), false)]);
+    let [(_, elsewhere)] = &change_feed.changed[..] else {
+        panic!("{change_feed:?}");
     };
     assert_eq!((elsewhere.free, elsewhere.open), (1_000_000 - 100, 100));
-    let quiet = one.news(news.mark).await.unwrap();
-    let quiet = one.news(quiet.mark).await.unwrap();
+    let quiet = one.change_feed(change_feed.mark).await.unwrap();
+    let quiet = one.change_feed(quiet.mark).await.unwrap();
     assert_eq!((quiet.unfinished.len(), quiet.changed.len()), (1, 0));
     commit(&two, asking(1, 0..=4, 0)).await.unwrap();
     two.revoke_invite("a".into(), shared::time::UnixMillis(1))
         .await
         .unwrap();
-    let news = one.news(quiet.mark).await.unwrap();
-    assert_eq!(news.changed[0].1.completed, 5);
-    assert_eq!(news.admin_actions, quiet.admin_actions + 1);
+    let change_feed = one.change_feed(quiet.mark).await.unwrap();
+    assert_eq!(change_feed.changed[0].1.completed, 5);
+    assert_eq!(change_feed.admin_actions, quiet.admin_actions + 1);
 }
 
 #[tokio::test]

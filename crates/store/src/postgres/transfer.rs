@@ -4,10 +4,10 @@ use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 
 use super::connect::Database;
+use super::connection::{Columns, PgConnection};
 use super::errors::{OpenError, PostgresError};
 use super::jobs::{job, unfinished_job};
 use super::node::APPLICATION;
-use super::session::{Columns, Session};
 use super::{ranges, rows, schema};
 use crate::error::corrupt;
 use crate::jobs::{Arrival, StoredJob};
@@ -29,11 +29,11 @@ pub(crate) struct WholeJob {
 }
 
 /// Connects to a database, and creates or migrates its tables.
-pub(crate) fn connect(url: &str) -> Result<Session, OpenError> {
-    let mut session = Database::new(url, APPLICATION)?.connect_checked()?;
-    schema::check_version(&mut session)?;
-    schema::migrate(&mut session)?;
-    Ok(session)
+pub(crate) fn connect(url: &str) -> Result<PgConnection, OpenError> {
+    let mut connection = Database::new(url, APPLICATION)?.connect_checked()?;
+    schema::check_version(&mut connection)?;
+    schema::migrate(&mut connection)?;
+    Ok(connection)
 }
 
 pub(crate) fn set_to_text(shards: &RangeSetBlaze<u64>) -> String {
@@ -41,20 +41,23 @@ pub(crate) fn set_to_text(shards: &RangeSetBlaze<u64>) -> String {
 }
 
 pub(crate) fn arrivals(
-    session: &mut Session,
+    connection: &mut PgConnection,
     job: JobId,
     after: u64,
 ) -> Result<Option<Vec<Arrival>>, PostgresError> {
-    rows::by_position(session, job, after)
+    rows::by_position(connection, job, after)
 }
 
-pub(crate) fn whole_job(session: &mut Session, id: JobId) -> Result<WholeJob, PostgresError> {
+pub(crate) fn whole_job(
+    connection: &mut PgConnection,
+    id: JobId,
+) -> Result<WholeJob, PostgresError> {
     let gone = || corrupt("a job without its row");
-    let completed = unfinished_job(session, NodeId([0; 16]), id)?.map(|job| job.completed);
-    let stored = job(session, id)?.ok_or_else(gone)?;
+    let completed = unfinished_job(connection, NodeId([0; 16]), id)?.map(|job| job.completed);
+    let stored = job(connection, id)?.ok_or_else(gone)?;
     let sql =
         "SELECT outcome, result, error, ended_ms, sweep, arrived FROM job_states WHERE job = $1";
-    let whole = session.first(sql, &[&id.as_bytes().as_slice()], |row| {
+    let whole = connection.first(sql, &[&id.as_bytes().as_slice()], |row| {
         let error: Option<Vec<u8>> = row.value("error")?;
         Ok(WholeJob {
             stored: stored.clone(),

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::connect::Database;
+use super::connection::PgConnection;
 use super::errors::PostgresError;
 use super::handle::{Postgres, WriteContext};
-use super::session::Session;
 use super::{deltas, messages, node, parts, sweep};
 use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::error::StoreError;
@@ -32,7 +32,7 @@ const MAX_COLLISIONS: u32 = 10;
 #[derive(Debug)]
 pub(super) struct Writer {
     database: Database,
-    session: Session,
+    connection: PgConnection,
     node: NodeId,
     /// The number of this node's transactions that are known to have committed.
     commits: i64,
@@ -45,17 +45,17 @@ pub(super) struct Writer {
 
 /// Sets up the writer's connection. The timeout releases the locks of a suspended node even if the other nodes have no
 /// permission to terminate its backend.
-pub(super) fn prepare(session: &mut Session, node: NodeId) -> Result<(), PostgresError> {
+pub(super) fn prepare(connection: &mut PgConnection, node: NodeId) -> Result<(), PostgresError> {
     let seconds = 2.0 * node::LEASE_SEC;
-    session.run(&format!(
+    connection.run(&format!(
         "SET idle_in_transaction_session_timeout = '{seconds}s'"
     ))?;
-    messages::listen(session, node)
+    messages::listen(connection, node)
 }
 
 impl Writer {
     pub(super) fn new(
-        (database, session): (Database, Session),
+        (database, connection): (Database, PgConnection),
         (node, lost): (NodeId, CancellationToken),
         times: ClockSaver,
         worker_ids: WorkerIds,
@@ -63,7 +63,7 @@ impl Writer {
     ) -> Self {
         Self {
             database,
-            session,
+            connection,
             node,
             commits: 0,
             lost,
@@ -76,12 +76,12 @@ impl Writer {
 
     /// Reconnects if the connection was lost.
     fn reconnect(&mut self) -> Result<(), PostgresError> {
-        if !self.session.is_closed() {
+        if !self.connection.is_closed() {
             return Ok(());
         }
-        let mut session = self.database.connect()?;
-        prepare(&mut session, self.node)?;
-        self.session = session;
+        let mut connection = self.database.connect()?;
+        prepare(&mut connection, self.node)?;
+        self.connection = connection;
         Ok(())
     }
 
@@ -108,15 +108,15 @@ impl Writer {
         change: impl FnOnce(&mut Self) -> Result<T, PostgresError>,
     ) -> Result<T, PostgresError> {
         self.reconnect()?;
-        self.session.run("BEGIN")?;
-        let fenced = node::fence(&mut self.session, self.node, self.commits);
+        self.connection.run("BEGIN")?;
+        let fenced = node::fence(&mut self.connection, self.node, self.commits);
         let changed = fenced.and_then(|number| Ok((number, change(self)?)));
         if let Ok((number, _)) = &changed {
-            self.session.run("COMMIT")?;
+            self.connection.run("COMMIT")?;
             self.commits = *number;
         } else {
             // If the rollback fails, the transaction has ended anyway.
-            let _ = self.session.run("ROLLBACK");
+            let _ = self.connection.run("ROLLBACK");
             self.worker_ids.recount();
             self.times = ClockSaver::new(self.times.clock);
         }
@@ -124,7 +124,7 @@ impl Writer {
             .as_ref()
             .is_err_and(|error| error.kind() == StoreError::ReadOnly)
         {
-            self.session.invalidate_all();
+            self.connection.invalidate_all();
         }
         if let Err(PostgresError::Taken) = &changed {
             self.lost.cancel();
@@ -148,7 +148,7 @@ impl Writer {
                 Write::Delta { delta, .. } => {
                     let (job, seq) = (delta.job, delta.seq);
                     let outcome = folds.fold(delta, || {
-                        let found = deltas::find(&mut self.session, (job, self.node))?;
+                        let found = deltas::find(&mut self.connection, (job, self.node))?;
                         if matches!(found, Found::Ended(_) | Found::Unknown) {
                             ended.insert(job);
                         }
@@ -167,7 +167,7 @@ impl Writer {
                 }
                 Write::Change(change) => {
                     change.make(&mut WriteContext {
-                        session: &mut self.session,
+                        connection: &mut self.connection,
                         now,
                         running,
                         worker_ids: &mut self.worker_ids,
@@ -178,8 +178,12 @@ impl Writer {
             });
         }
         for (job, folded) in folds {
-            let written =
-                deltas::write(&mut self.session, (job, self.node), &folded, (now, running))?;
+            let written = deltas::write(
+                &mut self.connection,
+                (job, self.node),
+                &folded,
+                (now, running),
+            )?;
             ended.extend(written.has_ended.then_some(job));
             if written.has_garbage {
                 self.sweeper.wake();
@@ -187,7 +191,7 @@ impl Writer {
         }
         for (index, job, seq, _) in shared.iter().filter(|(.., asks)| *asks) {
             if let Some(Ok(sharing)) = outcomes.get_mut(*index) {
-                sharing.granted = parts::granted(&mut self.session, (*job, self.node), *seq)?;
+                sharing.granted = parts::granted(&mut self.connection, (*job, self.node), *seq)?;
                 ended.extend(sharing.granted.is_none().then_some(*job));
             }
         }
@@ -196,16 +200,16 @@ impl Writer {
             if let Some(Ok(sharing)) = outcomes.get_mut(index)
                 && ended.remove(&job)
             {
-                sharing.over = parts::over(&mut self.session, job)?;
+                sharing.over = parts::over(&mut self.connection, job)?;
             }
         }
-        clock_state::save(&mut self.times, SaveInterval::Beside, &mut self.session)?;
+        clock_state::save(&mut self.times, SaveInterval::Beside, &mut self.connection)?;
         Ok(outcomes)
     }
 
     fn failed(&mut self, error: &PostgresError, writes: usize) -> StoreError {
         let kind = error.kind();
-        if kind == StoreError::Refused {
+        if kind == StoreError::Rejected {
             tracing::error!(%error, writes, "a transaction failed: {kind}");
         } else {
             let _ = self.health.failed(&kind, error);
@@ -217,7 +221,7 @@ impl Writer {
     fn save_clocks(&mut self, interval: SaveInterval) {
         let saved = self.reconnect();
         let saved =
-            saved.and_then(|()| clock_state::save(&mut self.times, interval, &mut self.session));
+            saved.and_then(|()| clock_state::save(&mut self.times, interval, &mut self.connection));
         if let Err(error) = saved {
             tracing::debug!(%error, "cannot save the clocks");
         }
@@ -233,7 +237,7 @@ impl Transactor<Postgres> for Writer {
 
     fn sweep(&mut self) {
         let before = self.sweeper.expired_before(self.times.clock.running());
-        let slice = self.transaction(|writer| sweep::slice(&mut writer.session, before));
+        let slice = self.transaction(|writer| sweep::slice(&mut writer.connection, before));
         self.sweeper.swept(slice);
     }
 
@@ -243,7 +247,8 @@ impl Transactor<Postgres> for Writer {
 
     fn finish(mut self) {
         self.save_clocks(SaveInterval::Now);
-        if let Err(error) = self.transaction(|writer| node::leave(&mut writer.session, writer.node))
+        if let Err(error) =
+            self.transaction(|writer| node::leave(&mut writer.connection, writer.node))
         {
             tracing::debug!(%error, "cannot deregister this node; the others will take over after its lease expires");
         }
@@ -267,7 +272,7 @@ impl Transactor<Postgres> for Writer {
             return outcome;
         }
         let written = self.transaction(|writer| {
-            clock_state::save(&mut writer.times, SaveInterval::Now, &mut writer.session)
+            clock_state::save(&mut writer.times, SaveInterval::Now, &mut writer.connection)
         });
         let written = written.map_err(|error| self.failed(&error, 0));
         self.health.note(written.clone());

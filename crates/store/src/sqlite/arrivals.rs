@@ -243,7 +243,7 @@ impl Page<'_> {
                 let encoded = row.get_ref(1)?.as_blob()?;
                 self.bytes += encoded.len();
                 self.arrivals.push(Arrival {
-                    place: position,
+                    position,
                     shard: ShardIndex(shard),
                     result: decode_result(encoded)?,
                 });

@@ -55,10 +55,10 @@ pub(super) fn classify(error: &rusqlite::Error) -> StoreError {
             | ErrorCode::PermissionDenied,
         ) => StoreError::Disk,
         Some(ErrorCode::ConstraintViolation | ErrorCode::TooBig | ErrorCode::TypeMismatch) => {
-            StoreError::Refused
+            StoreError::Rejected
         }
         None if is_unreadable(error) => StoreError::Damaged,
-        None if is_unwritable(error) => StoreError::Refused,
+        None if is_unwritable(error) => StoreError::Rejected,
         _ => StoreError::Failed,
     }
 }

@@ -101,7 +101,7 @@ pub(super) fn insert(context: &WriteContext<'_>, job: &NewJob) -> rusqlite::Resu
     ])?;
     blob_refs::hold(&mut Db(transaction), job.job, &job.spec)?;
     receipts::insert(&mut Db(transaction), job, context.running)?;
-    if let Some(record) = &job.answer {
+    if let Some(record) = &job.idempotency {
         idempotency::keep(&mut Db(transaction), record, context.running)?;
     }
     Ok(())

@@ -28,7 +28,7 @@ impl NodeStore for SqliteStore {
         Box::pin(ready(Ok(Vec::new())))
     }
 
-    fn news(&self, _: Mark) -> StoreFuture<ChangeFeed> {
+    fn change_feed(&self, _: Mark) -> StoreFuture<ChangeFeed> {
         Box::pin(ready(Ok(ChangeFeed::default())))
     }
 

@@ -234,14 +234,14 @@ async fn rejected_write_does_not_fail_its_batch() {
     let directory = TestDir::new();
     let store = directory.open();
     store.insert_job(sharded_job(1)).await.unwrap();
-    let answers = [
+    let responses = [
         store.insert_job(sharded_job(2)),
         store.insert_job(sharded_job(1)),
         store.insert_job(sharded_job(3)),
     ];
-    let [second, twice, third] = answers;
+    let [second, twice, third] = responses;
     assert_eq!(second.await, Ok(()));
-    assert_eq!(twice.await, Err(StoreError::Refused));
+    assert_eq!(twice.await, Err(StoreError::Rejected));
     assert_eq!(third.await, Ok(()));
 }
 
@@ -385,7 +385,7 @@ async fn rejected_delta_spares_other_jobs_and_allows_failing_its_own() {
     for (job, stored) in persisted {
         let stored = stored.await;
         assert_eq!(stored.is_ok(), job != 3, "{job}: {stored:?}");
-        assert!(stored.is_ok() || stored.unwrap_err().is_refusal());
+        assert!(stored.is_ok() || stored.unwrap_err().is_rejection());
     }
     let end = Delta {
         end: Some(scheduler::JobEnd::Failed("why".into())),
@@ -410,18 +410,18 @@ async fn large_idempotency_records_count_more_towards_the_limit() {
         key: number.to_string(),
     };
     for number in 1..=11 {
-        let answer = StoredResponse {
+        let response = StoredResponse {
             request: shared::ids::Digest32::of(b""),
             status: 201,
             body: "1".repeat(10 << 20),
         };
         let name = name(number);
         let job = NewJob {
-            answer: Some(IdempotencyRecord { name, answer }),
+            idempotency: Some(IdempotencyRecord { name, response }),
             ..sharded_job(number)
         };
         store.insert_job(job).await.unwrap();
     }
-    assert!(store.answer(name(1)).await.unwrap().is_none());
-    assert!(store.answer(name(2)).await.unwrap().is_some());
+    assert!(store.stored_response(name(1)).await.unwrap().is_none());
+    assert!(store.stored_response(name(2)).await.unwrap().is_some());
 }

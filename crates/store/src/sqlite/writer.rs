@@ -104,7 +104,7 @@ impl Writer {
 
     fn failed(&mut self, error: &rusqlite::Error, writes: usize) -> StoreError {
         let kind = self.guard.classify_error(error);
-        if kind == StoreError::Refused {
+        if kind == StoreError::Rejected {
             tracing::error!(%error, writes, "a transaction failed: {kind}");
         } else {
             let _ = self.health.failed(&kind, error);

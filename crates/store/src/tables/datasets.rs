@@ -26,7 +26,7 @@ pub(super) fn add(tx: &mut Tx<'_>, new: &NewDataset) -> SqlResult<Vec<Digest32>>
         }
         return Ok(missing);
     }
-    let understood = serde_json::to_string(&new.understood)?;
+    let summary = serde_json::to_string(&new.summary)?;
     let sql = "INSERT INTO datasets (id, owner, created_ms, bytes, used_ms, understood) \
                VALUES ($1, $2, $3, $4, $5, $6)";
     tx.db.execute(
@@ -37,13 +37,13 @@ pub(super) fn add(tx: &mut Tx<'_>, new: &NewDataset) -> SqlResult<Vec<Digest32>>
             &new.created_at.0,
             &new.bytes,
             &tx.running.0,
-            &understood,
+            &summary,
         ],
     )?;
     let files: Vec<_> = new.files.iter().map(Digest32::as_bytes).collect();
     let sql = "INSERT INTO dataset_files (dataset, file) VALUES ($1, $2)";
     tx.db.execute_for(sql, id, &files)?;
-    if let Some(record) = &new.answer {
+    if let Some(record) = &new.idempotency {
         idempotency::keep(tx.db, record, tx.running)?;
     }
     Ok(missing)
@@ -82,7 +82,7 @@ fn stored(row: &Row<'_>) -> SqlResult<StoredDataset> {
     Ok(StoredDataset {
         dataset: DatasetId::from_bytes(row.get("id")?),
         created_at: row.time("created_ms")?,
-        understood: serde_json::from_str(&row.text("understood")?.unwrap_or_default())?,
+        summary: serde_json::from_str(&row.text("understood")?.unwrap_or_default())?,
         removability: files::removability(row)?,
     })
 }

@@ -17,9 +17,9 @@ pub(super) fn add(tx: &mut Tx<'_>, file: &NewFile) -> SqlResult<bool> {
     let sql = "INSERT INTO file_owners (hash, owner, created_ms) VALUES ($1, $2, $3) \
                ON CONFLICT (hash, owner) DO NOTHING";
     let is_new = tx.db.execute(sql, &[hash, &file.owner, &tx.now.0])? > 0;
-    if let Some(mut record) = file.answer.clone() {
+    if let Some(mut record) = file.idempotency.clone() {
         if !is_new {
-            record.answer.status = 200;
+            record.response.status = 200;
         }
         idempotency::keep(tx.db, &record, tx.running)?;
     }

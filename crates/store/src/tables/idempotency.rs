@@ -16,7 +16,7 @@ const EXPIRING: u64 = 8;
 const USUAL_BYTES: usize = 1024;
 
 impl<S: SqlStore> IdempotencyStore for S {
-    fn answer(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>> {
+    fn stored_response(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>> {
         let oldest = self.running().0.saturating_sub(KEPT_MS);
         self.query(move |db| {
             let sql = "SELECT request, status, body FROM answers \
@@ -42,12 +42,12 @@ pub(crate) fn keep(
     record: &IdempotencyRecord,
     running: UnixMillis,
 ) -> SqlResult<()> {
-    let IdempotencyRecord { name, answer } = record;
+    let IdempotencyRecord { name, response } = record;
     let sql = "DELETE FROM answers WHERE (owner, route, key) IN \
                (SELECT owner, route, key FROM answers WHERE kept_ms <= $1 ORDER BY kept_ms LIMIT $2)";
     db.execute(sql, &[&running.0.saturating_sub(KEPT_MS), &EXPIRING])?;
     // Nodes insert concurrently, so PostgreSQL numbers the rows from a sequence that all owners share.
-    let weight = 1 + answer.body.len() / USUAL_BYTES;
+    let weight = 1 + response.body.len() / USUAL_BYTES;
     let (column, number, oldest) = match db.is_shared() {
         true => (
             "",
@@ -66,14 +66,14 @@ pub(crate) fn keep(
          VALUES ($1, $2, $3, $4, $5, $6, $7{number}) ON CONFLICT (owner, route, key) \
          DO UPDATE SET request = $4, status = $5, body = $6, kept_ms = $7"
     );
-    let request = answer.request.as_bytes();
+    let request = response.request.as_bytes();
     let values: Params<'_> = &[
         &name.owner,
         &name.route,
         &name.key,
         request,
-        &answer.status,
-        &answer.body,
+        &response.status,
+        &response.body,
         &running.0,
         &weight,
     ];

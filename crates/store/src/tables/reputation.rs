@@ -43,7 +43,7 @@ fn proof(row: &Row<'_>) -> SqlResult<(TrustScope, TrustEvidence)> {
         language: language.ok_or_else(|| corrupt("unknown language"))?,
     };
     let proof = TrustEvidence {
-        answers: row.get("answers")?,
+        results: row.get("answers")?,
         work_us: row.get("work_us")?,
     };
     Ok((scope, proof))
@@ -61,7 +61,7 @@ fn strikes(row: &Row<'_>) -> SqlResult<(Profile, Strikes)> {
 fn write_proof(db: &mut dyn Sql, scope: &TrustScope, proof: TrustEvidence) -> SqlResult<u64> {
     let (device, class) = (scope.profile.0.to_le_bytes(), scope.class.cast_signed());
     let language = name_of(scope.language);
-    if proof.answers == 0 {
+    if proof.results == 0 {
         let sql = "DELETE FROM device_proofs WHERE device = $1 AND class = $2 AND language = $3";
         return db.execute(sql, &[&device, &class, &language]);
     }
@@ -69,7 +69,7 @@ fn write_proof(db: &mut dyn Sql, scope: &TrustScope, proof: TrustEvidence) -> Sq
                ON CONFLICT (device, class, language) DO UPDATE SET answers = $4, work_us = $5";
     db.execute(
         sql,
-        &[&device, &class, &language, &proof.answers, &proof.work_us],
+        &[&device, &class, &language, &proof.results, &proof.work_us],
     )
 }
 

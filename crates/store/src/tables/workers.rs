@@ -61,7 +61,7 @@ fn admission_check(db: &mut dyn Sql, entry: &Entry) -> SqlResult<AdmissionCheck>
 
 fn admit(tx: &mut Tx<'_>, entry: &Entry) -> SqlResult<Admission> {
     let admission_check = admission_check(tx.db, entry)?;
-    if admission_check.is_refusal() {
+    if admission_check.is_rejection() {
         return Ok(admission_check.admission);
     }
     match admission_check.known {

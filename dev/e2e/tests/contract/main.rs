@@ -1,16 +1,16 @@
 //! Table-driven contract test of the HTTP API and the CLI against the real server.
 //!
-//! `table` states the contract, `record` runs it against real servers with native workers, `answer` and
+//! `table` states the contract, `record` runs it against real servers with native workers, `response` and
 //! `pattern` check the recordings, and `mutate` proves that they would detect a change. `cargo xtask
 //! contract` runs it alone and prints the figures.
 
 #![allow(clippy::unwrap_used, reason = "test helpers")]
 
-mod answer;
 mod mutate;
 mod pattern;
 mod record;
 mod released;
+mod response;
 mod row;
 mod script;
 mod table;

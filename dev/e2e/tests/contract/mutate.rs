@@ -7,8 +7,8 @@
 
 use serde_json::{Value, json};
 
-use crate::answer::Response;
 use crate::record::Recorded;
+use crate::response::Response;
 
 const DROPPED: &str = "is dropped";
 
@@ -217,8 +217,8 @@ fn other_texts(text: &str) -> [String; 2] {
 
 #[cfg(test)]
 mod tests {
-    use crate::answer::Expect;
     use crate::pattern::Captures;
+    use crate::response::Expect;
 
     use super::*;
 

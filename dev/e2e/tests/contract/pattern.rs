@@ -2,7 +2,7 @@
 //!
 //! A string in angle brackets stands for a kind of value, one with braces for a value seen earlier, and any
 //! other value for itself. Objects have exactly the listed fields. This module parses and matches patterns;
-//! HTTP is in `answer` and the contract in `table`.
+//! HTTP is in `response` and the contract in `table`.
 //!
 //! | Pattern | Matches |
 //! |---|---|

@@ -10,8 +10,8 @@ use shared::wire::ByeReason;
 use tempfile::TempDir;
 use testkit::{ServerProcess, ServerSetup, artifacts};
 
-use crate::answer::{Expect, Response, is_contract_header};
 use crate::pattern::{Captures, capture, text_filled_in};
+use crate::response::{Expect, Response, is_contract_header};
 use crate::row::{Act, Request, Row, Stage};
 use crate::worker::{Device, Worker};
 

@@ -4,8 +4,8 @@
 
 use serde_json::Value;
 
-use crate::answer::Expect;
 use crate::pattern::Captures;
+use crate::response::Expect;
 use crate::worker::Device;
 
 /// An HTTP request.

@@ -1,6 +1,6 @@
 //! The contract as a table of requests and responses, in the contract's order.
 //!
-//! One file per chapter. Section 15 (headers) is checked for every row (`answer`). Sections 8 and 14 need
+//! One file per chapter. Section 15 (headers) is checked for every row (`response`). Sections 8 and 14 need
 //! real tabs and are covered by the browser tests.
 
 mod command_line;

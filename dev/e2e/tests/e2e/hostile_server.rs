@@ -310,7 +310,7 @@ impl Tab<'_> {
             unreachable!("a script was made");
         };
         leaf.jobs[0].task = Task::Program(ProgramTask {
-            session: None,
+            environment_digest: None,
             memory_mb: 20,
             needs_gpu: false,
             resumes: false,
@@ -385,7 +385,7 @@ impl Tab<'_> {
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)
                 | ToServer::Results(_)
-                | ToServer::Refused(_)
+                | ToServer::Rejected(_)
                 | ToServer::Leave) => return Ok(message),
             }
         }

@@ -61,7 +61,7 @@ mod programs;
 mod projects;
 mod python_packages;
 mod quiet;
-mod refusals;
+mod rejections;
 mod restart;
 mod reuse;
 mod scripts;

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use shared::api::ItemError;
 use shared::ids::Digest32;
 use shared::plan::{Plan, Sharding};
-use shared::wire::{RefusalReason, ShardResult, ToServer};
+use shared::wire::{RejectionReason, ShardResult, ToServer};
 use tempfile::TempDir;
 use testkit::{Browser, BrowserKind, WorkerTab};
 
@@ -120,10 +120,10 @@ async fn files(tab: &mut Tab<'_>) -> Result<()> {
 
     let missing = item(&Digest32::of(b"a file that nobody has"));
     start(tab, "return item", &[&missing], "").await?;
-    let ToServer::Refused(refused) = tab.next().await? else {
+    let ToServer::Rejected(refused) = tab.next().await? else {
         bail!("a refusal was expected");
     };
-    assert_eq!(refused[0].reason, RefusalReason::ContentUnavailable);
+    assert_eq!(refused[0].reason, RejectionReason::ContentUnavailable);
     Ok(())
 }
 

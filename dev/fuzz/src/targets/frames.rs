@@ -4,9 +4,9 @@ use server::fuzzing;
 use shared::ids::{Nonce, WorkerSecret};
 use shared::reduce::check_value;
 use shared::wire::{
-    self, AttemptRange, Credential, DeviceFacts, ErrorText, Held, Hello, ProtocolVersion,
-    RefusalReason, Refused, ResultBatch, ResultDetails, ResultRow, ResultStatus, SelfTest,
-    ShardResult, SignedLeaf, Stage, ToServer,
+    self, AttemptRange, Credential, DeviceFacts, ErrorText, Held, Hello, ProtocolVersion, Rejected,
+    RejectionReason, ResultBatch, ResultDetails, ResultRow, ResultStatus, SelfTest, ShardResult,
+    SignedLeaf, Stage, ToServer,
 };
 
 use super::{numbered, reducers};
@@ -114,9 +114,9 @@ fn seeds() -> Vec<Vec<u8>> {
         ToServer::Tickets(vec![ticket]),
         ToServer::Credit { limit: 9 },
         ToServer::Beat { held },
-        ToServer::Refused(vec![Refused {
+        ToServer::Rejected(vec![Rejected {
             range: Some(range),
-            reason: RefusalReason::Expired,
+            reason: RejectionReason::Expired,
         }]),
         ToServer::Slots { slots: 3 },
     ];

@@ -59,7 +59,7 @@ const MAIN_PATHS: [&str; 11] = [
     "e2e::languages",
     "e2e::pi",
     "e2e::programs",
-    "e2e::refusals",
+    "e2e::rejections",
     "e2e::restart",
     "e2e::tutorial",
     "e2e::wasi_commands",

@@ -34,7 +34,7 @@ pub(crate) async fn request(
 
 fn of_script(run: &RunJs) -> RunRequest {
     let sharding = run.sharding();
-    let (random, deterministic) = run.random.told();
+    let (random, deterministic) = run.random.api_form();
     RunRequest {
         language: Some(Language::Javascript),
         code: Some(run.code.as_str().to_owned()),

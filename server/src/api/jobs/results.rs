@@ -383,7 +383,7 @@ impl Reader {
         }
         // In index order, a result's 1-based position follows from its index.
         let arrival = |(shard, result): (ShardIndex, ShardResult)| Arrival {
-            place: shard.0 + 1,
+            position: shard.0 + 1,
             shard,
             result,
         };
@@ -404,20 +404,20 @@ impl Reader {
         let first = self.next;
         for row in rows {
             // In index order, wait for earlier items that have not finished.
-            let is_early = self.params.order == Order::Index && row.place > self.next + 1;
-            if row.place > self.end || (!has_ended && is_early) {
+            let is_early = self.params.order == Order::Index && row.position > self.next + 1;
+            if row.position > self.end || (!has_ended && is_early) {
                 break;
             }
             if self.params.format == Format::Json {
                 let is_first = std::mem::replace(&mut self.stage, Stage::Within) == Stage::First;
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
-            let seq = (self.params.order == Order::Done).then_some(row.place);
+            let seq = (self.params.order == Order::Done).then_some(row.position);
             lines::write_with_rows(row.shard, seq, &row.result, text);
             if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }
-            self.next = row.place;
+            self.next = row.position;
         }
         self.next > first
     }

@@ -52,7 +52,7 @@ pub(super) async fn submit(
     let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
     let earlier = request.reuse;
-    let mut program = request.understood(found, &app.jobs.limits(), seed)?;
+    let mut program = request.into_program(found, &app.jobs.limits(), seed)?;
     let (wheels, others) = program.file_bytes();
     let notes = [
         checking::of_program(app, body, &mut program).map(str::to_owned),

@@ -82,9 +82,9 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     run_to_completion(async move {
         let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());
         let stored_status = JobStatus::unfinished(plan, false);
-        let answer = origin.record(StatusCode::CREATED, &respond(id, stored_status));
+        let idempotency = origin.record(StatusCode::CREATED, &respond(id, stored_status));
         // A retry replays the stored response, so this one must report the same status rather than a later one.
-        let replayed_status = answer.as_ref().map(|_| stored_status);
+        let replayed_status = idempotency.as_ref().map(|_| stored_status);
         let is_shared = app.store.may_be_shared();
         let high_water = match is_shared {
             // Claim only enough shards for this node's slots, and leave the rest to other nodes.
@@ -99,7 +99,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         let job = NewJob {
             job: id,
             owner: origin.client.owner(),
-            answer,
+            idempotency,
             created_at: app.clock.wall(),
             high_water,
             is_acknowledged: origin.acknowledges,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use scheduler::{Contribution, WorkerView};
 use shared::api::{
-    Capabilities, IsoTime, JsNumber, TaskBrief, WorkerMetrics, WorkerPresence, WorkerStanding,
+    Capabilities, IsoTime, JsNumber, TaskBrief, WorkerCondition, WorkerMetrics, WorkerPresence,
     WorkersMetrics,
 };
 use shared::ids::WorkerId;
@@ -166,7 +166,7 @@ impl WorkerStats {
         &self,
         views: &[WorkerView],
         last_seen: impl Fn(&WorkerView) -> Option<Millis>,
-        standing: impl Fn(&WorkerView) -> WorkerStanding,
+        condition: impl Fn(&WorkerView) -> WorkerCondition,
         at: Moment,
     ) -> WorkersMetrics {
         let views: BTreeMap<&WorkerId, &WorkerView> =
@@ -178,7 +178,7 @@ impl WorkerStats {
                 let view = views.get(id).copied();
                 let seen_at = view.and_then(&last_seen).unwrap_or(row.last_seen);
                 WorkerMetrics {
-                    standing: view.map(&standing).unwrap_or_default(),
+                    condition: view.map(&condition).unwrap_or_default(),
                     ..row.metrics(id, view, seen_at, at)
                 }
             })
@@ -229,7 +229,7 @@ impl Worker {
                 (true, 0) => WorkerPresence::Busy,
                 (true, _) => WorkerPresence::Idle,
             },
-            standing: WorkerStanding::default(),
+            condition: WorkerCondition::default(),
             last_seen_ms: at.mono.since(last_seen),
             in_flight_count: in_flight,
             max_slots: slots,
@@ -298,7 +298,7 @@ mod tests {
     }
 
     fn report(stats: &WorkerStats, ms: u64) -> WorkersMetrics {
-        stats.report(&[], |_| None, |_| WorkerStanding::default(), at(ms))
+        stats.report(&[], |_| None, |_| WorkerCondition::default(), at(ms))
     }
 
     #[test]

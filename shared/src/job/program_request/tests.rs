@@ -58,13 +58,13 @@ fn redundancy_options_are_parsed_and_validated() {
 #[test]
 fn known_results_must_name_distinct_existing_shards() {
     let body = |known: Value| json!({"code": "return 1", "units": 3, "unitsPerShard": 1, "knownResults": known});
-    let understood = |known: Value| {
+    let build = |known: Value| {
         let request = read(body(known))?;
-        let understood = request.understood(Found::default(), &LIMITS, 7);
-        understood.map_err(|error| error.to_string())
+        let program = request.into_program(Found::default(), &LIMITS, 7);
+        program.map_err(|error| error.to_string())
     };
     let row = json!({"index": 2, "value": {"n": 1}});
-    let known = understood(json!([row, {"index": 0, "value": null}]))
+    let known = build(json!([row, {"index": 0, "value": null}]))
         .unwrap()
         .known;
     let shards: Vec<u64> = known.iter().map(|it| it.shard).collect();
@@ -79,7 +79,7 @@ fn known_results_must_name_distinct_existing_shards() {
             "knownResults has index 3, but the job has 3 items",
         ),
     ] {
-        let message = understood(invalid).unwrap_err();
+        let message = build(invalid).unwrap_err();
         assert!(message.starts_with(words), "{message}");
     }
 }
@@ -94,7 +94,7 @@ fn dataset_job_has_shard_per_item_and_records_errors() {
         files: request.hashes().into_iter().map(|hash| (hash, 5)).collect(),
         ..Found::default()
     };
-    let program = request.understood(found, &LIMITS, 7).unwrap();
+    let program = request.into_program(found, &LIMITS, 7).unwrap();
     assert_eq!(
         program.run.plan,
         Plan::Sharded(Sharding::new(3, 1).unwrap())
@@ -112,12 +112,15 @@ fn dataset_job_has_shard_per_item_and_records_errors() {
 fn units_default_to_about_1000_shards() {
     let request = read(json!({"code": "return 1", "units": 1_000_001})).unwrap();
     let run = request
-        .understood(Found::default(), &LIMITS, 7)
+        .into_program(Found::default(), &LIMITS, 7)
         .unwrap()
         .run;
     assert_eq!(run.plan.total_shards(), 1000);
     let single = read(json!({"code": "return 1", "deterministic": true})).unwrap();
-    let run = single.understood(Found::default(), &LIMITS, 7).unwrap().run;
+    let run = single
+        .into_program(Found::default(), &LIMITS, 7)
+        .unwrap()
+        .run;
     assert_eq!(
         (run.plan, run.random),
         (Plan::Single, RandomMode::Deterministic)
@@ -127,7 +130,7 @@ fn units_default_to_about_1000_shards() {
 #[test]
 fn file_list_has_runtime_before_wasm_program() {
     let request = read(json!({"program": HASH, "language": "wasm"})).unwrap();
-    let program = request.understood(Found::default(), &LIMITS, 7).unwrap();
+    let program = request.into_program(Found::default(), &LIMITS, 7).unwrap();
     let runtime = JobFile {
         hash: Digest32::of(b"runtime"),
         bytes: 9,

@@ -24,9 +24,9 @@ fn assignments_deferred_for_clock_sync_are_bounded() {
         let leaf = tab.leaf(50 + number, 1);
         tab.assign(leaf);
     }
-    let refused = Refused {
+    let refused = Rejected {
         range: Some(range(50 + MAX_PARKED as u8, 0, 1)),
-        reason: RefusalReason::TimeUnknown,
+        reason: RejectionReason::TimeUnknown,
     };
     assert_eq!(tab.rejections(), [refused]);
     tab.send_time();

@@ -17,7 +17,7 @@ fn assign(tab: &mut Tab, items: &[String], files: &str) {
     };
     let items = items.join("\n");
     leaf.jobs[0].task = Task::Program(ProgramTask {
-        session: None,
+        environment_digest: None,
         memory_mb: 20,
         needs_gpu: false,
         resumes: false,
@@ -69,9 +69,9 @@ fn unavailable_file_returns_only_its_item() {
         tab.wait(5_000);
     }
     assert_eq!(asked(&tab, "a"), 4);
-    let refused = Refused {
+    let refused = Rejected {
         range: Some(range(50, 0, 1)),
-        reason: RefusalReason::ContentUnavailable,
+        reason: RejectionReason::ContentUnavailable,
     };
     assert_eq!(tab.rejections(), [refused]);
     assert_eq!(tab.run(9), attempts(50, 1..2));

@@ -47,7 +47,7 @@ fn replay_is_rejected_after_switching_sessions() {
     }
     tab.assign_signed(signed, contents);
     assert_eq!(tab.run(9), []);
-    assert!(tab.is_shown(RefusalReason::Replayed));
+    assert!(tab.is_shown(RejectionReason::Replayed));
 }
 
 #[test]

@@ -75,8 +75,8 @@ impl Host {
         if let Some(entry) = &entry {
             self.show_group(entry.group.as_ref().map(|it| it.as_str()));
         }
-        let refusal = entry.and_then(|entry| entry.refusal);
-        let Some(reason) = refusal.filter(|_| !self.is_working) else {
+        let rejection = entry.and_then(|entry| entry.refusal);
+        let Some(reason) = rejection.filter(|_| !self.is_working) else {
             return;
         };
         match self.persisted.invite() {

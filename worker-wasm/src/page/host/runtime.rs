@@ -76,7 +76,7 @@ impl Host {
                 }
             }
             FromRuntime::SelfTested(_)
-            | FromRuntime::Refused { .. }
+            | FromRuntime::Rejected { .. }
             | FromRuntime::Source { .. } => {}
         }
         let is_source = matches!(message, FromRuntime::Source { .. });

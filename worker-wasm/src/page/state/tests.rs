@@ -97,8 +97,8 @@ fn working(status: RuntimeStatus) -> State {
 #[test]
 fn unknown_key_with_unverified_time_blocks_the_page() {
     let refused = || {
-        Event::Runtime(FromRuntime::Refused {
-            reason: RefusalReason::UnknownKey,
+        Event::Runtime(FromRuntime::Rejected {
+            reason: RejectionReason::UnknownKey,
             detail: String::new(),
         })
     };
@@ -530,11 +530,11 @@ fn statistics_are_hidden_after_leaving_without_results() {
 fn rejections_are_counted_by_reason_latest_first() {
     let mut state = working(status(LinkView::Joined));
     for reason in [
-        RefusalReason::Expired,
-        RefusalReason::BadSignature,
-        RefusalReason::Expired,
+        RejectionReason::Expired,
+        RejectionReason::BadSignature,
+        RejectionReason::Expired,
     ] {
-        state.apply(Event::Runtime(FromRuntime::Refused {
+        state.apply(Event::Runtime(FromRuntime::Rejected {
             reason,
             detail: "why".into(),
         }));

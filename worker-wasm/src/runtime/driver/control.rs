@@ -3,7 +3,7 @@
 use shared::ids::JobId;
 use shared::session::{Input, LinkStatus, Session};
 use shared::time::{Reading, UnixMillis};
-use shared::wire::RefusalReason;
+use shared::wire::RejectionReason;
 use web_sys::MessagePort;
 
 use super::{Runtime, SECOND_MS};
@@ -67,8 +67,8 @@ impl Runtime {
 
     pub(super) fn refuse_job(&mut self, now: Reading, job: JobId, why: &str) {
         self.input(now, Input::RefuseJob(job));
-        self.notify(&FromRuntime::Refused {
-            reason: RefusalReason::JobRefused,
+        self.notify(&FromRuntime::Rejected {
+            reason: RejectionReason::JobRefused,
             detail: format!("{why}: job {job}"),
         });
     }

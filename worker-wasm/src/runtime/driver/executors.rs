@@ -174,7 +174,7 @@ impl Runtime {
             return false;
         };
         let capacity = if task.needs_executor() {
-            let purpose = Purpose::new(job, task.session(), task.language(), tries);
+            let purpose = Purpose::new(job, task.environment_digest(), task.language(), tries);
             let capacity = self.pool.capacity_for(purpose, queued);
             capacity
                 .filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))

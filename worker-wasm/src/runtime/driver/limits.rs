@@ -84,7 +84,7 @@ impl Runtime {
             ..self.pool.status(now.mono)
         };
         for job in session.downloading() {
-            let environment = environment_id(job.job, job.task.session());
+            let environment = environment_id(job.job, job.task.environment_digest());
             if status.loading.len() < MAX_STATUS_ENTRIES && !status.loading.contains(&environment) {
                 status.loading.push(environment);
             }

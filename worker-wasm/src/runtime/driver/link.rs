@@ -130,8 +130,8 @@ impl Runtime {
     pub(super) fn noticed(&mut self, notice: Notice) {
         match notice {
             Notice::Joined | Notice::Renewed => self.joined(),
-            Notice::Refused { reason, detail } => {
-                self.notify(&FromRuntime::Refused { reason, detail });
+            Notice::Rejected { reason, detail } => {
+                self.notify(&FromRuntime::Rejected { reason, detail });
             }
             Notice::Dismissed(reason) => self.bye = Some(reason),
             // The next status shows the effects of these.

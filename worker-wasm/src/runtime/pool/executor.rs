@@ -285,8 +285,10 @@ impl Executor {
     /// Whether a repeated attempt should avoid this executor. A session's is too valuable to drop unless a shard has
     /// failed in it.
     pub(super) fn may_be_spoiled(&self) -> bool {
-        let has_session = self.payload().is_some_and(|it| it.session.is_some());
-        !self.is_busy() && self.rows_sent > 0 && (self.has_failed || !has_session)
+        let is_shared = self
+            .payload()
+            .is_some_and(|it| it.environment_digest.is_some());
+        !self.is_busy() && self.rows_sent > 0 && (self.has_failed || !is_shared)
     }
 
     pub(super) fn has_gpu(&self) -> bool {
@@ -305,7 +307,7 @@ impl Executor {
 
     /// Returns when an idle executor is dropped. Jobs take turns, so one that was slow to load is kept longer.
     fn expires_at(&self) -> Option<Millis> {
-        let keep_ms = match self.payload()?.session {
+        let keep_ms = match self.payload()?.environment_digest {
             Some(_) => KEEP_SESSION_MS,
             None => (20 * self.start_ms()).clamp(KEEP_IDLE_MS, KEEP_SESSION_MS),
         };
@@ -408,8 +410,10 @@ impl Executor {
     /// Decides whether to keep the executor although its running shards were revoked, which saves a session a slow
     /// reload.
     pub(super) fn outlives_revocation(&mut self, now: Millis) -> bool {
-        let has_session = self.payload().is_some_and(|it| it.session.is_some());
-        if !has_session || !(self.is_loading || self.start_ms() >= SLOW_LOAD_MS) {
+        let is_shared = self
+            .payload()
+            .is_some_and(|it| it.environment_digest.is_some());
+        if !is_shared || !(self.is_loading || self.start_ms() >= SLOW_LOAD_MS) {
             return false;
         }
         if !self.has_wanted_rows() && self.deferred.take().is_some() {

@@ -117,7 +117,7 @@ impl Tab {
                 is_program: false,
                 language: Language::Javascript,
                 files: None,
-                session: None,
+                environment_digest: None,
                 memory_mb: 20,
                 max_output_bytes: 0,
                 has_items: false,
@@ -231,7 +231,7 @@ impl Tab {
 fn first_attempts_of(job: JobId) -> Purpose {
     Purpose {
         job,
-        session: None,
+        environment_digest: None,
         checks: false,
     }
 }

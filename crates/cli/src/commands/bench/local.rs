@@ -76,7 +76,7 @@ impl Side for Local {
                 "Timed out after {} ms waiting for {name} on this machine: does the script end? --timeout-ms gives it longer",
                 self.limit.as_millis()
             )),
-            InspectorError::Refused(_) | InspectorError::Disconnected(_) => Failure::message(output::one_line(
+            InspectorError::Rejected(_) | InspectorError::Disconnected(_) => Failure::message(output::one_line(
                 &format!("{name} on this machine: {error}"),
             )),
         })?;

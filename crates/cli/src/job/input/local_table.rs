@@ -11,7 +11,7 @@ use datasets::{DatasetError, Options, Sink};
 use flate2::read::MultiGzDecoder;
 use sdk::ReadOptions;
 use serde_json::value::RawValue;
-use shared::api::Understood;
+use shared::api::DatasetSummary;
 
 /// The server applies its own, lower limit when the items are uploaded.
 const MAX_ITEM_BYTES: usize = 16 << 20;
@@ -43,7 +43,7 @@ pub(super) fn read(
     file: &File,
     options: &Options,
     each: impl FnMut(&str) -> io::Result<()>,
-) -> Result<Understood, DatasetError> {
+) -> Result<DatasetSummary, DatasetError> {
     struct Each<F>(F);
     impl<F: FnMut(&str) -> io::Result<()>> Sink for Each<F> {
         fn item(&mut self, json: &[u8]) -> io::Result<()> {

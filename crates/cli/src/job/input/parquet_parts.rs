@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use datasets::{DatasetError, Options};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
-use shared::api::{Column, ColumnType, DataFormat, Understood};
+use shared::api::{Column, ColumnType, DataFormat, DatasetSummary};
 
 use super::directory::files_in;
 use super::local_table::{self, Cells};
@@ -205,7 +205,7 @@ fn read_part(
     part: &Part,
     keys: &[Column],
     options: &Options,
-) -> Result<(File, Understood), DatasetError> {
+) -> Result<(File, DatasetSummary), DatasetError> {
     let (mut rows, mut added) = (BufWriter::new(tempfile::tempfile()?), None);
     let read = local_table::read(&File::open(&part.path)?, options, |row| {
         let added = added.get_or_insert_with(|| added_fields(part, keys, row));

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use datasets::DatasetError;
 use sdk::{Client, ReadOptions};
 use serde_json::json;
-use shared::api::{ColumnType, Understood};
+use shared::api::{ColumnType, DatasetSummary};
 use shared::ids::Digest32;
 
 use super::item_list::{ItemList, upload_files};
@@ -57,8 +57,8 @@ impl<'a> Sheets<'a> {
         is_stdin: bool,
         options: &ReadOptions,
         columns: &[String],
-    ) -> Result<Understood, FileError> {
-        let (items, mut understood) = read_items(&open(sheet, is_stdin)?, options, columns)?;
+    ) -> Result<DatasetSummary, FileError> {
+        let (items, mut summary) = read_items(&open(sheet, is_stdin)?, options, columns)?;
         let mut locator = Locator::new(sheet);
         let (mut rows, mut known) = (Vec::new(), BTreeSet::new());
         for (number, json) in (1..).zip(items) {
@@ -94,11 +94,11 @@ impl<'a> Sheets<'a> {
         if let Some(column) = columns.iter().find(|column| !known.contains(*column)) {
             return Err(unknown_column(column, &Vec::from_iter(known).join(", ")));
         }
-        understood.notes.extend(locator.note);
+        summary.notes.extend(locator.note);
         let cells = rows.iter().flat_map(|row| &row.cells);
         self.files.extend(cells.map(|cell| cell.path.clone()));
         self.rows.append(&mut rows);
-        Ok(understood)
+        Ok(summary)
     }
 
     /// Uploads the files, and the rows all of whose files could be read. Returns the pieces of the list of items, and the
@@ -178,17 +178,17 @@ fn read_items(
     file: &File,
     options: &ReadOptions,
     columns: &[String],
-) -> Result<(Vec<String>, Understood), FileError> {
+) -> Result<(Vec<String>, DatasetSummary), FileError> {
     let read = |text_columns: &[String]| {
         let mut options = local_table::options_of(options)?;
         let types = text_columns.iter().map(|it| (it.clone(), ColumnType::Text));
         options.types = types.chain(options.types).collect();
         let mut items = Vec::new();
-        let understood = local_table::read(file, &options, |item| {
+        let summary = local_table::read(file, &options, |item| {
             items.push(item.to_owned());
             Ok(())
         });
-        understood.map(|understood| (items, understood))
+        summary.map(|summary| (items, summary))
     };
     let outcome = match read(columns) {
         Err(DatasetError::NotApplicable {

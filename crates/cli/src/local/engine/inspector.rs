@@ -22,7 +22,7 @@ pub(super) struct Inspector {
 pub(crate) enum InspectorError {
     /// The script threw an exception, or the engine rejected the request.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     #[error("no answer in time")]
     Timeout,
     /// The connection closed, the tab crashed, or Ctrl-C was pressed.
@@ -77,13 +77,13 @@ impl Inspector {
             .or(exception["value"].as_str());
         let text = text.unwrap_or("it failed without a message");
         let first = text.lines().next().unwrap_or_default();
-        Err(InspectorError::Refused(first.to_owned()))
+        Err(InspectorError::Rejected(first.to_owned()))
     }
 
     pub(super) fn navigate(&mut self, url: &str, timeout: Duration) -> Result<(), InspectorError> {
         let response = self.call("Page.navigate", json!({"url": url}), timeout)?;
         match response["errorText"].as_str() {
-            Some(why) => Err(InspectorError::Refused(why.to_owned())),
+            Some(why) => Err(InspectorError::Rejected(why.to_owned())),
             None => Ok(()),
         }
     }
@@ -119,7 +119,7 @@ impl Inspector {
             }
             if message["id"] == id {
                 return match message["error"]["message"].as_str() {
-                    Some(error) => Err(InspectorError::Refused(error.to_owned())),
+                    Some(error) => Err(InspectorError::Rejected(error.to_owned())),
                     None => Ok(message["result"].take()),
                 };
             }

@@ -122,12 +122,12 @@ fn three_devices_detect_a_nondeterministic_program() {
 /// Returns a reputation so high that the device is practically never sampled.
 pub(super) fn trusted(name: u8, class: u64) -> Reputation {
     let trust_scope = TrustScope {
-        profile: voter(name).profile,
+        profile: device(name).profile,
         class,
         language: Language::Javascript,
     };
     let proof = TrustEvidence {
-        answers: 1_000_000,
+        results: 1_000_000,
         work_us: u64::MAX >> 8,
     };
     Reputation {

@@ -1,5 +1,5 @@
 use shared::job::OnShardError;
-use shared::wire::{RefusalReason, Refused};
+use shared::wire::{Rejected, RejectionReason};
 
 use super::*;
 use crate::candidates::Limits;
@@ -91,7 +91,7 @@ fn a_failed_shard_does_not_wait_for_workers_that_refuse_its_job() {
         outline.policy.on_shard_error = OnShardError::Skip
     });
     let first = bench.given(alice);
-    bench.refuse(alice, &first, RefusalReason::JobRefused);
+    bench.refuse(alice, &first, RejectionReason::JobRefused);
     let bob = bench.join(2, 1);
     for _ in 0..2 {
         let given = bench.given(bob);
@@ -187,12 +187,12 @@ fn three_crashed_shards_in_a_row_leave_the_job_to_other_workers() {
         }
     }
     let rest = bench.held(alice);
-    bench.refuse(alice, &rest, RefusalReason::ExpiredInQueue);
+    bench.refuse(alice, &rest, RejectionReason::ExpiredInQueue);
     assert_eq!(bench.held(alice), []);
     let rest = bench.held(bob);
-    bench.refuse(bob, &rest, RefusalReason::JobRefused);
+    bench.refuse(bob, &rest, RejectionReason::JobRefused);
     let blocked_reason = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.blocked_reason;
-    assert_eq!(blocked_reason(&bench), Some(BlockedReason::Refusals));
+    assert_eq!(blocked_reason(&bench), Some(BlockedReason::Rejections));
     let carol = bench.join(3, 1);
     assert_ne!(bench.given(carol), []);
     assert_eq!(blocked_reason(&bench), None);
@@ -217,7 +217,7 @@ fn refused_attempts_are_given_again_without_blame() {
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
     let given = bench.given(alice);
-    bench.refuse(alice, &given, RefusalReason::ExpiredInQueue);
+    bench.refuse(alice, &given, RejectionReason::ExpiredInQueue);
     let again = bench.given(alice);
     assert_eq!((again[0].shard, again[0].number), (0, 2));
     assert_eq!(bench.disposed(alice), []);
@@ -230,7 +230,7 @@ fn refusing_another_workers_attempt_is_ignored() {
     bench.submit(1, 1);
     let given = bench.given(alice);
     let bob = bench.join(2, 1);
-    bench.refuse(bob, &given, RefusalReason::BadSignature);
+    bench.refuse(bob, &given, RejectionReason::BadSignature);
     assert_eq!(bench.given(bob), []);
     assert_eq!(bench.scheduler.workers()[0].in_flight, 1);
 }
@@ -242,12 +242,12 @@ fn repeated_refusals_cause_exponential_backoff() {
     bench.submit(1, 1);
     for _ in 0..7 {
         let given = bench.given(alice);
-        bench.refuse(alice, &given, RefusalReason::BadSignature);
+        bench.refuse(alice, &given, RejectionReason::BadSignature);
     }
     for wait_ms in [1_000, 2_000, 4_000] {
         let given = bench.given(alice);
         assert_eq!(given.len(), 1);
-        bench.refuse(alice, &given, RefusalReason::BadSignature);
+        bench.refuse(alice, &given, RejectionReason::BadSignature);
         assert_eq!(bench.given(alice), []);
         bench.wait(wait_ms - 1);
         assert_eq!(bench.given(alice), []);
@@ -260,11 +260,11 @@ fn refusal_without_a_range_has_no_effect() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit(1, 1);
-    bench.step(Event::Refused {
+    bench.step(Event::Rejected {
         session: alice,
-        refusals: vec![Refused {
+        rejections: vec![Rejected {
             range: None,
-            reason: RefusalReason::Malformed,
+            reason: RejectionReason::Malformed,
         }],
     });
     assert_eq!(bench.effects, []);
@@ -277,7 +277,7 @@ fn a_worker_is_not_given_a_job_that_it_refused() {
     let alice = bench.join(1, 1);
     bench.submit(1, 5);
     let given = bench.given(alice);
-    bench.refuse(alice, &given, RefusalReason::JobRefused);
+    bench.refuse(alice, &given, RejectionReason::JobRefused);
     assert_eq!(bench.given(alice), []);
     let other = bench.submit(2, 1);
     assert_eq!(bench.given(alice).len(), 1);
@@ -297,7 +297,7 @@ fn result_resets_the_refusal_count() {
     let mut given = bench.given(alice);
     for _ in 0..3 {
         for _ in 0..7 {
-            bench.refuse(alice, &given, RefusalReason::ContentUnavailable);
+            bench.refuse(alice, &given, RejectionReason::ContentUnavailable);
             given = bench.given(alice);
         }
         given = bench.work(alice, &given);

@@ -15,7 +15,7 @@ impl Bench {
             name,
             DeviceIdentity {
                 group: lab(),
-                ..voter(name)
+                ..device(name)
             },
         )
     }
@@ -159,7 +159,7 @@ fn verifier_checks_results_from_before_its_device_joined_the_group() {
         2,
         DeviceIdentity {
             group: lab(),
-            ..voter(1)
+            ..device(1)
         },
     );
     assert_eq!(

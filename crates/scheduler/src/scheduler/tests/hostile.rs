@@ -143,14 +143,14 @@ impl Fuzzer {
         }
     }
 
-    fn refusals(&mut self) -> Vec<Refused> {
+    fn rejections(&mut self) -> Vec<Rejected> {
         let reasons = [
-            RefusalReason::JobRefused,
-            RefusalReason::Stopped,
-            RefusalReason::BadSignature,
+            RejectionReason::JobRefused,
+            RejectionReason::Stopped,
+            RejectionReason::BadSignature,
         ];
         (0..self.rng.below(4))
-            .map(|_| Refused {
+            .map(|_| Rejected {
                 range: self.rng.percent(90).then(|| self.range()),
                 reason: self.rng.pick(&reasons),
             })
@@ -183,7 +183,7 @@ impl Fuzzer {
                 self.step(Event::WorkerJoined {
                     session,
                     worker: worker(name),
-                    voter: voter(name),
+                    device: device(name),
                     slots,
                     credit,
                 });
@@ -195,7 +195,7 @@ impl Fuzzer {
                 self.step(Event::WorkerResumed {
                     session,
                     worker: worker(name),
-                    voter: voter(name),
+                    device: device(name),
                     slots,
                     credit,
                     held,
@@ -216,8 +216,11 @@ impl Fuzzer {
                 self.step(Event::Beat { session, held });
             }
             14 => {
-                let refusals = self.refusals();
-                self.step(Event::Refused { session, refusals });
+                let rejections = self.rejections();
+                self.step(Event::Rejected {
+                    session,
+                    rejections,
+                });
             }
             15..=17 => self.commit(),
             18 => {
@@ -272,7 +275,7 @@ impl Fuzzer {
         self.step(Event::WorkerJoined {
             session: honest,
             worker: worker(100),
-            voter: voter(100),
+            device: device(100),
             slots: 4,
             credit: 4_096,
         });

@@ -114,13 +114,13 @@ fn result_of_unassigned_attempt_is_refused() {
     bench.results(alice, &[beyond]);
     assert_eq!(
         bench.disposed(alice),
-        [(beyond.range(), Disposition::Refused)]
+        [(beyond.range(), Disposition::Rejected)]
     );
     for forged in [given, unknown] {
         bench.results(bob, &[forged]);
         assert_eq!(
             bench.disposed(bob),
-            [(forged.range(), Disposition::Refused)]
+            [(forged.range(), Disposition::Rejected)]
         );
         assert_eq!(bench.deltas(), []);
     }
@@ -234,7 +234,7 @@ fn new_session_requeues_attempts_of_the_old_one() {
     bench.step(Event::WorkerJoined {
         session: reloaded,
         worker: worker(1),
-        voter: voter(1),
+        device: device(1),
         slots: 2,
         credit: 10,
     });
@@ -368,7 +368,7 @@ fn remembered_revoked_attempts_are_bounded() {
     }
     let oldest = given[0];
     for _ in 0..4 {
-        bench.refuse(alice, &given, RefusalReason::ExpiredInQueue);
+        bench.refuse(alice, &given, RejectionReason::ExpiredInQueue);
         given = bench.given(alice);
         let taken = bench.scheduler.sessions[&alice].taken();
         assert!(taken <= 4096, "{taken}");
@@ -397,7 +397,7 @@ fn remembered_finished_batches_are_bounded() {
         given = bench.work(alice, &given);
     }
     bench.results(alice, &first[..1]);
-    assert_eq!(bench.disposed(alice), [(range, Disposition::Refused)]);
+    assert_eq!(bench.disposed(alice), [(range, Disposition::Rejected)]);
 }
 
 #[test]

@@ -75,8 +75,8 @@ fn the_blocked_reason_counts_each_device_once() {
         limit: 0,
     });
     let job = bench.submit_with(1, 100, |it| it.memory_mb = 600);
-    bench.refuse(limited, &bench.held(limited), RefusalReason::DataLimit);
-    bench.refuse(refusing, &bench.held(refusing), RefusalReason::JobRefused);
+    bench.refuse(limited, &bench.held(limited), RejectionReason::DataLimit);
+    bench.refuse(refusing, &bench.held(refusing), RejectionReason::JobRefused);
     assert_eq!(blocked(&bench, job), Some(unfit(4, 2, 1, 1)));
     bench.report(refusing, |it| it.memory_mb = 100);
     assert_eq!(blocked(&bench, job), Some(unfit(4, 2, 1, 1)));
@@ -95,7 +95,7 @@ fn a_data_limit_excludes_only_the_refused_jobs_until_it_rises() {
         bench.submit(name, 1);
         let given = bench.given(alice);
         assert_eq!(given.len(), 1, "no backoff");
-        bench.refuse(alice, &given, RefusalReason::DataLimit);
+        bench.refuse(alice, &given, RejectionReason::DataLimit);
     }
     bench.report(alice, |it| it.data_left = Some(900));
     assert_eq!(bench.given(alice), []);
@@ -110,7 +110,7 @@ fn alternating_data_refusals_and_reports_end_in_a_backoff() {
     bench.report(alice, |it| it.data_left = Some(0));
     bench.submit(1, 1);
     for left in 1..100 {
-        bench.refuse(alice, &bench.held(alice), RefusalReason::DataLimit);
+        bench.refuse(alice, &bench.held(alice), RejectionReason::DataLimit);
         bench.report(alice, |it| it.data_left = Some(left));
     }
     assert_eq!(bench.given_ever(alice).len(), 8);

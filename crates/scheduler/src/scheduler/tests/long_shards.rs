@@ -93,7 +93,7 @@ fn each_device_has_its_own_checkpoint_in_a_checked_job() {
     let alice = bench.join(1, 1);
     let job = program(&mut bench, CheckRule::Quorum(2));
     let access = bench.scheduler.checkpoint_access(alice, job, 0).unwrap();
-    assert_eq!(access.device, Some(voter(1).profile));
+    assert_eq!(access.device, Some(device(1).profile));
 }
 
 #[test]

@@ -140,7 +140,7 @@ pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
     bench.step(Event::WorkerJoined {
         session,
         worker: worker(name),
-        voter: voter(name),
+        device: device(name),
         slots: 1,
         credit: 1,
     });

@@ -144,7 +144,7 @@ fn results_without_ticket_are_refused() {
     bench.results(session(1), &old);
     assert_eq!(
         bench.disposed(session(1)),
-        [(old[0].range(), Disposition::Refused)]
+        [(old[0].range(), Disposition::Rejected)]
     );
 }
 
@@ -158,7 +158,7 @@ fn unrequested_ticket_is_ignored() {
     bench.results(alice, &old);
     assert_eq!(
         bench.disposed(alice),
-        [(old[0].range(), Disposition::Refused)]
+        [(old[0].range(), Disposition::Rejected)]
     );
 }
 
@@ -194,7 +194,7 @@ fn attempts_that_are_not_proved_yet_count_against_the_credit() {
     bench.step(Event::WorkerResumed {
         session: alice,
         worker: worker(1),
-        voter: voter(1),
+        device: device(1),
         slots: 2,
         credit: 4,
         held: held.clone(),

@@ -10,7 +10,7 @@ fn no_worker_gets_more_than_its_credit() {
     bench.step(Event::WorkerJoined {
         session: alice,
         worker: worker(1),
-        voter: voter(1),
+        device: device(1),
         slots: 4,
         credit: 3,
     });
@@ -236,12 +236,12 @@ fn refused_jobs_do_not_starve_other_jobs() {
     for name in 1..=100 {
         bench.submit(name, 10);
         let given = bench.held(alice);
-        bench.refuse(alice, &given, RefusalReason::JobRefused);
+        bench.refuse(alice, &given, RejectionReason::JobRefused);
     }
     for _ in 0..100 {
         bench.wait(60_000);
         let given = bench.held(alice);
-        bench.refuse(alice, &given, RefusalReason::JobRefused);
+        bench.refuse(alice, &given, RejectionReason::JobRefused);
     }
     let wanted = bench.submit(101, 10);
     bench.wait(62_000);
@@ -254,7 +254,7 @@ fn unserved_job_does_not_save_up_virtual_time() {
     let alice = bench.join(1, 1);
     let refused = bench.submit(1, 1_000);
     let given = bench.held(alice);
-    bench.refuse(alice, &given, RefusalReason::JobRefused);
+    bench.refuse(alice, &given, RejectionReason::JobRefused);
     bench.run_us = 1_000_000;
     let other = bench.submit(2, 1_000);
     for _ in 0..50 {
@@ -311,7 +311,7 @@ fn refused_job_does_not_prevent_work_stealing() {
         let given: Vec<Given> = bench.held(session);
         let of_second = given.into_iter().filter(|it| !held.contains(it));
         let refused: Vec<Given> = of_second.collect();
-        bench.refuse(session, &refused, RefusalReason::JobRefused);
+        bench.refuse(session, &refused, RejectionReason::JobRefused);
     }
     bench.wait(1_000);
     assert_eq!(held.len(), 4);
@@ -333,7 +333,7 @@ fn refusing_idle_workers_do_not_prevent_work_stealing() {
         let session = bench.join(name, 1);
         bench.wait(400);
         let given = bench.held(session);
-        bench.refuse(session, &given, RefusalReason::JobRefused);
+        bench.refuse(session, &given, RejectionReason::JobRefused);
     }
     let bob = bench.join(21, 2);
     for _ in 0..8 {

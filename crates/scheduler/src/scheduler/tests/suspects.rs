@@ -83,9 +83,9 @@ fn lose(bench: &mut Bench, name: u8, network: Network, is_suspended: bool) {
     bench.step(Event::WorkerJoined {
         session,
         worker: worker(name),
-        voter: DeviceIdentity {
+        device: DeviceIdentity {
             network,
-            ..voter(name)
+            ..device(name)
         },
         slots: 1,
         credit: 1,
@@ -225,7 +225,7 @@ fn refusing_workers_do_not_starve_a_suspect_shard() {
             bench.wait(300);
         }
         let given = bench.held(session);
-        bench.refuse(session, &given, RefusalReason::JobRefused);
+        bench.refuse(session, &given, RejectionReason::JobRefused);
     }
     let lost = bench.join(201, 1);
     bench.wait(1_000);

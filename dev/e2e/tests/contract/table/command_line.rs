@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::KEY;
 use super::shapes::invite;
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Row, Stage, post, row, seen};
 use crate::script::{HELD, HITS, LOGS, THROWS, VALUES};
 use crate::worker::Device;

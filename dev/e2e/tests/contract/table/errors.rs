@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Request, Stage, get, post, row};
 
 const NO_CODE: &str = "code must be a non-empty string.";

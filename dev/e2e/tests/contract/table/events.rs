@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::shapes::{added, config, created, failure, invite, sharded, with};
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 use crate::script::{HALF, HELD, HITS, TEXTS, THROWS};
 use crate::worker::Device;

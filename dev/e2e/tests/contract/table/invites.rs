@@ -7,8 +7,8 @@ use base64::engine::general_purpose::{STANDARD as BASE64, URL_SAFE_NO_PAD as BAS
 use serde_json::{Value, json};
 
 use super::shapes;
-use crate::answer::Expect;
 use crate::pattern::Captures;
+use crate::response::Expect;
 use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 
 const PATH: &str = "/api/invites/worker";

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::KEY;
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Row, Stage, get, row};
 
 /// The bytes of [`KEY`] in base64url.

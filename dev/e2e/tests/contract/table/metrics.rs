@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use shared::wire::DeviceFacts;
 
 use super::shapes::{added, created, invite, sharded, totals, with, worker_list, worker_row};
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Row, Stage, get, post, row, seen, step};
 use crate::script::{HALF, HITS, LOGS};
 use crate::worker::Device;

@@ -3,7 +3,7 @@
 use serde_json::json;
 use testkit::artifacts;
 
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Stage, get, row};
 
 /// Checks a lock file with one package. Listing it downloads nothing.

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Request, Row, Stage, get, post, row};
 
 /// Routes that require the client key, with their methods.

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Row, Stage, get, row};
 
 fn asked(claim: &str, from: &str, path: &str, expect: Expect, remaining: &str) -> Row {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::shapes::{
     added, created, envelope, failure, invite, sharded, sharded_task, single_task, state, with,
 };
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Row, Stage, get, post, row, seen, step};
 use crate::script::{BREAKS, ECHO, ENDLESS, HITS, LOGS, NOTHING, TEXTS, THROWS, VALUES};
 use crate::worker::Device;

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::answer::Expect;
 use crate::pattern::Captures;
+use crate::response::Expect;
 use crate::row::{Act, Stage, get, row, seen};
 
 fn config(ttl_sec: u64, limits: Value) -> Value {

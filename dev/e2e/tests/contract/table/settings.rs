@@ -5,7 +5,7 @@
 
 use serde_json::json;
 
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Row, Stage, seen};
 
 const SAFE: u64 = 9_007_199_254_740_991;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::shapes::{created, invite, sharded, sharded_task, single_task, state, with};
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Request, Row, Stage, get, post, row, seen, step};
 use crate::script::{HALF, HELD};
 use crate::worker::Device;

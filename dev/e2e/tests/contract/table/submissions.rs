@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use super::shapes::{added, config, created, sharded, sharded_task, single_task, state, with};
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Row, Stage, get, post, row};
 use crate::script::HITS;
 

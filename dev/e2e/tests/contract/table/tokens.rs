@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 
 use super::shapes;
-use crate::answer::Expect;
+use crate::response::Expect;
 use crate::row::{Act, Row, Stage, get, post, row, seen};
 use crate::worker::Device;
 

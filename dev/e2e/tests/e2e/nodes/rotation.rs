@@ -83,7 +83,7 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
         }
     }
     works_at(&nodes, 0).await?;
-    assert_eq!(tab.refusals().await?, "");
+    assert_eq!(tab.rejections().await?, "");
     tab.page().reload().await?;
     tab.wait_for_start().await?;
     browser.close().await

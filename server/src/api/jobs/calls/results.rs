@@ -128,7 +128,7 @@ impl Follower {
             arrivals => arrivals?,
         };
         for Arrival {
-            place,
+            position,
             shard,
             mut result,
         } in arrivals
@@ -138,7 +138,7 @@ impl Follower {
                 result.value = Some(json);
                 buffers
             });
-            lines::write(shard, Some(place), &result, &mut chunk);
+            lines::write(shard, Some(position), &result, &mut chunk);
             // Remove the closing brace, to append more fields.
             chunk.pop();
             if let Some(buffers) = &buffers {
@@ -150,7 +150,7 @@ impl Follower {
             for buffer in buffers.into_iter().flatten() {
                 chunk.extend_from_slice(&buffer);
             }
-            self.after = place;
+            self.after = position;
         }
         Ok(chunk)
     }

@@ -13,7 +13,7 @@ impl Tab {
         let mut work = self.work(JobId::from_bytes([job; 16]), 1, 1_000, number);
         let payload = Rc::make_mut(&mut work.payload);
         (payload.language, payload.is_program, payload.memory_mb) = (Language::Python, true, 150);
-        payload.session = Some(Digest32::of(&[session]));
+        payload.environment_digest = Some(Digest32::of(&[session]));
         self.pool.give(Millis(self.now), work);
         self.collect();
         self.target
@@ -137,7 +137,7 @@ fn a_revoked_shard_gets_a_short_grace_period() {
     let mut tab = Tab::new(2);
     let id = tab.run_in_session(1, 1);
     let mut work = tab.work(JobId::from_bytes([1; 16]), 1, 0, 1);
-    Rc::make_mut(&mut work.payload).session = Some(Digest32::of(&[1]));
+    Rc::make_mut(&mut work.payload).environment_digest = Some(Digest32::of(&[1]));
     tab.pool.give(Millis(tab.now), work);
     tab.revoke_last();
     tab.wait(REVOKED_GRACE_MS - 1);

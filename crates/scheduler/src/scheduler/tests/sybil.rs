@@ -10,12 +10,12 @@ use super::*;
 const ATTACKER: u8 = 9;
 
 impl Bench {
-    pub(super) fn join_as(&mut self, name: u8, voter: DeviceIdentity) -> SessionId {
+    pub(super) fn join_as(&mut self, name: u8, device: DeviceIdentity) -> SessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
             worker: worker(name),
-            voter,
+            device,
             slots: 1,
             credit: 4096,
         });
@@ -27,7 +27,7 @@ impl Bench {
         self.step(Event::WorkerJoined {
             session: session(100 + name),
             worker: worker(name),
-            voter: attacker_device(name),
+            device: attacker_device(name),
             slots: 1,
             credit: 0,
         });
@@ -76,7 +76,7 @@ impl Bench {
 fn attacker_device(name: u8) -> DeviceIdentity {
     DeviceIdentity {
         network: network(ATTACKER),
-        ..voter(name)
+        ..device(name)
     }
 }
 
@@ -179,7 +179,7 @@ fn same_network_device_confirms_after_sybil_losses() {
     let mut bench = Bench::new();
     let in_class = |name| DeviceIdentity {
         network: network(1),
-        ..voter(name)
+        ..device(name)
     };
     let first = bench.join_as(1, in_class(1));
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
@@ -205,12 +205,12 @@ fn votes_are_balanced_across_networks() {
             name,
             DeviceIdentity {
                 network,
-                ..voter(name)
+                ..device(name)
             },
         )
     });
     bench.submit_with(1, 1, checked(CheckRule::Quorum(2)));
-    let refuted = loop {
+    let outvoted = loop {
         let mut all = near.into_iter().chain(far);
         let asked = all.find(|it| !bench.held(*it).is_empty()).unwrap();
         let answer = if near.contains(&asked) {
@@ -222,7 +222,7 @@ fn votes_are_balanced_across_networks() {
             break last.checked.unwrap().refuted_workers;
         }
     };
-    assert!(refuted.contains(&worker(11)), "{refuted:?}");
+    assert!(outvoted.contains(&worker(11)), "{outvoted:?}");
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn one_network_cannot_win_a_tie_against_two() {
             name,
             DeviceIdentity {
                 network,
-                ..voter(name)
+                ..device(name)
             },
         )
     });
@@ -328,7 +328,7 @@ fn reassigned_shard_forms_no_quorum_on_one_network() {
         session: first,
         limit: 0,
     });
-    bench.refuse(first, &given, RefusalReason::Stopped);
+    bench.refuse(first, &given, RejectionReason::Stopped);
     bench.join(1, 1);
     bench.return_shard(second, 0, lie());
     assert!(bench.submit_result(first, given[0], lie()).is_empty());
@@ -355,7 +355,7 @@ fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
         ATTACKER,
         DeviceIdentity {
             class,
-            ..voter(ATTACKER)
+            ..device(ATTACKER)
         },
     );
     for shard in 0..5 {
@@ -392,7 +392,7 @@ fn other_numeric_class_loses_trust_without_blame() {
     outvote(&mut bench);
     bench.return_shard(attacker, 8, honest(8));
     assert_eq!((bench.completed(), bench.checks().refuted), (4, 0));
-    assert_eq!(bench.scheduler.trust.confirmed(voter(ATTACKER).profile), 1);
+    assert_eq!(bench.scheduler.trust.confirmed(device(ATTACKER).profile), 1);
 }
 
 #[test]
@@ -401,8 +401,8 @@ fn outvoted_device_stays_excluded_under_new_worker_id() {
     bench.scheduler.remember(trusted(ATTACKER, 7));
     bench.return_shard(attacker, 5, lie());
     outvote(&mut bench);
-    assert_eq!(bench.scheduler.trust.confirmed(voter(ATTACKER).profile), 0);
-    let again = bench.join_as(10, voter(ATTACKER));
+    assert_eq!(bench.scheduler.trust.confirmed(device(ATTACKER).profile), 0);
+    let again = bench.join_as(10, device(ATTACKER));
     let waiting = bench.checks().waiting;
     for given in bench.held(again) {
         bench.submit_result(again, given, lie());

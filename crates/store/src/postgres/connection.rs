@@ -60,14 +60,14 @@ impl Drop for Background {
 }
 
 #[derive(Debug)]
-pub(crate) struct Session {
+pub(crate) struct PgConnection {
     client: Client,
     runtime: Arc<Background>,
     generation: u64,
     prepared: HashMap<String, Statement>,
 }
 
-impl Session {
+impl PgConnection {
     pub(crate) fn new(client: Client, runtime: Arc<Background>) -> Self {
         Self {
             client,
@@ -154,7 +154,7 @@ impl Session {
     }
 }
 
-impl Sql for Session {
+impl Sql for PgConnection {
     fn is_shared(&self) -> bool {
         true
     }

@@ -7,7 +7,7 @@ use shared::envelope::{AssignLeaf, Leaf};
 use shared::ids::SessionId;
 use shared::plan::{Plan, Sharding};
 use shared::time::UnixMillis;
-use shared::wire::{RefusalReason, ResultRow, SignedLeaf, ToServer};
+use shared::wire::{RejectionReason, ResultRow, SignedLeaf, ToServer};
 use tempfile::TempDir;
 use testkit::{Browser, BrowserKind, WorkerTab};
 
@@ -43,10 +43,10 @@ async fn invalid_assignments_are_rejected_shown_and_reported() -> Result<()> {
         tab.assign(&signed, &[CODE, "null"]).await?;
         // The rejection is the tab's next message about work, so nothing ran before it.
         let message = tab.next().await?;
-        let ToServer::Refused(refused) = &message else {
+        let ToServer::Rejected(refused) = &message else {
             panic!("{reason:?} was expected: {message:?}");
         };
-        let reasons: Vec<RefusalReason> = refused.iter().map(|it| it.reason).collect();
+        let reasons: Vec<RejectionReason> = refused.iter().map(|it| it.reason).collect();
         assert_eq!(reasons, [reason]);
         let words = serde_json::json!(words);
         let shown = format!("document.querySelector('#refusals').innerText.includes({words})");
@@ -84,8 +84,8 @@ async fn tampered_python_runtime_is_rejected() -> Result<()> {
     tab.run_program(&script, "1", &files).await?;
     loop {
         let message = tab.next().await?;
-        if let ToServer::Refused(refused) = &message {
-            assert_eq!(refused[0].reason, RefusalReason::ContentUnavailable);
+        if let ToServer::Rejected(refused) = &message {
+            assert_eq!(refused[0].reason, RejectionReason::ContentUnavailable);
             break;
         }
         assert!(
@@ -96,7 +96,7 @@ async fn tampered_python_runtime_is_rejected() -> Result<()> {
     browser.close().await
 }
 
-type Lie = (RefusalReason, &'static str, SignedLeaf);
+type Lie = (RejectionReason, &'static str, SignedLeaf);
 
 /// Returns assignments that must not run, each with the reason reported to the server and the text shown to the
 /// volunteer.
@@ -128,7 +128,7 @@ fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
     tampered.leaf[last] ^= 2;
     let forged = tab.forged(Leaf::Assign(honest));
     let sealed = |leaf| tab.sealed(Leaf::Assign(leaf));
-    use RefusalReason as Why;
+    use RejectionReason as Why;
     vec![
         (Why::NotInTree, "not covered by the signature", tampered),
         (Why::BadSignature, "bad signature", forged),
