@@ -32,7 +32,7 @@ Function = Callable[[Any], Any]
 
 @dataclass(frozen=True)
 class Backend:
-    """Blocking calls: of one argument, and of many."""
+    """Blocking functions that run one call, or a map."""
 
     call: Callable[[Function, Any], Any]
     map: Callable[[Function, Sequence[Any]], list[Any]]
@@ -78,7 +78,7 @@ def round_trip_buffers(backend: Backend, count: int) -> bool:
     return backend.map(reverse, buffers) == [reverse(buffer) for buffer in buffers]
 
 
-# Each with its number of calls or generations.
+# Each workload with its number of calls or generations.
 WORKLOADS: dict[str, tuple[int, Callable[[Backend, int], object]]] = {
     "tiny": (10_000, lambda backend, count: backend.map(increment, range(count))),
     "sequential": (30, lambda backend, count: [backend.call(increment, number) for number in range(count)]),

@@ -49,7 +49,7 @@ def plain_loop(core: int, cores: int) -> float:
 
 
 def main() -> None:
-    """Measures the three in turns, after one run that warms them up."""
+    """Measures the three backends in turn, after one warm-up run."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--cores", type=int, default=os.cpu_count() or 1)

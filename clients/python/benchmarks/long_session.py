@@ -35,7 +35,7 @@ def increment(number: int) -> int:
 
 
 def noise(size: int) -> bytes:
-    """Unique, so that the server stores each result. Repeating a block is far faster than drawing every byte."""
+    """Returns unique bytes, so that the server stores each result. Repeating one random block is fast."""
     return os.urandom(100) * (size // 100)
 
 

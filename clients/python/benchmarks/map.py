@@ -22,12 +22,12 @@ Row = dict[str, float]
 
 
 def score(row: Row) -> float:
-    """Too little work to be worth sending: what is measured is the way there and back."""
+    """Does almost no work, so that the benchmark measures the overhead of a call."""
     return row["price"] * 1.19 + row["number"] % 7
 
 
 def measured(run: Callable[[], list[float]], expected: list[float], runs: int) -> list[float]:
-    """Seconds of each run, the first one left out."""
+    """Returns the seconds of each run, without the warm-up run."""
     seconds = []
     for _ in range(runs + 1):
         begin = time.perf_counter()
@@ -39,13 +39,12 @@ def measured(run: Callable[[], list[float]], expected: list[float], runs: int) -
 
 
 def told(name: str, calls: int, seconds: list[float]) -> str:
-    """A row of the table."""
+    """Formats a table row with the median, lowest and highest calls per second."""
     middle, least, most = statistics.median(seconds), min(seconds), max(seconds)
     return f"{name:<26}{calls / middle:>12,.0f}{calls / most:>12,.0f}{calls / least:>12,.0f}"
 
 
 def main() -> None:
-    """Measures both by turns of the same length."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--calls", type=int, default=100_000)
     parser.add_argument("--runs", type=int, default=5)

@@ -26,7 +26,7 @@ Workload = Callable[[], Any]
 
 
 def normal(*shape: int, dtype: str = "float64") -> Any:
-    """Workloads import their packages themselves, so that `--brief` needs none."""
+    """Returns a seeded normal sample. numpy is imported here, so that `--brief` needs no package."""
     import numpy as np
 
     return np.random.default_rng(1).standard_normal(shape).astype(dtype)
@@ -146,7 +146,7 @@ def timed(workload: Workload) -> tuple[float, float]:
 
 
 def measure(pool: ClusterExecutor, workload: Workload, runs: int) -> dict[str, Any]:
-    """Exits if the two sides disagree. The first run imports the packages, and does not count."""
+    """Times a workload on both sides, and exits if they disagree. The first run only imports packages."""
     # A forest's random splits depend on the width of integers.
     tolerance = 1e-2 if workload is random_forest else 1e-5
     native, device = [], []

@@ -42,7 +42,7 @@ def python(version):
 
 @pytest.fixture
 def state(tmp_path, monkeypatch):
-    """The test server, which the environment names."""
+    """The state of a test server, which CLUSTER_HOST and CLIENT_API_KEY point to."""
     with server.running(tmp_path) as state:
         monkeypatch.setenv("CLUSTER_HOST", state.url)
         monkeypatch.setenv("CLIENT_API_KEY", server.KEY)
@@ -73,7 +73,7 @@ def pool(account):
 
 @pytest.fixture
 def real_pool(request):
-    """The same for tests that need a browser."""
+    """Like `pool`, but skips the test without real devices."""
     if not all(REAL.values()):
         pytest.skip("needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY")
     return request.getfixturevalue("pool")
@@ -81,12 +81,12 @@ def real_pool(request):
 
 @pytest.fixture(scope="session")
 def science(account):
-    """The same with the scientific packages."""
+    """Like `pool`, with the scientific packages."""
     wanted = ["numpy", "pandas", "scipy", "scikit-learn"]
     for module in ("numpy", "pandas", "scipy", "sklearn"):
         pytest.importorskip(module)
     with ClusterExecutor(**account, progress=False, packages=wanted) as pool:
         if lacking := set(wanted) - pool._finder._offer.versions.keys():
             pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
-        pool._finder.check(wanted, Needs())  # Or the first test would get the warning about other versions.
+        pool._finder.check(wanted, Needs())  # Otherwise the first test would get the warning about other versions.
         yield pool

@@ -38,11 +38,11 @@ while True:
 
 
 class Device:
-    """One interpreter, which the jobs of a session share. `folder` stands for `/data`."""
+    """One interpreter, which the jobs of a session share. Its directory stands for `/data`."""
 
     def __init__(self, folder):
         self._folder = folder
-        # Devices share the folder, and each deletes this file.
+        # Devices share the data directory, and each deletes this file, so each gets a copy of its own.
         self._private = tempfile.TemporaryDirectory()
         self._sources = Path(self._private.name, SOURCES_FILE)
         self._sources.write_text(self._relocated(sources().decode()))
@@ -50,7 +50,7 @@ class Device:
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=folder)
 
     def run(self, text, args, item):
-        """A line with `value` or `error`."""
+        """Runs an item, and returns a result line with `value` or `error`."""
         text = self._relocated(text.replace(f"/data/{SOURCES_FILE}", self._sources.as_posix()))
         pickle.dump((text, args, item), self._process.stdin)
         self._process.stdin.flush()

@@ -32,7 +32,7 @@ class Site:
         self.write({**files, f"{info}/RECORD": "".join(rows) + f"{info}/RECORD,,\n"})
 
     def forget(self):
-        """Unloads its modules, so that the next test can use their names."""
+        """Unloads the installed modules, so that the next test can use their names."""
         for name in [it for it in sys.modules if it.startswith("acme")]:
             del sys.modules[name]
         _modules.is_own.cache_clear()

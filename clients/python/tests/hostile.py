@@ -109,19 +109,19 @@ def graph(*entries):
 
 
 class Generator:
-    """Each position gets a node of the expected kind, or sometimes any other."""
+    """Generates random nodes. Each position gets a node of the expected kind, or sometimes any other."""
 
     def __init__(self, rng, errors, *, has_science):
         """`errors` are the modules and names of imported exception classes."""
         self.rng, self.errors, self.has_science = rng, errors, has_science
-        #: Of the graph that is being made.
+        # The number of entries in the graph that is being generated.
         self.entry_count = 0
 
     def pick(self, *choices):
         return self.rng.choice(choices)
 
     def lazy(self):
-        """A few bytes that stand for many."""
+        """Returns a small node that stands for a huge value."""
         nodes = [["range", 0, MANY, 1], ["range", 0, 10**18, 1], ["decimal", f"1e{MANY}"], MANY, "../../x", "\x1b[2J"]
         nodes += [long_int(1 << 4000), ["path", False, "//host/share"], ["tuple", nodes[0]], ["list", nodes[0]]]
         if self.has_science:
@@ -377,7 +377,7 @@ class Work:
 
 
 class Endless(BaseException):
-    """The decoder lets it pass."""
+    """Raised when decoding exceeds its limit of calls. As a `BaseException`, the decoder does not catch it."""
 
 
 _current = []

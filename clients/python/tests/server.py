@@ -36,11 +36,11 @@ class State:
         self.folder = folder
         self.files = {}
         self.packages = []
-        #: None for a released server, which has no such route.
+        # None simulates a released server, which has no route for groups.
         self.groups = ["local"]
         self.datasets = []
         self.jobs = []
-        #: For each next request that matches: a status with headers, or None for a cut connection.
+        # Pending faults: a request pattern, with a status and headers or None for a cut connection.
         self.faults = []
         #: Responses are cut off after this many results.
         self.cut_after = None
@@ -48,25 +48,25 @@ class State:
         self.permits = None
         #: While false, a started item has no result yet.
         self.is_finishing = True
-        #: Further members of progress lines.
+        # Extra fields of progress lines, which a job's status has too.
         self.progress = {}
-        #: Further members of a job's status, which also has those.
+        # Extra fields of a job's status.
         self.status = {}
         #: While true, submissions wait before they are accepted.
         self.is_holding = False
         #: Replaces the device's line for an item. A string "RAW text" is sent as that text.
         self.forged = None
-        #: Larger uploads get 413, unread: in answer to `Expect` if that is supported, else by closing the connection.
+        #: Larger uploads get 413, unread: in response to `Expect` if that is supported, else by closing the connection.
         self.max_upload = None
         self.supports_expect = True
-        #: Whether it knows `received`, as released servers do not.
+        # Whether the server accepts `received`. Released servers do not.
         self.acknowledges = True
         self.answers = {}
         self.asked = []
         self.connections = self.streams = 0
-        #: What `Authorization` and `x-client-token` may say.
+        # The accepted pairs of `Authorization` and `x-client-token`.
         self.accepted = {(f"Bearer {KEY}", None)}
-        #: Bytes of each body as it came.
+        # The size of each request body on the wire.
         self.received = []
         self.changed = threading.Condition()
         self.is_stopped = False
@@ -181,7 +181,7 @@ class Handler(BaseHTTPRequestHandler):
         return self._json(status, told)
 
     def _do(self, body):
-        """Once for each idempotency key."""
+        """Handles a request, once for each idempotency key."""
         key, state = self.headers.get("idempotency-key"), self.state
         with state.changed:
             state.changed.notify_all()
@@ -300,7 +300,7 @@ class Server(ThreadingHTTPServer):
     request_queue_size = socket.SOMAXCONN
 
     def handle_error(self, *_):
-        """Clients may go away."""
+        """Ignores errors, since clients may disconnect."""
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""The runtime's `job`: what a checkpoint keeps, and what it rejects."""
+"""The runtime's `job` object: the values that a checkpoint keeps, and those that it rejects."""
 
 import binascii
 import dataclasses

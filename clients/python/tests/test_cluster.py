@@ -124,7 +124,7 @@ def test_what_the_server_refuses_is_told_in_its_words(cluster: Cluster, tmp_path
 
 
 def test_what_was_heard_is_not_done_twice() -> None:
-    """The server's part of what `test_failures.py` asks of the client."""
+    """The server's half of the idempotent retries that `test_failures.py` checks in the client."""
     http = Http(os.environ["CLUSTER_HOST"], os.environ["CLIENT_API_KEY"])
     headers = {"content-type": "application/json", "idempotency-key": str(uuid.uuid4())}
     answers = [http.ask("POST", "/api/jobs/run", b'{"code":"return 1"}', headers) for _ in range(2)]

@@ -1,4 +1,4 @@
-"""What the client makes of servers and lines that fail. With all else a real server is asked: `test_cluster.py`."""
+"""The client's handling of failing servers and connections. `test_cluster.py` uses a real server."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def test_large_arguments_and_constants_travel_as_files(state: server.State) -> N
     assert [len(str(item)) < 200 for item in state.jobs[0].items] == [True] * 5
     table = list(range(1000, 60_000))
     assert cluster.submit(lambda: sum(table)).result() == sum(table)
-    assert len(state.jobs[-1].fields["files"]) == 2  # With the client's modules.
+    assert len(state.jobs[-1].fields["files"]) == 2  # The definitions, and the client's modules.
 
 
 def test_each_kind_of_conversion_is_reported_once(state: server.State) -> None:
@@ -157,7 +157,7 @@ def test_an_exception_ends_a_map_and_its_job(state: server.State) -> None:
 
 
 class Shelf:
-    """Its methods are new objects whenever they are asked for."""
+    """Each access to `holds` creates a new bound method."""
 
     def __init__(self, width: int) -> None:
         self.width = width

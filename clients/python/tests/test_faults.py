@@ -29,12 +29,12 @@ pytestmark = [
 MINUTES = float(os.environ.get("FAULT_MINUTES", 0))
 SEED = int(os.environ.get("FAULT_SEED", 0))
 QUOTA = 24_000_000
-#: These only tell a hang from a busy machine: the time without a result or a reason, and without a result.
+# Generous limits that tell a hang from a busy machine: the time without a result or a reason, and without a result.
 SILENT_SECONDS, STUCK_SECONDS = 120, 400
 
 
 def work(seed, given, size):
-    """A value that shows whose it is, and that its argument was whole."""
+    """Returns a value that identifies its call, and shows that its argument arrived whole."""
     time.sleep(0.02)
     return seed, sum(given[::1000]), random.Random(seed).randbytes(size)
 
@@ -83,7 +83,7 @@ class Round:
         return not self._reader.is_alive() and all(self.outcomes.values())
 
     def wait(self, reasons, condition):
-        """Fails if no result comes, and nothing says why."""
+        """Waits for `condition`. Fails if no result arrives and no reason is logged."""
         count, since, known = self.count(), time.monotonic(), len(reasons)
         while not condition():
             if self.count() != count:
@@ -152,7 +152,7 @@ class Up:
 
 
 class Faults:
-    """Signals go only to descendants of the cluster that the test started."""
+    """Injects faults. Signals go only to descendants of the cluster that the test started."""
 
     def __init__(self, cluster, rng, reasons):
         self.cluster, self.rng, self.reasons = cluster, rng, reasons
@@ -198,7 +198,7 @@ class Faults:
         self._signal(self._processes(lambda _, command: "--type=renderer" in command), "kill")
 
     def suspend_browser(self):
-        """In a long run, sometimes until the cluster has noticed."""
+        """Suspends the browser briefly, or in a long run sometimes until the cluster has noticed."""
         processes, known = self._browser(), len(self.reasons)
         self._signal(processes, "suspend")
         try:

@@ -37,7 +37,7 @@ def read(path):
 
 @contextlib.contextmanager
 def warned():
-    """The list has the texts of `DeviceDiffers` after the block."""
+    """Yields a list that has the texts of the `DeviceDiffers` warnings after the block."""
     texts = []
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")

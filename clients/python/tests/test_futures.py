@@ -17,7 +17,7 @@ from cluster_client import Cluster, ClusterError, ClusterExecutor, Refused
 
 @pytest.fixture(autouse=True)
 def without_clocks(monkeypatch):
-    """On a slow machine, jobs would count as long and idle threads would release them."""
+    """Disables time thresholds. On a slow machine, jobs would count as long, and idle threads would release them."""
     monkeypatch.setattr("cluster_client._dispatch._accepted._KEPT_SECONDS", 600)
     monkeypatch.setattr("cluster_client._dispatch._releases._DELAY_SECONDS", 600)
     monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 600)
@@ -47,7 +47,7 @@ def test_a_call_is_one_request_and_the_program_stays_the_same(state):
         assert state.asked == ["POST /api/calls"] * 20
         assert state.connections == 0
     assert len({(job.fields["program"], job.fields["session"]) for job in state.jobs}) == 1
-    assert len(state.files[state.jobs[0].fields["program"]]) < 2000  # It is copied and hashed for every job.
+    assert len(state.files[state.jobs[0].fields["program"]]) < 2000  # The program is copied and hashed for every job.
     assert all(job.is_released for job in state.jobs)
     ClusterExecutor().submit(square, 1).result()
     assert state.jobs[0].fields["session"] != state.jobs[-1].fields["session"]

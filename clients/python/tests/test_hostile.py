@@ -36,7 +36,7 @@ SAME_HASH = ["range", 0, COLLIDING, 1], scalar(hash(range(COLLIDING)))
 
 @pytest.fixture(scope="module", autouse=True)
 def imported():
-    """The first use of a library imports more of it, which is not the work of a message."""
+    """Warms up the libraries, whose lazy imports must not count as the work of a message."""
     loads(dumps([fractions.Fraction(1, 2), zoneinfo.ZoneInfo("Europe/Berlin"), zoneinfo.ZoneInfo("UTC")]))
     if HAS_SCIENCE:
         import arrays
@@ -154,7 +154,7 @@ def test_small_array_messages_are_not_expanded(head):
 
 
 def tower(link, first=0, height=60):
-    """Entries from number `first` on, each of which has the next one twice."""
+    """Returns entries numbered from `first`, each of which refers to the next one twice."""
     return [*(linked(link, ["ref", it], ["ref", it]) for it in range(first + 1, first + height)), ["tuple"]]
 
 

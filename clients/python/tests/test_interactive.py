@@ -86,7 +86,7 @@ def test_lines_of_the_interpreter(tmp_path: Path, python: str) -> None:
     repl = subprocess.Popen([python, "-q"], stdin=end, stdout=end, stderr=end, env=environment())
     os.close(end)
     shown: list[bytes] = []
-    # Who types must also read: else the interpreter waits.
+    # The terminal's output must be drained, or the interpreter blocks.
     threading.Thread(target=read_all, args=(line, shown), daemon=True).start()
     try:
         for typed in [f"import pathlib; folder = pathlib.Path({str(tmp_path)!r})", *TYPED]:

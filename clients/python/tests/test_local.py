@@ -47,7 +47,7 @@ def program() -> Path:
 
 
 def processes() -> list[psutil.Process]:
-    """Those of this test's clusters. Chromium overwrites its environment, but names its profile."""
+    """Returns the processes of this test's clusters. Chromium overwrites its environment, but names its profile."""
     data = os.environ["XDG_DATA_HOME"]
 
     def is_ours(process: psutil.Process) -> bool:
@@ -137,7 +137,7 @@ def test_earlier_calls_are_deleted_beyond_the_first_page():
     jobs = [str(number) for number in range(5_000)]
 
     class SweepingServer:
-        """Its sweeper removes a deleted job at once, so the page after that job is empty."""
+        """A server whose sweeper removes a deleted job at once, so that the page after that job is empty."""
 
         def get(self, path):
             after = path.partition("&after=")[2]

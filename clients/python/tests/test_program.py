@@ -185,7 +185,7 @@ def area_of_square(side: float) -> str:
 
 def test_own_modules_travel_with_what_is_used_of_them(tmp_path: Path) -> None:
     assert call(tmp_path, area_of_square, 3) == "9 m²abc…"
-    # The module also imports what no device has.
+    # The module also imports a package that no device has.
     assert packed(area_of_square).needs.modules == {}
 
 
@@ -216,7 +216,7 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     assert f'{__file__}", line {line}, in troubled' in shown
     assert '{"a": 1}[kind]' in shown
     assert "cluster_client._device" not in shown and "job.py" not in shown
-    # Devices do not learn in which folder it is.
+    # Devices do not learn the file's directory.
     assert bytes(Path(__file__).parent) not in packed(troubled).payload
     with pytest.raises(RemoteError, match=r"Trouble: \('no luck', 3\)") as other:
         call(tmp_path, troubled, "own")

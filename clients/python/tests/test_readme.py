@@ -1,4 +1,4 @@
-"""What README.md shows is so: with the server of the tests, and with a real one if there is one."""
+"""The examples of README.md as doctests: with the test server, and with a real one if there is one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where the server and its key are looked for."""
+"""Discovery of the server's URL and API key."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from cluster_client._transport._settings import account, checked_url
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """What the command line keeps, apart from the user's own."""
+    """Isolates the CLI's stored login and local cluster from the user's own."""
     for name in ("CLUSTER_HOST", "CLIENT_API_KEY"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("cluster_client._transport._settings._configuration", lambda: tmp_path)
@@ -32,7 +32,7 @@ def keep(home: Path, text: str, name: str = "login.json") -> None:
 
 @pytest.fixture
 def lock(home: Path) -> Iterator[IO[bytes]]:
-    """Held as `cluster up` holds it, until it is closed."""
+    """Holds the lock of a running `cluster up`, until the file is closed."""
     (home / "cluster").mkdir(exist_ok=True)
     with (home / "cluster" / "local.lock").open("wb") as file:
         if sys.platform == "win32":

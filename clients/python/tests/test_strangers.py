@@ -1,4 +1,4 @@
-"""What a device can answer that no function gives."""
+"""Malformed results and errors from an untrusted device."""
 
 from __future__ import annotations
 

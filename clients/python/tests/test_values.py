@@ -31,7 +31,7 @@ class Row:
 
 
 class Array:
-    """As those of numpy look from here."""
+    """A stand-in for a numpy array, which the client recognizes by `tolist`."""
 
     def __init__(self, value: Any) -> None:
         self.value = value

@@ -1,4 +1,4 @@
-"""Every wait ends, or says why it goes on."""
+"""Every wait ends, or logs its reason."""
 
 import contextlib
 

@@ -24,12 +24,12 @@ from ._transport._settings import account, connection_check
 _ALWAYS = ("numpy", "pandas", "scikit-learn", "scipy")
 #: Matplotlib and its compiled dependencies. Pure-Python packages need no match, since they are sent as installed.
 _IF_INSTALLED = ("contourpy", "fonttools", "kiwisolver", "matplotlib", "pillow")
-#: The server's text becomes an argument of the installer, which also takes options, paths and URLs.
+# A valid `name==version`. The server's text is checked because the installer also accepts options, paths and URLs.
 _PIN = re.compile(r"[a-z0-9][a-z0-9-]*==[0-9][A-Za-z0-9.!+]*")
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Returns the exit status."""
+    """Runs the command line, and returns the exit status."""
     parser = argparse.ArgumentParser(prog="python -m cluster_client")
     about = "Installs the versions of packages that devices have into this Python environment, with pip or uv."
     install = parser.add_subparsers(required=True, dest="command").add_parser("install", help=about, description=about)
@@ -52,7 +52,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _read_offer(url: str | None, key: str | None) -> Offer:
-    """Without a configured server, asks the one that `LocalCluster` would start."""
+    """Asks the configured server for its packages, or else starts the one that `LocalCluster` would, and asks that."""
     try:
         found = account(url, key)
     except ClusterError as missing:

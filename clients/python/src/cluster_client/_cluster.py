@@ -51,7 +51,7 @@ class Cluster(Session):
         self._recent = RecentFunction()
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
-        """Calls a function on some device. Raises `CannotTravel` for what cannot be sent."""
+        """Calls a function on some device. Raises `CannotTravel` if the function or an argument cannot be sent."""
         self._check_open()
         future = self._submit(JsonPacker(fn, self._recent.packed(fn), self._uploads, self._warned), args, kwargs)
         self._recent.submitted(future)
@@ -69,7 +69,7 @@ class Cluster(Session):
         progress: bool | None = None,
         **options: Unpack[CallOptions],
     ) -> Iterator[_T]:
-        """Calls a function for each argument, and gives the results in order, as they come.
+        """Calls a function for each argument, and yields the results in order, as they arrive.
 
         Iterables may be endless. A device gets `chunksize` calls at once; by default one, and more where there are
         thousands. `buffersize` limits the chunks that are submitted ahead of the reader.
@@ -104,10 +104,10 @@ class Cluster(Session):
         name: str | None = None,
         **options: Unpack[JobOptions],
     ) -> Job:
-        """Starts a program, a file whose name tells its language: `.js`, `.py` or `.wasm`.
+        """Starts a program, a file whose extension selects the language: `.js`, `.py` or `.wasm`.
 
-        It runs once; or in parts of `units`; or for each of `items`: a file of data, a `DataSet`, or values. `options`
-        are further fields of a submission, such as `on_shard_error="skip"` or `timeout_ms=5000`.
+        The program runs once, or in shards of `units`, or for each of `items`: a data file, a `DataSet`, or values.
+        `options` are further fields of a submission, such as `on_shard_error="skip"` or `timeout_ms=5000`.
         """
         self._check_open()
         fields = self._fields_with(options)
@@ -148,11 +148,11 @@ class Cluster(Session):
         return Job(self._calls, started["jobId"])
 
     def job(self, id: str) -> Job:
-        """A job that was started earlier, or elsewhere."""
+        """Returns the job with this id, which may have been started earlier or by another client."""
         return Job(self._calls, id)
 
     def dataset(self, source: str | Path | Iterable[Any], **reading: str | int) -> DataSet:
-        """Sends data: a file (CSV, XLSX, Parquet, JSON, NDJSON or lines of text; also .gz or .zst), or values.
+        """Uploads a dataset: a file (CSV, XLSX, Parquet, JSON, NDJSON or lines of text; also .gz or .zst), or values.
 
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
         `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
@@ -161,7 +161,7 @@ class Cluster(Session):
 
 
 def _reducer(short: str) -> dict[str, Any]:
-    """`sum:hits,samples` and `min:x`, as the command and the JavaScript client take them."""
+    """Parses a reducer such as `sum:hits,samples` or `min:x`, the syntax of the CLI and the JavaScript client."""
     kind, has_fields, fields = short.partition(":")
     if not has_fields:
         return {"type": kind}

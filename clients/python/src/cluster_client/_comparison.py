@@ -11,7 +11,7 @@ from typing import Any
 
 from ._codec._format import fields_of
 
-#: Mathematical libraries round differently.
+# The relative tolerance for floats, because math libraries round differently.
 _TOLERANCE = 1e-9
 
 
@@ -37,7 +37,7 @@ def compared(local: Any, remote: Any) -> Comparison:
 
 
 def _difference(here: Any, there: Any, place: str, seen: dict[tuple[int, int], object]) -> str | None:
-    """`seen` holds the pairs of containers that were reached before, as in a cycle."""
+    """Describes the first difference, or returns None. `seen` holds the container pairs already visited, for cycles."""
     if (id(here), id(there)) in seen:
         return None
     np = sys.modules.get("numpy")

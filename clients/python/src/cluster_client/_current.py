@@ -11,7 +11,7 @@ _job: Any = None
 
 
 class CurrentJob:
-    """The result of `current_job()`. Anywhere but on a device it does nothing."""
+    """The object that `current_job()` returns. Its methods do nothing outside a device."""
 
     def progress(self, fraction: float) -> None:
         """Reports the finished part of this call, from 0 to 1."""

@@ -1,4 +1,4 @@
-"""What goes wrong, in classes that callers can tell apart."""
+"""The exceptions and warnings of this package, and their construction from the errors that devices report."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-#: Characters of a key that is parsed. A set literal with chosen hashes would take quadratic time.
+# The longest `KeyError` text that is parsed. A set literal with chosen hashes would take quadratic time.
 _MAX_LITERAL = 2000
 
 
 class ClusterError(Exception):
-    """What this package raises, apart from the exceptions of job code itself."""
+    """The base class of this package's errors. Exceptions of job code keep their own class where possible."""
 
 
 if sys.version_info >= (3, 11):
@@ -23,30 +23,30 @@ if sys.version_info >= (3, 11):
 else:
 
     class OutOfTime(concurrent.futures.TimeoutError, TimeoutError):
-        """Both of the classes that there are."""
+        """A timeout that matches both `TimeoutError` classes, which are distinct before Python 3.11."""
 
 
 class Unreachable(ClusterError, ConnectionError):
-    """Nothing answers where the server should be."""
+    """The server cannot be reached, or the connection to it was lost."""
 
 
 class Refused(ClusterError):
-    """The server does not do what it was asked."""
+    """The server rejected a request."""
 
     def __init__(self, text: str, status: int, body: Mapping[str, Any] | None = None) -> None:
         super().__init__(text)
-        #: The HTTP status.
+        # The HTTP status code.
         self.status = status
-        #: The whole answer.
+        # The JSON body of the response.
         self.body: Mapping[str, Any] = body or {}
 
 
 class KeyRefused(Refused, PermissionError):
-    """The server does not accept the key, or the key may not do this."""
+    """The server does not accept the API key (401), or the key lacks the permission (403)."""
 
 
 class CannotTravel(ClusterError, TypeError):
-    """A function, or what it uses or is given, has no form in which devices could get it."""
+    """A function, a value that it uses, an argument or a result cannot be sent to or from a device."""
 
 
 class JobFailed(ClusterError):
@@ -61,11 +61,11 @@ class DeviceDiffers(UserWarning):
 
 
 class RemoteError(ClusterError):
-    """Job code raised an exception that is not one of Python's own."""
+    """Job code raised an exception whose class cannot be rebuilt on this machine."""
 
     def __init__(self, message: str, type: str = "Error") -> None:
         super().__init__(message)
-        #: The name of its class.
+        # The name of the exception's class on the device.
         self.type = type
 
     def __str__(self) -> str:
@@ -84,14 +84,14 @@ class InterpreterCrashed(RemoteError, RuntimeError):
 
 
 class RemoteTraceback(Exception):
-    """The cause of what job code raised: where that was, on the device."""
+    """The traceback on the device. It is the `__cause__` of an exception that job code raised."""
 
     def __str__(self) -> str:
         return f"\n{super().__str__()}"
 
 
 def raised(error: Mapping[str, Any], places: Mapping[str, str]) -> Exception:
-    """What a call of a sent function raised, from how `_runner` describes it; `places` are those of `Packed`."""
+    """Rebuilds a call's exception from the description by `_runner`. The last argument is `Packed.places`."""
     type_name, message = _harmless(error["type"]), _harmless(error["message"])
     own = None
     if error.get("module") == "builtins":
@@ -107,7 +107,7 @@ def with_traceback(error: Exception, traceback: str, places: Mapping[str, str]) 
 
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
-    """What the server tells of an item, a shard or a run that failed."""
+    """Builds the exception for an item, shard or run that the server reports as failed."""
     type_name, message = _harmless(error.get("type", "Error")), _harmless(error.get("message", ""))
     own: Exception | None = None
     if type_name == "Timeout":
@@ -123,7 +123,7 @@ def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
 
 
 def _is_crash(type_name: str, message: str, stack: str) -> bool:
-    """An error that unwound the interpreter's WebAssembly has the browser's stack instead of a traceback."""
+    """Whether the interpreter crashed. Such an error has the browser's stack instead of a Python traceback."""
     if 'File "' in stack:
         return False
     has_exited = type_name == "Exit" and message.startswith("Program terminated")
@@ -131,17 +131,17 @@ def _is_crash(type_name: str, message: str, stack: str) -> bool:
 
 
 def out_of_time(message: str) -> Exception:
-    """A run that was ended at the limit of its job."""
+    """Builds the error for a run that exceeded its job's `timeout_ms`."""
     return TimeoutError(f"{message or 'The run took too long'}: raise timeout_ms, or give each run less to do")
 
 
 def _harmless(text: object) -> str:
-    """Words of a device without what steers the terminal on which an exception is shown."""
+    """Replaces the terminal control characters in a device's text."""
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", str(text))
 
 
 def _argument(type_name: str, message: str) -> object:
-    """`KeyError` shows its argument as it is written in code."""
+    """Recovers an exception's argument from its message. The message of a `KeyError` is the key's `repr`."""
     if type_name != "KeyError" or len(message) > _MAX_LITERAL:
         return message
     try:
@@ -154,12 +154,12 @@ def _builtin(name: str, args: object) -> Exception | None:
     found = getattr(builtins, name, None)
     if not (isinstance(found, type) and issubclass(found, Exception) and isinstance(args, list)):
         return None
-    # No function of ours sends lists. What follows the message of a SyntaxError is its place, which tracebacks trust.
+    # `_runner` never sends lists or dicts. A SyntaxError's second argument names a file, which tracebacks would open.
     if any(isinstance(it, (list, dict)) for it in args) or (issubclass(found, SyntaxError) and len(args) > 1):
         return None
     try:
         return found(*(_harmless(it) if isinstance(it, str) else it for it in args))
-    except (TypeError, ValueError, OverflowError):  # It wants other arguments than those that could travel.
+    except (TypeError, ValueError, OverflowError):  # The class needs other arguments than those that were sent.
         return None
 
 

@@ -100,7 +100,7 @@ class ClusterExecutor(Session):
         self._task_numbers, self._session_prefix = itertools.count(), uuid.uuid4().hex
         self._notices = Notices()
         self._statements = Statements()
-        #: The registry of the `warnings` module for the warnings of devices.
+        # The `warnings` registry that suppresses repeated warnings from devices.
         self._shown: dict[Any, Any] = {}
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
@@ -163,7 +163,7 @@ class ClusterExecutor(Session):
             places, classes = definitions.places, definitions.classes
             if initializer := self._options.initializer:
                 places, classes = {**initializer.places, **places}, [*classes, *initializer.classes]
-            if definitions is not checked:  # The tasks of a batch have the same.
+            if definitions is not checked:  # The tasks of a batch share their definitions.
                 checked = definitions
                 self._warn_of_differences(definitions, state, sending)
             origin = submitter._replace(name=name)

@@ -13,7 +13,7 @@ _RESTRICTIONS = ("group", "verifyOn", "private", "results")
 
 
 def merged(common: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields of a call over those of its client. Neither None nor other requirements lift a restriction."""
+    """Merges a call's fields over its client's. Neither None nor other requirements lift a restriction."""
     layers = [_with_flat_group(common), _with_flat_group(own)]
     fields = {name: it for layer in layers for name, it in layer.items() if it is not None or name not in _RESTRICTIONS}
     if "group" in fields:
@@ -39,7 +39,7 @@ class Guard:
 
     def __init__(self, calls: Calls, *, may_unpickle: bool) -> None:
         self._calls, self._may_unpickle = calls, may_unpickle
-        #: None until the server has shown that it has groups.
+        # The server's group names. None until they have been fetched.
         self._known: list[str] | None = None
 
     def check(self, fields: Mapping[str, Any]) -> None:

@@ -1,4 +1,4 @@
-"""A job at the server."""
+"""`Job`, the handle of a job on the server, with its results and log lines."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ _ENDED = ("done", "failed")
 
 @dataclass(frozen=True)
 class Result:
-    """What came out of an item or a shard."""
+    """The outcome of one item or shard."""
 
     index: int
     value: Any
-    #: What was raised instead, else None.
+    # The exception if the item or shard failed, else None.
     error: Exception | None
     #: The rows that a generator function yielded, else None. They are also the `value`.
     rows: list[Any] | None = None
@@ -36,19 +36,19 @@ class Result:
 class LogLine:
     """A line that a shard has printed."""
 
-    #: Counts the job's lines. A gap means that lines were dropped.
+    # The line's number within the job. A gap means that lines were dropped.
     seq: int
     shard: int
-    #: Such as `[log] step 1`, without control characters.
+    # The text, such as `[log] step 1`, without control characters.
     line: str
 
 
 class Job:
-    """A job at the server. It goes on without this object: `Cluster.job(id)` finds it again."""
+    """A job on the server. It keeps running without this object, and `Cluster.job(id)` finds it again."""
 
     def __init__(self, calls: Calls, job: str) -> None:
         self._calls = calls
-        #: As the server lists it.
+        # The job's id, as the CLI and the API show it.
         self.id = job
 
     def __repr__(self) -> str:
@@ -56,7 +56,7 @@ class Job:
 
     @property
     def details(self) -> dict[str, Any]:
-        """All that the server tells of the job, but for its result."""
+        """The job's current record from `GET /api/jobs/{id}`, without the result."""
         return self._details(None)
 
     def _details(self, until: float | None) -> dict[str, Any]:
@@ -65,7 +65,7 @@ class Job:
 
     @property
     def checks(self) -> Checks | None:
-        """What came of comparing the results of devices; None where none are compared."""
+        """Statistics of the comparison of results between devices. None if no results are compared."""
         checks: Checks | None = self.details.get("checks")
         return checks
 
@@ -75,16 +75,17 @@ class Job:
         return _status(self.details)
 
     def cancel(self) -> bool:
-        """Ends the job without a result. False if it had ended."""
+        """Cancels the job. Returns False if it had already ended."""
         if self.details["status"] in _ENDED:
             return False
         self._calls.post(f"/api/jobs/{self.id}/cancel")
         return True
 
     def result(self, timeout: float | None = None) -> Any:
-        """What the job amounts to, once it has ended: a value, an aggregate, or the list of all values.
+        """Waits for the job, and returns its result: a value, an aggregate, or the list of all values.
 
-        Raises what its code raised, `JobFailed`, or CancelledError; and TimeoutError after `timeout` seconds.
+        Raises the exception of the job's code, `JobFailed` or `CancelledError`; and `TimeoutError` after `timeout`
+        seconds.
         """
         self.wait(timeout)
         told = self._calls.get(f"/api/jobs/{self.id}")
@@ -116,7 +117,7 @@ class Job:
                 raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it") from None
 
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
-        """What comes out of each item or shard, while the job runs; as it is ready, if not `in_order`."""
+        """Yields the outcome of each item or shard while the job runs: by index if `in_order`, else as they end."""
         is_python = self.details.get("task", {}).get("language") == "python"
         with reporting(self._calls.http, self.id):
             for lines in follow(self._calls, self.id, in_order=in_order):
@@ -155,7 +156,7 @@ class Job:
 
     def _value(self, result: Any, *, is_python: bool) -> Any:
         if not isinstance(result, dict):
-            return result  # the sum of an addition
+            return result  # An addition job's result is a plain number.
         if "results" in result and "items" in result:
             return [_value_of(it) for it in self.results()]
         if "aggregate" not in result:
@@ -171,7 +172,7 @@ def _log_lines(block: bytes) -> list[LogLine]:
 
 
 def _status(told: dict[str, Any]) -> str:
-    """One word for what the server says in two."""
+    """Combines the server's `status` and `controlState` into one word."""
     control = told.get("controlState")
     if told["status"] == "done" or control not in ("paused", "cancelled"):
         return str(told["status"])
@@ -191,7 +192,7 @@ def _value_of(result: Result) -> Any:
 
 
 def _returned(run: dict[str, Any], *, is_python: bool) -> Any:
-    """The value of a run, or what it raised."""
+    """Returns the value of a run, or raises its exception."""
     if run.get("ok", True):
         rows = _rows(run.get("returnValue"))
         return run.get("returnValue") if rows is None else rows
@@ -202,7 +203,7 @@ def _returned(run: dict[str, Any], *, is_python: bool) -> Any:
 
 
 def _failure(error: Any, *, is_python: bool) -> Exception:
-    """Why a job failed: a text, or how the server describes an exception."""
+    """Builds the exception for a failed job. `error` is a text, or the server's description of an exception."""
     if isinstance(error, dict):
         return reported(error, is_python=is_python)
     return JobFailed(str(error or "The job failed, and the server gave no reason"))

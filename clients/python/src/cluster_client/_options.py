@@ -1,4 +1,4 @@
-"""How a job runs, and what came of its checks, as type checkers know it."""
+"""`TypedDict`s for the options of a job and for the statistics of its checks."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ class _CommonOptions(TypedDict, total=False):
     #: True: only this key and admin keys can see the job.
     private: bool
 
-    #: Weight beside other jobs, 1 to 100.
+    # The job's scheduling weight relative to other jobs, 1 to 100.
     priority: int
-    #: Limit of one run; 0 for none.
+    # The time limit of one run; 0 for none.
     timeout_ms: int
-    #: Of what is drawn at random; beyond 2**53 as text.
+    # The seed of the job's random numbers. Pass values above 2**53 as strings.
     seed: int | str
     random: Literal["seeded", "system"]
-    #: False: no second device for what takes too long.
+    # False: a straggler is never duplicated on a second device.
     speculation: bool
     on_shard_error: Literal["record", "fold", "skip", "fail"]
-    #: Which results other devices confirm.
+    # Whether other devices confirm no result, every result, or a sample that depends on trust.
     redundancy: Literal["none", "quorum", "adaptive"]
-    #: Equal answers that a quorum needs, 2 to 5.
+    # The number of equal results that a quorum needs, 2 to 5.
     quorum: int
-    #: Share of the answers of trusted devices that `adaptive` checks.
+    # The fraction of trusted devices' results that `adaptive` checks.
     check_rate: float
-    #: Relative difference up to which numbers are equal.
+    # The relative difference up to which numbers count as equal.
     tolerance: float
-    #: True: clocks begin at the same instant for each shard, and go on by a millisecond at each look.
+    # True: clocks start at the same instant in every shard, and advance by a millisecond at each read.
     deterministic: bool
     #: Arguments of a WASI command, with placeholders such as `{in}` and `{out}`.
     argv: list[str]
@@ -53,7 +53,7 @@ class ExecutorOptions(_CommonOptions, total=False):
 
 
 class JobOptions(_CommonOptions, total=False):
-    """Fields of a submission that every job has, written as Python writes names."""
+    """The submission fields that any job accepts, in snake case."""
 
     #: Environment variables of a WASI program.
     env: dict[str, str]
@@ -66,16 +66,16 @@ class MapOptions(ExecutorOptions, total=False):
 
 
 class CallOptions(JobOptions, total=False):
-    """The same of functions, whose jobs have their name unless another is given."""
+    """The options of `Cluster.map`. Without `name`, jobs are named after the function."""
 
     name: str
 
 
 class WrongResults(TypedDict):
-    """How many results may be wrong."""
+    """An estimate of the number of wrong results that remain in a job."""
 
     expected: float
-    #: In 19 of 20 jobs there are no more.
+    # An upper bound with 95 % confidence.
     atMost: float
 
 
@@ -91,7 +91,7 @@ class _Always(TypedDict):
 
 
 class Checks(_Always, total=False):
-    """What came of comparing the results of devices, as the server tells it."""
+    """Statistics of the comparison of results between devices: the job's `checks` field in the API."""
 
     difference: str
     wrong: WrongResults

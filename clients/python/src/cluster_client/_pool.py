@@ -45,7 +45,7 @@ class Pool(standard.Pool):
         context: object = None,
         **options: Any,
     ) -> None:
-        """The base class would start processes. It only lends its type, `apply`, `with` and its `ResourceWarning`."""
+        """Skips the base constructor, which would start processes. Only `apply`, `with` and `__del__` are inherited."""
         self._state = "INIT"
         if processes is not None and processes < 1:
             raise ValueError("Number of processes must be at least 1")
@@ -64,7 +64,7 @@ class Pool(standard.Pool):
         #: Guards the state, and all results.
         self._changed = threading.Condition()
         self._unfinished = 0
-        #: The work of the thread that runs callbacks. None ends it. This queue may be used during garbage collection.
+        # Callbacks for the handler thread; None ends it. A `SimpleQueue` may be used during garbage collection.
         self._events: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._handler = threading.Thread(
             target=_handle, args=(self._events, self._executor), name="cluster-pool", daemon=True
@@ -78,7 +78,7 @@ class Pool(standard.Pool):
 
     @property
     def _processes(self) -> int:
-        """Libraries such as Dask read this attribute of a pool."""
+        """The number of calls to keep submitted. Libraries such as Dask read this attribute of a pool."""
         return self._executor._max_workers
 
     def apply_async(
@@ -100,13 +100,13 @@ class Pool(standard.Pool):
         return result
 
     def map(self, func: Callable[[_S], _T], iterable: Iterable[_S], chunksize: int | None = None) -> list[_T]:
-        """The list of `func(item)`. If a call fails, this raises its exception when all have ended."""
+        """Returns the list of `func(item)`. If a call fails, raises its exception when all have ended."""
         return self._wait_with_bar(*self._start_map(func, iterable, _alone, chunksize, None, None))
 
     def starmap(
         self, func: Callable[..., _T], iterable: Iterable[Iterable[Any]], chunksize: int | None = None
     ) -> list[_T]:
-        """The same for `func(*item)`."""
+        """Like `map`, but calls `func(*item)`."""
         return self._wait_with_bar(*self._start_map(func, iterable, tuple, chunksize, None, None))
 
     def map_async(
@@ -136,7 +136,7 @@ class Pool(standard.Pool):
         return self._start_imap(func, iterable, chunksize, is_ordered=True)
 
     def imap_unordered(self, func: Callable[[_S], _T], iterable: Iterable[_S], chunksize: int | None = 1) -> Any:
-        """The same in the order in which the calls end."""
+        """Like `imap`, but in the order in which the calls end."""
         return self._start_imap(func, iterable, chunksize, is_ordered=False)
 
     def close(self) -> None:
@@ -181,7 +181,7 @@ class Pool(standard.Pool):
             self._changed.notify_all()
 
     def _wait(self, is_ready: Callable[[], object], timeout: float | None) -> None:
-        """A standard pool would wait for ever after `terminate`."""
+        """Waits until `is_ready`. Raises after `terminate`, where a standard pool would wait for ever."""
         wait_for(self._changed, lambda: is_ready() or (timeout is None and self._state == _TERMINATE), timeout)
         if timeout is None and not is_ready():
             raise ClusterError(
@@ -194,7 +194,7 @@ class Pool(standard.Pool):
             self._events.put(lambda: None if self._state == _TERMINATE else event())
 
     def _when_done(self, futures: Sequence[Future[Any]], event: Callable[[], None]) -> None:
-        # Futures keep their callbacks, so these let go of the event, and with it of the pool and the results.
+        # Futures keep their callbacks, so these drop their references to the event, the pool and the results.
         pending, left = [event], itertools.count(len(futures) - 1, -1)
         post = [self._post]
 
@@ -278,7 +278,8 @@ def _handle(events: queue.SimpleQueue[Callable[[], None] | None], executor: Clus
     while event := events.get():
         try:
             event()
-        except BaseException:  # It would end a standard pool's thread, and all later results would wait for ever.
+        # A callback's exception would end a standard pool's thread, and all later results would wait for ever.
+        except BaseException:
             threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
         del event
     executor.shutdown()
@@ -289,7 +290,7 @@ def _alone(item: object) -> tuple[Any, ...]:
 
 
 class _ResultCannotTravel(CannotTravel, standard.MaybeEncodingError):  # type: ignore[name-defined, misc]
-    """Has both the class that `ClusterExecutor` raises and that of a standard pool."""
+    """An error that is both `ClusterExecutor`'s `CannotTravel` and a standard pool's `MaybeEncodingError`."""
 
     def __init__(self, text: str) -> None:
         Exception.__init__(self, text)
@@ -335,7 +336,7 @@ class _Result(standard.AsyncResult[Any]):
         self._outcome: Outcome = None, None
 
     def finish(self, outcome: Outcome) -> None:
-        """The callback runs before the result is ready."""
+        """Sets the outcome. The callback runs before the result becomes ready."""
         value, error = self._outcome = outcome
         try:
             if callback := self._callbacks[error is not None]:

@@ -32,8 +32,8 @@ from ._transport._settings import account, connection_check
 from ._values import warn
 
 Reader = Callable[[Line], list[Outcome]]
-#: Gets the name of a function, its definitions, and the callable followed by its calls. The task's result is the list
-#: of their outcomes.
+# Creates a task from a function's name, its definitions, and the callable followed by its calls. The task's result is
+# the list of their outcomes.
 NewTask = Callable[[str, Packed, Sequence[Part]], Task]
 
 #: Fields that belong to one kind of redundancy, and do not carry over to another.
@@ -53,7 +53,7 @@ class Session(Executor, ABC):
     _sends_installed = False
     #: Whether `results="pickle"` is an option.
     _may_unpickle = False
-    #: The default of `map`. None lets it grow with the number of calls.
+    # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
     def __init__(
@@ -134,18 +134,18 @@ class Session(Executor, ABC):
 
     @abstractmethod
     def _packer(self, function: Callable[..., Any]) -> Packer:
-        """The packer for the calls of a function, as it is now."""
+        """Returns a packer for the calls of a function, with the function's current state."""
 
     @abstractmethod
     def _tasks(self, sending: Sending) -> NewTask:
-        """The maker of the tasks of one `submit` or `map`, which is being called now."""
+        """Returns the task factory for the `submit` or `map` that is being called."""
 
     def _check_open(self) -> None:
         if self._is_shut:
             raise RuntimeError("cannot schedule new futures after shutdown")
 
     def _fields_with(self, fields: Mapping[str, Any]) -> dict[str, Any]:
-        """The fields of every submission, unless `fields` says otherwise. Call this before any upload."""
+        """Merges `fields` over the client's defaults, and checks the restrictions. Call this before any upload."""
         common = self._options.fields
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _OF_REDUNDANCY}
@@ -233,7 +233,7 @@ def _only_value(read: Reader, line: Line) -> Any:
 
 
 def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """The API calls `timeout_ms` `timeoutMs`."""
+    """Converts field names to the API's camel case, such as `timeout_ms` to `timeoutMs`."""
     renamed = {}
     for name, value in fields.items():
         first, *others = name.split("_")

@@ -1,4 +1,4 @@
-"""Sending files and data sets. The server names files by their hash, so what it has is not sent again."""
+"""Uploads of files and datasets. The server names files by their hash, so none is sent twice."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from ._values import to_json
 
 _T = TypeVar("_T")
 
-#: Large input is stored in pieces of this size: what breaks off goes on at the last of them.
+# Large input is uploaded in parts of this size, so that a broken connection repeats only one part.
 PIECE_BYTES = 8 << 20
-#: The server reads everything before it answers, at 80 MB a second or more.
+# The timeout for creating a dataset. The server parses all of it before it responds, at 80 MB/s or more.
 _READ_SECONDS = 3600
 _PARALLEL_UPLOADS = 6
 _MAX_REMEMBERED = 100_000
@@ -29,17 +29,17 @@ _MAX_REMEMBERED = 100_000
 
 @dataclass(frozen=True)
 class DataSet:
-    """A list of items at the server, and how it understood the file that they come from."""
+    """A dataset on the server: a list of items, with a description of how its file was parsed."""
 
     id: str
     items: int
-    #: Name and type of each, if it is a table.
+    # The name and type of each column, if the data is a table.
     columns: Sequence[Mapping[str, str]] = ()
     #: The first items.
     sample: Sequence[Any] = ()
-    #: What was left out, or could be read in two ways.
+    # Warnings about input that was skipped or is ambiguous.
     notes: Sequence[str] = ()
-    #: All that the server told.
+    # The server's whole response.
     details: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
 
@@ -52,14 +52,13 @@ class Blob:
     content: bytes | Path | Callable[[], bytes]
 
     def read(self) -> bytes:
-        """The content."""
         if isinstance(self.content, bytes):
             return self.content
         return self.content.read_bytes() if isinstance(self.content, Path) else self.content()
 
     @property
     def size(self) -> int:
-        """The bytes that it takes in memory."""
+        """The bytes that the blob holds in memory: 0 for a path or a function."""
         return len(self.content) if isinstance(self.content, bytes) else 0
 
 
@@ -72,7 +71,7 @@ class UploadFailed(Exception):
 
 
 class Uploads:
-    """The files that one client sends. Threads may share it."""
+    """The files that one client sends. Thread-safe."""
 
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
@@ -94,7 +93,7 @@ class Uploads:
         return blob
 
     def is_sent(self, blob: Blob) -> bool:
-        """Whether this client has uploaded it."""
+        """Whether this client has uploaded the blob."""
         return blob.hash in self._sent
 
     def blob(self, content: bytes | str | Path) -> Blob:
@@ -113,7 +112,7 @@ class Uploads:
         return self._paths[path][1]
 
     def send(self, blobs: Iterable[Blob]) -> None:
-        """Uploads those that were not sent before, several at a time. Raises `UploadFailed`."""
+        """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""
         if len(self._sent) > _MAX_REMEMBERED:
             self._sent.clear()
         queue = list({it.hash: it for it in blobs if it.hash not in self._sent}.values())
@@ -153,7 +152,7 @@ class Uploads:
             raise UploadFailed(blob, error) from None
 
     def submitted(self, submit: Callable[[], _T], blobs: Iterable[Blob]) -> _T:
-        """Calls `submit` until the server no longer misses any of `blobs`."""
+        """Calls `submit`, uploads the `blobs` that the server reports as missing, and repeats until none is."""
         unsent = {it.hash: it for it in blobs}
         while True:
             try:
@@ -174,19 +173,19 @@ def _digest(chunks: Iterable[bytes]) -> str:
 
 
 def store(calls: Calls, content: bytes, digest: str | None = None) -> str:
-    """Sends a file, and gives its hash."""
+    """Uploads a file, and returns its hash."""
     digest = digest or _digest([content])
     calls.send("PUT", f"/api/files/{digest}", content, "application/octet-stream")
     return digest
 
 
 def store_items(calls: Calls, lines: Iterable[str]) -> DataSet:
-    """Makes a data set of items that are JSON already."""
+    """Creates a dataset from items that are already JSON."""
     return _store_data(calls, _pieces(f"{line}\n".encode() for line in lines), {"format": "ndjson"})
 
 
 def store_data(calls: Calls, source: str | Path | Iterable[Any], reading: Mapping[str, str]) -> DataSet:
-    """Makes a data set of a file, or of values."""
+    """Creates a dataset from a file or from values."""
     if not isinstance(source, str | Path):
         return store_items(calls, (to_json(item, f"item {number}") for number, item in enumerate(source)))
     try:

@@ -1,7 +1,7 @@
 """Python's values as the JSON that devices get, and back.
 
-What has no JSON form of its own is changed as all languages of the cluster change it: NaN and infinities are null,
-dates ISO text, sets sorted lists, bytes `{"$bytes": base64}`. A warning names what the function will notice.
+Other values are converted as in all of the cluster's languages: NaN and infinities are null,
+dates ISO text, sets sorted lists, bytes `{"$bytes": base64}`. A warning names each change.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _PACKAGE = str(Path(__file__).parent)
 
 
 class ValueChanged(UserWarning):
-    """A value arrives in another form than it has here."""
+    """A value was converted to JSON, and arrives with another type or content than it has here."""
 
 
 def as_base64(content: bytes) -> dict[str, Any]:
@@ -42,7 +42,7 @@ def to_json(value: object, owner: str) -> str:
 
 
 def warn(warning: Warning) -> None:
-    """Warns as from the line that called this package."""
+    """Issues a warning, attributed to the line that called this package."""
     level, frame = 1, sys._getframe()
     while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE):
         level, frame = level + 1, frame.f_back
@@ -57,7 +57,7 @@ def warn_once(warned: set[str], kind: str, text: str) -> None:
 
 
 def _is_plain(value: Any) -> bool:
-    """Whether it arrives as it is."""
+    """Whether a value survives the conversion to JSON unchanged."""
     kind = type(value)
     if kind is str or kind is int or kind is bool or kind is bytes or value is None:
         return True
@@ -94,7 +94,7 @@ class Converter:
         return f"[[{','.join(texts)}],{self.json(named, f'a named argument of {function}') if named else '{}'}]"
 
     def _changed(self, value: Any, place: str) -> Any:
-        """The value that JSON holds instead of `value`, which stands at `place`."""
+        """Converts `value` to plain JSON data. The last argument names it in messages."""
         if value is None or (isinstance(value, str | bool | int) and not isinstance(value, enum.Enum)):
             return value
         if isinstance(value, float):
@@ -142,7 +142,7 @@ class Converter:
         return changed
 
     def _retyped(self, changed: Any, value: object, place: str, form: str) -> Any:
-        """A change of type alone matters only to a Python function; a dataset is JSON in any language."""
+        """Warns of a changed type, but only for a Python function's arguments. A dataset is JSON in any language."""
         if self._warned is None or type(changed) is type(value):
             return changed
         return self._noted(changed, place, type(value).__name__, f"{_kind(value)} arrives as {form}")
@@ -167,7 +167,7 @@ def _sorted(members: Collection[Any]) -> list[Any]:
 
 
 def _kind(value: object) -> str:
-    """How an error calls it."""
+    """Returns a value's type name with its article, such as "an int"."""
     name = type(value).__name__
     return f"an {name}" if name[:1].lower() in "aeiou" else f"a {name}"
 

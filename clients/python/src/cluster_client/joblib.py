@@ -34,7 +34,7 @@ from ._transport._settings import Account, account
 
 __all__ = ["ClusterBackend", "RanLocally"]
 
-if re.match(r"0\.|1\.[012]\.", _joblib_version):  # They expect another kind of future from a backend.
+if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect another kind of future from a backend.
     raise ImportError(f"This backend needs joblib 1.3 or later, not {_joblib_version}: run pip install -U joblib")
 
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
@@ -49,7 +49,7 @@ class RanLocally(UserWarning):
 
 @functools.cache
 def _shared_executor(_server: Account, _process: int, **restrictions: Any) -> ClusterExecutor:
-    """One for each server and group, so that devices stay warm from one `Parallel` to the next.
+    """Returns one executor for each server and group, so that devices stay warm from one `Parallel` to the next.
 
     A forked child has none of its parent's threads, so it needs its own.
     """
@@ -92,7 +92,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         return self.effective_n_jobs(n_jobs)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
-        """A negative number stands for the whole cluster."""
+        """Returns the number of batches to run at a time. None or a negative number means the whole cluster."""
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
         return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
@@ -112,13 +112,14 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         try:
             self._check_scikit_learn(batch, calls)
             future = self._executor.submit(batch, calls)
-        except Exception as error:  # Raised in a callback of joblib, it would be lost, and `Parallel` would wait.
+        # Raised in a callback of joblib, the error would be lost, and `Parallel` would hang.
+        except Exception as error:
             future = Future()
             future.set_exception(error)
         self._follow(future, outcome, func)
         return outcome
 
-    #: The name before joblib 1.5.
+    # The name of `submit` before joblib 1.5.
     apply_async = submit
 
     def retrieve_result_callback(self, out: Future[Any]) -> Any:
@@ -143,7 +144,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self.reset_batch_stats()
 
     def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
-        """Its tasks are private functions and pickled estimators, and both change with each minor version."""
+        """Rejects scikit-learn tasks if devices have another minor version, whose internals and pickles differ."""
         versions = self._executor._finder.versions(self._executor._options.packages, "scikit-learn")
         if not versions or versions[0].split(".")[:2] == versions[1].split(".")[:2]:
             return
@@ -186,7 +187,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
 
 def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
-    """joblib passes on any keyword, and ignoring a misspelt group would send the tasks to every device."""
+    """Extracts the group options. Misspelt ones are errors, since ignoring one would send tasks to every device."""
     for name in options.keys() - set(_RESTRICTIONS):
         meant = difflib.get_close_matches(name.lower(), _RESTRICTIONS, cutoff=0.75)
         if meant or name == "requires" or "group" in name.lower():
@@ -195,7 +196,7 @@ def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _portable(function: Any) -> Any:
-    """scikit-learn attaches all of this process's warning filters to each task."""
+    """Drops the warning filters of other packages, which scikit-learn attaches to each task, and devices may lack."""
     filters = getattr(function, "warning_filters", None)
     if not isinstance(filters, list):
         return function

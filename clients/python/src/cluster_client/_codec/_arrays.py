@@ -17,7 +17,7 @@ from typing import Any
 from . import _hashing
 from ._format import Unsupported
 
-#: Without long double, whose bytes mean different numbers on x86 and in WebAssembly.
+# The permitted dtype strings. Long double is excluded: its bytes mean different numbers on x86 and in WebAssembly.
 _DTYPE = re.compile(
     r"\|(b1|[iu]1|S[1-9]\d{0,8})|[<>]([iu][248]|f[248]|c8|c16|U[1-9]\d{0,7}"
     r"|[mM]8(\[([1-9]\d{0,5})?([YMWDhms]|[munpfa]s)\])?)"
@@ -31,7 +31,7 @@ _LIL_ROW_BYTES = 128
 
 
 def encode(encoder: Any, value: Any) -> Any:
-    """The node for an instance of a class of one of the three packages, or None if it has no tag of its own."""
+    """Encodes a numpy, pandas or scipy value. Returns None if its type has no tag of its own."""
     np, kind = import_module("numpy"), type(value)
     if kind is np.ndarray:
         return _array_node(encoder, value)
@@ -151,7 +151,8 @@ def _ndarray(decoder: Any, node: Any, kinds: str = "", dimensions: int | None = 
 
 def _scalar(decoder: Any, node: Any) -> Any:
     array = _ndarray(decoder, node, dimensions=0)
-    if array.dtype.kind == "O":  # It could hand a reference to a constructor that expects a part.
+    # A scalar of objects could pass a reference to a constructor that expects an inline value.
+    if array.dtype.kind == "O":
         raise TypeError("a scalar is an object")
     return array[()]
 
@@ -217,7 +218,7 @@ def _column_node(encoder: Any, column: Any, step: str) -> Any:
 
 
 def _zone_node(encoder: Any, zone: Any) -> Any:
-    """pandas 2 uses pytz for named zones, and pandas 3 `zoneinfo`."""
+    """Encodes a time zone. pandas 2 uses pytz for named zones, and pandas 3 `zoneinfo`."""
     name = getattr(zone, "zone", None)
     if name == "UTC":
         return encoder.part(datetime.timezone.utc)
@@ -268,10 +269,10 @@ def _name(decoder: Any, node: Any, kind: type = object) -> Any:
 
 
 def _unique_index(decoder: Any, node: Any) -> Any:
-    """pandas would check this with a hash table of its own, whose positions a device can choose."""
+    """Decodes an index and checks that its labels are unique. pandas' own check is open to hash flooding."""
     implied = decoder.implied
     index = _plain_index(decoder, node)
-    # Codes and ticks, because many codes may stand for one large category.
+    # Compare category codes and integer timestamps, because many codes may stand for one large category.
     labels = getattr(index, "codes", getattr(index, "asi8", index)).tolist()
     if index.dtype == object:
         labels = [(bool, it) if type(it) is bool else it for it in labels]  # To pandas, True is not 1.
@@ -343,12 +344,13 @@ def _categorical(decoder: Any, categories: Any, codes: Any, is_ordered: Any) -> 
     _check_range(codes, -1, len(categories))
     if categories.hasnans:
         raise ValueError("a category is missing")
-    dtype = pd.CategoricalDtype._from_fastpath(categories, decoder.value(is_ordered, bool))  # It skips the hash table.
+    # Skips pandas' uniqueness check, which `_unique_index` has replaced.
+    dtype = pd.CategoricalDtype._from_fastpath(categories, decoder.value(is_ordered, bool))
     return pd.Categorical.from_codes(codes, dtype=dtype)
 
 
 def _zone(decoder: Any, node: Any) -> Any:
-    """By name where it has one, so that pandas chooses the class that its version compares equal."""
+    """Decodes a time zone, as a name if it has one, so that pandas picks the tzinfo class that its version expects."""
     zone = decoder.value(node, datetime.tzinfo)
     key = getattr(zone, "key", "UTC")
     return zone if key == "UTC" or key.startswith("dateutil") else key

@@ -38,7 +38,7 @@ _ATOMS = frozenset((str, int, float, bool, type(None)))
 _MAX_DIGITS = 4300
 #: A fraction with longer parts is not reduced again, which would take quadratic time.
 _MAX_REDUCED_BITS = 4096
-#: Of an exception's class and its bases.
+# The number of classes that are read from an exception's MRO.
 _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
@@ -73,7 +73,7 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
 
 
 def parse(message: bytes | bytearray) -> tuple[Any, memoryview]:
-    """The head and the body of a message."""
+    """Splits a message into its parsed JSON head and its binary body."""
     start = 4 + int.from_bytes(message[:4], "little")
     if start > len(message):
         raise ValueError("the head is cut off")
@@ -99,7 +99,7 @@ class _Table:
 
     def __init__(self, graph: Graph, entries: Sequence[Any]) -> None:
         self.graph, self._entries = graph, entries
-        #: The values that exist, by number. Containers are empty until their turn.
+        # The values created so far, by entry number. A container stays empty until its entry is decoded.
         self.values: dict[int, Any] = {}
         #: The implied members of the entries that are part of keys.
         self.implied_in_keys = 0
@@ -120,11 +120,11 @@ class _Table:
 class Decoder:
     """Reads the nodes of one message."""
 
-    #: Whether the values stay in a sandbox. Then any module may be imported, and references cost nothing.
+    #: Whether the values stay in a sandbox. If so, any module may be imported, and references cost nothing.
     is_sandboxed = False
 
     def __init__(self, body: memoryview, size: int, classes: Sequence[type]) -> None:
-        """`size` is that of the whole message."""
+        """`size` is the length of the whole message in bytes, and determines the work budget."""
         #: The buffers that have not been read.
         self.rest = body
         self.classes = classes
@@ -165,14 +165,13 @@ class Decoder:
         return value
 
     def values(self, nodes: Sequence[Any], kind: Any = object) -> list[Any]:
-        """The values of several nodes."""
         if kind is object and set(map(type, nodes)) <= _ATOMS:
             return list(nodes)
         return [self.value(node, kind) for node in nodes]
 
     @contextlib.contextmanager
     def for_hashing(self) -> Iterator[None]:
-        """Surrounds the decoding of values that are hashed. A graph only measures the keys that are inside it."""
+        """Rejects graph nodes within the block, whose values get hashed. A graph measures only the keys inside it."""
         before = self._graphs
         yield
         if self._graphs != before:
@@ -180,7 +179,7 @@ class Decoder:
 
     @contextlib.contextmanager
     def for_methods(self, nodes: Sequence[Any]) -> Iterator[None]:
-        """Surrounds the decoding of a record whose methods compute with its attributes."""
+        """Checks the attributes decoded within the block, which belong to a record whose methods compute with them."""
         size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
         yield
         if not self.is_sandboxed:
@@ -189,7 +188,7 @@ class Decoder:
                 self.table.in_records.update(self.table.references[first:])
 
     def counts(self, nodes: Sequence[Any]) -> dict[Any, Any]:
-        """The pairs of a Counter, whose `repr` compares the values."""
+        """Decodes the pairs of a Counter, and checks its values, because its `repr` sorts them."""
         if self.is_sandboxed or set(map(type, nodes)) <= _ATOMS:
             return self.pairs(nodes)
         is_inner = self._is_in_counter
@@ -212,16 +211,16 @@ class Decoder:
         return pairs
 
     def pairs(self, nodes: Sequence[Any]) -> dict[Any, Any]:
-        """The dict of alternating keys and values."""
+        """Decodes alternating keys and values into a dict."""
         keys, values = self._keys_and_values(nodes, 2)
         return dict(zip(keys, values[1::2], strict=True))
 
     def members(self, nodes: Sequence[Any]) -> dict[Any, None]:
-        """The members of a set. A set that is made from a dict allocates its table once."""
+        """Decodes the members of a set, as a dict: a set that is made from a dict allocates its table only once."""
         return dict.fromkeys(self._keys_and_values(nodes, 1)[0])
 
     def _keys_and_values(self, nodes: Sequence[Any], step: int) -> tuple[list[Any], list[Any]]:
-        """All values, and every `step`th of them as keys that are safe to insert."""
+        """Returns the keys (every `step`th value, checked against hash flooding) and all values."""
         key_nodes = nodes[::step]
         kinds = set(map(type, key_nodes))
         if kinds <= _ATOMS:
@@ -259,7 +258,7 @@ class Decoder:
         self.spend(8 * len(nodes) * implied if '["np.' in text or '["pd.' in text else 0)
 
     def buffer(self, length: Any) -> memoryview:
-        """The next bytes. Each is read once, so a small message cannot fill the memory."""
+        """Consumes the next `length` bytes of the body. Each is read once, so a small message cannot fill memory."""
         if type(length) is not int or not 0 <= length <= len(self.rest):
             raise ValueError("a buffer is cut off")
         content, self.rest = self.rest[:length], self.rest[length:]
@@ -271,7 +270,7 @@ class Decoder:
             raise ValueError("bytes follow the last buffer")
 
     def sent(self, number: Any) -> Any:
-        """One of the classes that the caller sent."""
+        """Returns the caller's class with this number."""
         if type(number) is not int or not 0 <= number < len(self.classes):
             raise ValueError("unknown class")
         return self.classes[number]
@@ -360,7 +359,7 @@ def _empty(decoder: Decoder, entry: list[Any]) -> Any:
 
 
 def _fill(decoder: Decoder, empty: Any, entry: list[Any]) -> None:
-    """All members arrive at once, so no other entry sees a container that is partly filled."""
+    """Fills an empty container in one step, so that no other entry sees it partly filled."""
     if entry[0] == "object":
         decoder.instance(*_sent_class(decoder, entry[1]), entry[2], entry[3:], empty)
     elif isinstance(full := decoder.value(entry), list | collections.deque):
@@ -396,7 +395,7 @@ def _decimal(decoder: Decoder, text: Any) -> Any:
 
 @numbers.Rational.register
 class _Ratio:
-    """`Fraction` copies the parts of a rational number as they are."""
+    """Lets `Fraction` skip the reduction: it copies the numerator and denominator of a `Rational` as they are."""
 
     def __init__(self, numerator: int, denominator: int) -> None:
         self.numerator, self.denominator = numerator, denominator
@@ -430,7 +429,9 @@ def _clock(decoder: Decoder, kind: Any, *parts: Any) -> Any:
 
 
 def _zone_info(decoder: Decoder, key: Any) -> Any:
-    """The key becomes a path in the time zone database, so it must be one that the database lists."""
+    """Decodes a `ZoneInfo`. The key becomes a path in the time zone database, so it must be one that the database
+    lists.
+    """
     if decoder.value(key, str).removeprefix("posix/").removeprefix("right/") not in _zone_keys():
         raise ValueError(f"the time zone {key!r} is unknown here")
     return import_module("zoneinfo").ZoneInfo(key)
@@ -471,7 +472,7 @@ def _flag(decoder: Decoder, number: int, bits: Any) -> Any:
 
 
 def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
-    """A class of the caller, and the type of its instances' content."""
+    """Returns a class of the caller, and the built-in type that holds the content of its instances."""
     kind = decoder.sent(number)
     if kind not in decoder.rebuilt:
         base = _format.storage_of(kind, decoder.classes)

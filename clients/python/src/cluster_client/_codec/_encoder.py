@@ -31,26 +31,26 @@ _MAX_TUPLE_MEMBERS = 1 << 27
 
 
 def dumps(value: object, classes: Sequence[type] | None = None) -> bytes:
-    """The message for `value`. Without `classes`, it names no class of a library either. Raises `Unsupported`."""
+    """Encodes `value` as a message, or raises `Unsupported`. Without `classes`, library classes are unsupported too."""
     encoder = Encoder(classes or ())
     encoder.names_classes = classes is not None
     return encoder.message(encoder.attempt(value))
 
 
 class _Place:
-    """Where an object that has an identity was found first."""
+    """The first occurrence of an object that has an identity."""
 
     __slots__ = ("depth", "end", "has_references", "is_open", "node", "parent", "reference", "start", "value")
 
     def __init__(self, value: object, parent: _Place | None, depth: int) -> None:
         self.value, self.parent, self.depth = value, parent, depth
-        #: None until it is written. Its buffers are those from `start` to `end`.
+        # None until the object is encoded. Its buffers are `Encoder._buffers[start:end]`.
         self.node: Any = None
         self.start = self.end = 0
-        #: The node that stands for it in other places, which gets its number at the end.
+        # The `ref` node for its other occurrences. The entry number is filled in at the end.
         self.reference: list[Any] | None = None
         self.has_references = False
-        #: Whether it leads to a cycle or to a postponed object.
+        #: Whether the object leads to a cycle or to a postponed object.
         self.is_open = False
 
 
@@ -69,7 +69,7 @@ class _Scope:
         self.tuples: dict[int, tuple[object, int, bool]] = {}
 
     def refer_to(self, place: _Place) -> list[Any]:
-        """The node for an object that is written elsewhere."""
+        """Returns the `ref` node for an object that is encoded elsewhere."""
         self.is_graph = self.current.has_references = True
         self.current.is_open |= place.is_open or place.node is None
         place.reference = place.reference or ["ref", None]
@@ -117,7 +117,7 @@ class Encoder:
     def __init__(self, classes: Sequence[type] = ()) -> None:
         self._sent = list(classes)
         self._classes = {kind: number for number, kind in enumerate(classes)}
-        #: Whether the records and enums of libraries have a form.
+        # Whether records and enums of libraries may be encoded, by the name of their class.
         self.names_classes = True
         self._buffers: list[bytes] = []
         self._depth = 0
@@ -127,12 +127,12 @@ class Encoder:
         self._free_work = _format.FREE_WORK
 
     def message(self, node: object) -> bytes:
-        """The bytes for a tree that contains every node returned so far, in order."""
+        """Serializes a tree, which must contain every node returned so far, in order."""
         head = _json(node).encode("utf-8", "surrogatepass")
         return b"".join((len(head).to_bytes(4, "little"), head, *self._buffers))
 
     def attempt(self, value: object) -> Any:
-        """The node for a value that shares no object with any other. A failure leaves no buffers behind."""
+        """Encodes a value that shares no object with any other. A failure leaves no buffers behind."""
         outer, count = self._scope, len(self._buffers)
         try:
             scope = self._scope = _Scope(value)
@@ -183,15 +183,15 @@ class Encoder:
             self._depth = depth
 
     def part(self, value: Any, step: str = "") -> Any:
-        """The node for a value that a constructor reads, such as the index of a series. It is never a reference."""
+        """Encodes a value inline, never as a reference, because a constructor reads it, such as a series' index."""
         return self.node(value, step, is_part=True)
 
     def parts(self, *values: Any) -> list[Any]:
-        """The same for several."""
+        """Encodes several values inline, like `part`."""
         return [self.node(it, is_part=True) for it in values]
 
     def _has_identity(self, value: Any, scope: _Scope) -> bool:
-        """Python interns and caches immutable values as it likes. Devices that check each other must not see that."""
+        """Whether repeats of `value` become references. Never if Python may intern it, as devices would differ."""
         kind: Any = type(value)
         if kind is tuple or kind is frozenset:
             if _ATOMS.issuperset(map(type, value)):
@@ -205,7 +205,7 @@ class Encoder:
         return self._identities[kind]
 
     def _measured(self, members: Collection[Any], scope: _Scope) -> tuple[object, int, bool]:
-        """Tuples of immutable values are written each time, so their repetitions are counted first."""
+        """Counts the values that a tuple expands to. Tuples of immutable values are encoded at each occurrence."""
         if id(members) not in scope.tuples:
             count, has_identity = len(members), False
             for member in members:
@@ -246,7 +246,7 @@ class Encoder:
             graph = Graph(nodes, self._sent.__getitem__, None if self.is_for_sandbox else _MAX_PADDED_WORK)
         except GraphError as error:
             raise Unsupported(str(error)) from None
-        # The receiver allows work in proportion to the size, so a value with many repetitions pays with zeros.
+        # The receiver's work budget is proportional to the message size, so a value with many repetitions is padded.
         unpaid = max(graph.cost - _format.WORK_PER_BYTE * graph.size, 0)
         free = min(unpaid, self._free_work)
         self._free_work -= free
@@ -255,12 +255,11 @@ class Encoder:
         return ["graph", padding, *nodes]
 
     def buffer(self, content: bytes) -> int:
-        """Appends raw bytes, and returns the node that stands for them."""
+        """Appends raw bytes to the body, and returns their node, which is their length."""
         self._buffers.append(content)
         return len(content)
 
     def members(self, values: Iterable[Any]) -> list[Any]:
-        """The nodes of a sequence."""
         nodes: list[Any] = []
         try:
             for value in values:
@@ -271,7 +270,7 @@ class Encoder:
         return nodes
 
     def pairs(self, items: Iterable[tuple[Any, Any]], step: str = "[{!r}]") -> list[Any]:
-        """The nodes of keys and values, alternating."""
+        """Encodes items as a flat list of alternating keys and values."""
         nodes = []
         for key, value in items:
             nodes.append(self.node(key, ".keys()"))
@@ -314,7 +313,9 @@ class Encoder:
         return ["object", number, content, *self.pairs(_format.fields_of(value).items(), ".{}")]
 
     def _exception(self, error: BaseException) -> Any:
-        """Attributes without a form are left out, and such arguments become text: the error matters more."""
+        """Encodes an exception. So that it always arrives, unsupported attributes are dropped, and such `args` become
+        text.
+        """
         if id(error) in self._open_errors:
             raise Unsupported("contains itself")
         self._open_errors.add(id(error))
@@ -346,12 +347,15 @@ class Encoder:
             except Unsupported:
                 del fields[name]
         if isinstance(error, Exception) and not _exceptions.can_be_shown(error, sent, fields):
-            # The receiver may not call `__str__` to find this out. It takes the nearest base.
+            # The receiver must not call `__str__` to detect this, so the class is blanked, and it uses the nearest
+            # base.
             lineage[0][:2] = None, ""
         return ["exception", lineage, message, arguments, *nodes]
 
     def _of_exception(self, value: object, *, is_shown: bool) -> Any:
-        """A traceback prints some parts of an exception, and must not run a library's `__repr__` on them."""
+        """Encodes an exception's attribute. If tracebacks print it, library classes are excluded: their `__repr__`
+        would run.
+        """
         before = self.names_classes
         self.names_classes = before and not is_shown
         try:
@@ -430,7 +434,7 @@ _BY_TYPE: dict[type, _Encode] = {
     datetime.timedelta: lambda _, it: ["timedelta", it.days, it.seconds, it.microseconds],
     datetime.timezone: _timezone,
 }
-#: By package and class name, so that devices import these modules only if the function does.
+# Encoders by package and class name, so that devices import these modules only if the function does.
 _BY_NAME: dict[tuple[str, str], _Encode] = {
     ("decimal", "Decimal"): lambda _, it: ["decimal", str(it)],
     ("fractions", "Fraction"): lambda e, it: ["fraction", *e.members((it.numerator, it.denominator))],

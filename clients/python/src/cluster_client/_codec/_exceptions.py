@@ -44,7 +44,7 @@ def has_own_text(kind: Any) -> bool:
 
 
 def can_be_shown(error: Exception, arguments: tuple[Any, ...], fields: dict[str, Any]) -> bool:
-    """On a device: whether the exception still has a text when only these parts of it come back."""
+    """Whether `str()` works on an exception rebuilt from only these parts. Runs on a device."""
     try:
         str(built(type(error), arguments, fields))
     except Exception:

@@ -10,7 +10,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
-#: Enough for empty arrays, the range of an index, and the exponents of ordinary decimals.
+# The implied members allowed for each byte: enough for empty arrays, index ranges and ordinary decimal exponents.
 _IMPLIED_PER_BYTE = 4
 _EXPANDING = ('["np.', '["pd.', '["scipy.', '["library.record"')
 

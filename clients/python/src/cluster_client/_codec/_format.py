@@ -36,12 +36,12 @@ _PLAIN_BASES += ("pydantic.main", "pydantic.root_model", "pydantic.v1.main", "py
 #: Modules that give classes with slots a `__getstate__` and a `__setstate__` which only copy the attributes.
 _STATE_COPIERS = ("dataclasses", "attr._make")
 _HEAP_TYPE = 1 << 9
-#: attrs may keep an instance's hash, which is another on another machine.
+# The attribute in which attrs caches an instance's hash, which differs between machines.
 _CACHED_HASH = "_attrs_cached_hash"
 
 
 class Unsupported(TypeError):
-    """A value has no form in the format."""
+    """Raised for a value that the closed format cannot encode."""
 
     def __init__(self, problem: str) -> None:
         super().__init__(problem)
@@ -60,7 +60,7 @@ class Unsupported(TypeError):
             self._steps.insert(0, step)
 
     def at(self, root: str) -> str:
-        """The problem, with the value's position below `root`."""
+        """Describes the problem with the value's path below `root`, such as `result[3].x`."""
         return f"{root}{''.join(self._steps[:12])}{'…' if len(self._steps) > 12 else ''} {self}"
 
 
@@ -98,7 +98,8 @@ def skipped_method(kind: type) -> str | None:
             if not isinstance(function, types.FunctionType) or base.__module__ in _PLAIN_BASES:
                 continue
             if name == "__new__":
-                only_copies = issubclass(kind, _STORAGE)  # Those only need it to set their content.
+                # Subclasses of built-in values need `__new__` just to set their content.
+                only_copies = issubclass(kind, _STORAGE)
             elif name in ("__setstate__", "__getstate__"):
                 only_copies = function.__globals__.get("__name__") in _STATE_COPIERS
             else:
@@ -109,7 +110,7 @@ def skipped_method(kind: type) -> str | None:
 
 
 def content_of(base: Any, value: Any) -> Any:
-    """An instance of a subclass as its built-in type, whatever methods the subclass overrides."""
+    """Copies an instance of a subclass into its built-in type `base`, bypassing any overridden methods."""
     if issubclass(base, dict):
         return base(base.items(value))
     if base in (str, bytes, int, float):

@@ -28,15 +28,15 @@ _KEYS = {
     "defaultdict": slice(2, None, 2),
 }
 _BUFFERED = ("bytes", "bytearray", "floats", "np.array")
-#: Python hashes nested tuples, and frees nested arrays and deques, on the C stack without a check.
+# Nesting limits. Python hashes nested tuples, and frees nested arrays and deques, on the C stack without a check.
 _MAX_HEIGHT, _MAX_KEY_HEIGHT = _format.MAX_DEPTH + 8, 1000
-#: The same limit between two objects with a `__hash__`, of which Python's stack holds some hundred.
+# The nesting limit between two objects that define `__hash__`. Python's stack holds a few hundred such objects.
 _MAX_LINK_HEIGHT = 40
-#: Each graph in an exception is measured again for each graph around it.
+# The nesting limit for graphs in exceptions. Each is measured again for each graph around it.
 _MAX_LEVEL = 4
 #: The work of following one reference while measuring.
 _STEP = 128
-#: For each level of nesting: a Counter's `repr` sorts the values, and comparing Counters reads each member twice.
+# Work factor per level of nested Counters: `repr` sorts the values, and a comparison reads each member twice.
 _COUNTER_READS = 3
 _MAPPINGS = frozenset(("dict", "ordereddict", "counter", "defaultdict", "userdict", "chainmap"))
 
@@ -65,7 +65,7 @@ def hides_attributes(node: Sequence[Any], classes: Sequence[type]) -> bool:
 
 
 class _Part(NamedTuple):
-    """Some of the nodes of an entry."""
+    """The size and the outgoing references of some nodes of an entry."""
 
     size: int
     references: list[int]
@@ -89,7 +89,7 @@ class Graph:
         if level > _MAX_LEVEL:
             raise GraphError(f"has exceptions with shared parts in more than {_MAX_LEVEL} levels")
         self._entries, self._sent, self._extra, self._level = entries, sent, extra, level
-        #: At most the bytes that the graph has in the message.
+        # A lower bound for the graph's size in the message, in bytes.
         self.size = 0
         #: For each entry: the bytes of its buffers, its depth, and the references among its keys.
         self.body_bytes: list[int] = []
@@ -112,7 +112,7 @@ class Graph:
         self.key_costs: dict[int, int] = {}
         #: The deepest nesting of values that are not `CONTAINERS` or objects.
         self.height = 0
-        #: The entries' numbers. Each comes after those that it needs complete.
+        # The entry numbers in build order: each comes after the entries that must be complete for it.
         self.order = list(self._sorted())
         self.size += sum(it.size for it in (*self._shown, *self._hidden)) - self._rereading
         self.cost = 0
@@ -217,7 +217,9 @@ class Graph:
         return length
 
     def _sorted(self) -> Iterator[int]:
-        """The step `n` builds entry n. The step `~n` is reached once it can be hashed."""
+        """Yields entry numbers in build order. In the dependency graph, `n` means "entry n is built" and `~n` "is
+        hashable".
+        """
         is_early = [*map(is_fillable, self._entries)]
         needs: dict[int, list[int]] = {}
         for number, keys in enumerate(self._keys):
@@ -257,7 +259,9 @@ class Graph:
         self.height = max(heights[it] for it in range(len(self._entries)))
 
     def reachable(self, numbers: Iterable[int], tags: Container[str] | None = None) -> set[int]:
-        """These entries and all that they lead to. With `tags`, only those whose content has one of them."""
+        """Returns these entries and all that they refer to, transitively. With `tags`, only entries with one of those
+        tags.
+        """
         found: set[int] = set()
         pending = list(numbers)
         while pending:
@@ -297,9 +301,9 @@ class _Visit:
         self.number, self.parent, self.work, self.rest = number, parent, part.size, iter(part.references)
         #: How often the walk below has met each entry that is above on the path.
         self.escapes: dict[int, int] = {}
-        #: Of an entry's first visit, among those whose work is not settled.
+        # For an entry's first visit, its position among the visits whose work is not settled yet.
         self.position: int | None = None
-        #: The direct entries that end the path here.
+        # The `direct` entries at the end of the current path.
         self.run: set[int] | None = None
 
 
@@ -365,7 +369,9 @@ class _Printing:
                 raise GraphError(_TOO_LARGE)
 
     def _settle(self, visits: Sequence[_Visit]) -> None:
-        """Bounds the entries of one cycle, latest first in `visits`. Printing one alone continues where it escaped."""
+        """Computes the bounds of one cycle's entries. `visits` is latest first. Work that escaped to ancestors is
+        added.
+        """
         bounds: dict[int, int] = {}
         for visit in reversed(visits):
             work = visit.work

@@ -9,11 +9,11 @@ import operator
 import sys
 from collections.abc import Sequence
 
-#: Tuples of -1 and -2 all have one hash, so a grid of ten dimensions has this many keys with it.
+# The most keys with one hash. Tuples of -1 and -2 all collide, so a ten-dimensional grid has this many.
 _MAX_COLLISIONS = 1024
-#: With fewer keys, even the worst order takes only microseconds for each.
+# Up to this many keys need no check: even the worst order takes only microseconds for each.
 _SMALL = 8192
-#: Ordinary keys take about 2, and multiples of 2**48 about 10.
+# Ordinary keys need about 2 probes each, and multiples of 2**48 about 10.
 _MAX_PROBES_PER_KEY = 64
 #: A set tries this many adjacent slots before it jumps, and a dict one.
 _SET_RUN = 10
@@ -64,7 +64,7 @@ def _check_tables(hashes: Sequence[int], *, is_set: bool) -> None:
 
 
 def _replay(hashes: Sequence[int], size: int, run: int) -> None:
-    """The probe sequence is that of CPython's dictobject.c and setobject.c."""
+    """Simulates inserting the hashes, with the probe sequence of CPython's dictobject.c and setobject.c."""
     slots, mask = bytearray(size), size - 1
     probes_left = _MAX_PROBES_PER_KEY * len(hashes) + _MAX_COLLISIONS**2
     for number in hashes:

@@ -1,4 +1,4 @@
-"""What the methods of the caller's classes read when an instance is hashed or printed. Also runs on devices."""
+"""Finds the attributes that the caller's classes read when an instance is hashed or printed. Also runs on devices."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def attributes_read(kind: type, methods: tuple[str, ...], *, is_printed: bool = 
     """The names that these methods of a class mention, and the methods that they name. None if they may read any.
 
     With `is_printed`, it leaves out those that are only inspected, as in `self.parent.name` and `len(self.children)`.
-    The class is the caller's. What its code does with the attributes of other objects is the caller's affair.
+    The class is the caller's. Its access to the attributes of other objects is trusted.
     """
     names: set[str] = set()
     pending = list(methods)
@@ -67,7 +67,7 @@ def _names_used(code: types.CodeType) -> Iterator[str]:
 
 @functools.lru_cache(maxsize=256)
 def printed_without_guard(kind: Any) -> Callable[[str], bool] | None:
-    """Tells whether `repr` prints an attribute. None if `repr` notices that it is printing the same instance again."""
+    """Returns a predicate for the attributes that `repr` prints. None if `repr` guards against recursion."""
     code = getattr(kind.__repr__, "__code__", None)
     if code and _GUARDS & {*code.co_freevars, *code.co_names, *code.co_varnames}:
         return None

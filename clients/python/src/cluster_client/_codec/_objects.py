@@ -27,7 +27,7 @@ _MAX_UNIT_LENGTH = 100
 
 
 def encode(encoder: Any, value: Any) -> Any:
-    """The node for `value`, or None if it has none of these types."""
+    """Encodes `value`, or returns None if this module does not handle its type."""
     kind = type(value)
     match kind.__module__.partition(".")[0], kind.__name__:
         case "random", "Random":
@@ -74,7 +74,7 @@ def _random(decoder: Any, state: Any) -> Any:
 
 
 def _seed_sequence(decoder: Any, node: Any) -> Any:
-    """numpy splits each number into words in quadratic time, and mixes each word into each word of the pool."""
+    """Decodes a `SeedSequence`, and charges for numpy's quadratic work of splitting and mixing the numbers."""
     state = decoder.value(node, dict)
     np = import_module("numpy")
 
@@ -151,7 +151,7 @@ def _bytes_io(decoder: Any, content: Any, position: Any) -> io.BytesIO:
 
 
 def _real(decoder: Any, *nodes: Any) -> Any:
-    """The digits are kept, whatever the precision is here."""
+    """Decodes an `mpf` with all its digits, whatever mpmath's precision is here."""
     mpmath = import_module("mpmath")
     sign, mantissa, exponent = map(int.__int__, decoder.values(nodes, int))
     if not mantissa:
@@ -168,7 +168,7 @@ def _complex(decoder: Any, real: Any, imaginary: Any) -> Any:
 
 
 def _image_node(encoder: Any, image: Any) -> Any:
-    """The pixels, so that no decoder of a file format reads what a device sent."""
+    """Encodes an image as raw pixels, so that no image file parser reads a device's data."""
     if image.mode not in _MODES or getattr(image, "n_frames", 1) > 1 or not (image.width and image.height):
         raise Unsupported(f"is an image in mode {image.mode}, with several frames or none: save it to an io.BytesIO")
     pixels = encoder.part(image.tobytes())
@@ -216,7 +216,9 @@ def _parameters(decoder: Any, *nodes: Any) -> Any:
 
 
 def _unit(decoder: Any, *nodes: Any) -> Any:
-    """It belongs to the application registry, as after `pickle`. Names are looked up, and never parsed as formulas."""
+    """Decodes a Pint unit into the application registry, as `pickle` does. Names are looked up, never parsed as
+    formulas.
+    """
     pint = import_module("pint")
     registry = pint.get_application_registry().get()
     names = decoder.values(nodes[::2], str)

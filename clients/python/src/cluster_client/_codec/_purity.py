@@ -27,7 +27,7 @@ _IMPURE = ("open", "get_type_hints")
 #: A template such as "{0.__init__.__globals__}" reads any object, so a device must not choose it.
 _FORMATTING = ("format", "format_map")
 _GENERATORS = ("collections", "dataclasses", "typing")
-#: Code calls these on any value that it takes for a built-in one.
+# Attribute names of built-in values. Library code may call these on any value that it expects to be built in.
 _METHODS = frozenset(name for it in (*_VALUES, math, re.Pattern, re.Match) for name in dir(it))
 _CONSTRUCTORS = ("__new__", "__init__")
 #: Members that run only when a class is defined or called, or when an instance is pickled.
@@ -54,7 +54,7 @@ def is_generated(function: Any) -> bool:
 
 
 def _is_implicit(name: str, member: object) -> bool:
-    """Operators, methods of built-in values, notebooks' hooks such as `_repr_html_`, and properties."""
+    """Whether a member can run implicitly: operators, built-in methods, hooks like `_repr_html_`, properties."""
     is_method = callable(member) or isinstance(member, classmethod | staticmethod)
     return not is_method or name in _METHODS or (name.startswith("_") and name.endswith("_"))
 

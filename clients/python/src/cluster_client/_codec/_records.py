@@ -49,7 +49,7 @@ _ARRAY_MODULE = "_xp"
 #: numpy's polynomials print these attributes once for each coefficient.
 _SYMBOLS, _MAX_SYMBOL_LENGTH = ("_symbol", "_variable"), 100
 _CONTENTS = (collections.OrderedDict, dict, list, tuple, set, frozenset, str, bytes, int, float)
-#: With one of these, the attributes alone may not make a working copy.
+# A class with one of these methods may need more than its attributes to be copied.
 _PICKLING = frozenset(("__getstate__", "__setstate__", "__reduce__", "__reduce_ex__"))
 
 
@@ -61,7 +61,7 @@ def storage_of(kind: type) -> type | None:
 
 
 def _storage_of_pure(kind: type) -> type | None:
-    """For a class of any installed package. One that extends a built-in value may have further named methods."""
+    """`storage_of` for a pure class of any package. A subclass of a built-in may have impure named methods."""
     storage = next((it for it in _CONTENTS if issubclass(kind, it)), object)
     bases = [it for it in kind.__mro__ if it not in storage.__mro__ and it.__module__ not in ("abc", "typing")]
     if not bases or not all(_format.is_python_class(it) and _is_installed(it) for it in bases):
@@ -136,7 +136,7 @@ def _is_rebound(value: object, name: str, field: object) -> bool:
 
 
 def _class(decoder: Any, module: Any, name: Any) -> type:
-    """A class may be in another private module in the caller's version, so its public package is tried too."""
+    """Finds a library's class. Its private module may differ between versions, so its package is searched too."""
     module, name = decoder.value(module, str), decoder.value(name, str)
     package = ".".join(module.split(".")[:2])
     if _IMPORTABLE.fullmatch(package):
@@ -186,7 +186,7 @@ def _optimize_result(decoder: Any, *nodes: Any) -> Any:
 
 
 def _check_key_order(result: Any) -> None:
-    """scipy's `repr` searches this attribute for each key."""
+    """Checks `_order_keys`, which scipy's `repr` searches once for each key."""
     if type(getattr(result, "_order_keys", [])) not in (list, tuple):
         raise TypeError("the order of a result's keys is not a list")
 

@@ -21,7 +21,7 @@ _WITH_FAKE_GLOBALS, _STRING = 2, 4
 
 
 def of_function(node: ast.FunctionDef | ast.AsyncFunctionDef) -> Iterator[tuple[str, ast.expr]]:
-    """The annotations of a function by their keys in `__annotations__`. The caller uses this too."""
+    """Yields a function's annotations with their keys in `__annotations__`. The client uses this too."""
     for it in _parameters(node):
         if it.annotation:
             yield it.arg, it.annotation
@@ -84,13 +84,13 @@ class Annotator:
     """Evaluates the annotations of one definition."""
 
     def __init__(self, namespace: dict[str, Any], free: Mapping[str, Any], known: Mapping[Any, Any]) -> None:
-        """`known` has the values that the text no longer gives, by the name of the function or class and the key."""
+        """`known` has the values that evaluating the text would no longer give, by (function or class name, key)."""
         self._namespace, self._free, self._known = namespace, free, known
         self._failed: list[tuple[dict[str, Any], str, str, Mapping[str, Any]]] = []
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        """For as long as the definition runs."""
+        """Makes this annotator a global of the namespace while the definition runs."""
         self._namespace[_GLOBAL] = self
         try:
             yield
@@ -98,14 +98,14 @@ class Annotator:
             self._namespace.pop(_GLOBAL, None)
 
     def field(self, owner: str, name: str, text: str) -> None:
-        """Called from the body of a class."""
+        """Evaluates the annotation of a field. Rewritten class bodies call this."""
         body = sys._getframe(1).f_locals
         if "__annotations__" not in body:
             body["__annotations__"] = {}
         self._add(body["__annotations__"], owner, name, text, self._names(body, ()))
 
     def function(self, owner: str, texts: dict[str, str]) -> Callable[[Any], Any]:
-        """The innermost decorator of a function."""
+        """Returns the decorator that evaluates a function's annotations. `Rewriter` adds it as the innermost one."""
         frame = sys._getframe(1)
         body = {} if frame.f_code.co_name in ("_scope", "<module>") else frame.f_locals
 

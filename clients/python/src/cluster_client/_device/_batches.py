@@ -14,7 +14,7 @@ def run_batch(nesting_level: int, calls: Sequence[Any]) -> list[Any]:
     joblib = sys.modules.get("joblib")
     if joblib is None:
         return call_each(calls)
-    # joblib's own choice. In a browser, its threading backend runs one task after another too.
+    # joblib chooses the same backends for nested calls. In a browser, its threading backend is sequential too.
     backend = joblib.parallel.ThreadingBackend if nesting_level == 1 else joblib.parallel.SequentialBackend
     with joblib.parallel_config(backend=backend(nesting_level=nesting_level)):
         return call_each(calls)

@@ -30,16 +30,16 @@ class Item:
         self.is_checked: bool = not args["isCaptured"]
         #: Further parts of the result, by the names under which `exact_outcomes` has readers for them.
         self.sections: dict[str, Any] = {}
-        #: Sections that ask the caller to send the item again with more. If there are any, they are the whole result.
+        # Sections that ask the caller to resend the item with more files or modules. If any, they replace the result.
         self.again: dict[str, Any] = {}
-        #: The object that follows the calls, with `share` or `outputs`.
+        # The item's file attachments (see `_files`). None without `share` and `outputs`.
         self.attached: dict[str, Any] | None = None
         #: Returns the pickles of the initializer, the definitions and the calls.
         self.pickles: Callable[[], Sequence[bytes]] = tuple
         #: The running call, and the definitions once they are loaded.
         self.position = SETUP
         self.scope: Scope | None = None
-        #: Whether the next item must not find the variables of this one.
+        # Whether the definitions, or the initializer too, must be loaded again for the next item.
         self.drops_definitions = self.drops_initializer = False
 
 
@@ -83,7 +83,7 @@ def is_own(frame: FrameType) -> bool:
 
 
 def stack() -> Iterator[FrameType]:
-    """The frames of the running call, innermost first."""
+    """Yields the frames of the running call, innermost first."""
     frame: FrameType | None = sys._getframe(1)
     while frame and module_of(frame) != "cluster_client._device._runner":
         yield frame

@@ -17,7 +17,7 @@ from ._concern import Concern, Item, is_library, module_of, stack
 
 #: Modules that read a variable only because their caller asks for it, as `expandvars` and `Template.substitute` do.
 _PROXIES = frozenset(("os", "posixpath", "ntpath", "pathlib", "collections", "_collections_abc", "copy", "string"))
-#: Modules that do so if they are given the whole environment.
+# Modules that read variables for their caller when they are given the whole environment.
 _READERS_OF_ALL = frozenset(("json", "pprint", "configparser"))
 _NAME = re.compile(r"\w{2,}", re.ASCII)
 
@@ -32,7 +32,7 @@ _listed: set[str] = set()
 
 
 def read(_: object) -> dict[str, str]:
-    """All variables, without notices."""
+    """Returns all environment variables, without adding notices."""
     return {name: _Environ.__getitem__(os.environ, name) for name in _Environ.__iter__(os.environ)}
 
 
@@ -58,7 +58,7 @@ def import_with(variables: dict[str, str], modules: list[str]) -> None:
         for name, value in variables.items():
             _Environ.__setitem__(os.environ, name, value)
         for name in modules:
-            with contextlib.suppress(Exception):  # A call reports those that fail.
+            with contextlib.suppress(Exception):  # A failed import is reported by the call that needs the module.
                 __import__(name)
     finally:
         for name in variables:
@@ -69,7 +69,7 @@ def import_with(variables: dict[str, str], modules: list[str]) -> None:
 
 
 def _reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
-    """Whether the caller's code is reading, and its frame. There is none if `os.getenv` itself was submitted."""
+    """Returns whether the caller's code is reading, and the reading frame: None if `os.getenv` itself was submitted."""
     for frame in stack():
         module = module_of(frame)
         if not module.startswith("cluster_client.") and not (module.partition(".")[0] in proxies and is_library(frame)):
@@ -86,7 +86,7 @@ def _words(constant: object) -> Iterator[str]:
 
 
 class _Watched(_Environ):  # type: ignore[misc]
-    """The class of `os.environ` and `os.environb`. All their methods go through these."""
+    """Replaces the class of `os.environ` and `os.environb`. Their other methods are built on the ones below."""
 
     def __getitem__(self, key: Any) -> Any:
         name = os.fsdecode(self.encodekey(key))
@@ -126,7 +126,7 @@ class _Watched(_Environ):  # type: ignore[misc]
 
 
 class Environment(Concern):
-    """Watches `os.environ`."""
+    """Reports reads of environment variables that the caller did not send."""
 
     def begin_item(self, item: Item) -> None:  # noqa: ARG002
         for variables in os.environ, getattr(os, "environb", None):

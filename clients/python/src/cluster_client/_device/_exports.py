@@ -11,7 +11,7 @@ _CONTAINERS = (dict, list, set)
 
 
 class State(NamedTuple):
-    """An attribute that is a `State` stands for an object within."""
+    """The plain state of an object. An attribute whose value is a `State` describes a nested object."""
 
     attributes: dict[str, Any]
     #: The content of an object that is itself a dict, list or set.
@@ -19,7 +19,7 @@ class State(NamedTuple):
 
 
 def apply(target: Any, state: State) -> None:
-    """Containers are changed in place, because the library may have other references to them."""
+    """Applies `state` to `target`. Containers change in place, as the library may hold other references to them."""
     if state.members is not None and isinstance(target, type(state.members)):
         _fill(target, state.members)
     for name, value in state.attributes.items():

@@ -24,12 +24,12 @@ from ._variables import Variables
 
 #: The working directory and home of a device without `share` and `outputs`.
 DEVICE_HOME = "/home/pyodide"
-#: These two are also in `_overlay.js`.
+# These two paths must match the constants in `_overlay.js`.
 _MODULE_DIRECTORY, _TEMPORARY = "/home//pyodide", "/tmp/device"
 _SOURCE_ENDINGS = (".py", ".pyc", ".pyi", ".pyw", ".so", ">")
 _MAX_EVENTS = 1_000
 
-#: None anywhere but in Pyodide.
+# The `Overlay` instance of `_overlay.js`. None outside Pyodide.
 _overlay: Any = None
 
 
@@ -50,7 +50,7 @@ def install(source: str) -> None:
 
 
 def _count_imports() -> None:
-    """Every import of a new module takes this lock. Unlike a wrapper, it adds no frame to tracebacks."""
+    """Counts running imports by hooking the module lock. Unlike an import wrapper, this adds no frame to tracebacks."""
     lock = sys.modules["_frozen_importlib"]._ModuleLockManager
     acquire, release = lock.__enter__, lock.__exit__
 
@@ -93,7 +93,7 @@ class _GuardedJob:
 
 
 class _Record:
-    """What the calls of one item have done with files."""
+    """The file accesses and outputs of one item's calls."""
 
     def __init__(self) -> None:
         self.events: list[tuple[int, str, str]] = []
@@ -126,11 +126,11 @@ class Files(Concern):
         self._first: weakref.WeakKeyDictionary[Scope, Variables] = weakref.WeakKeyDictionary()
 
     def is_aborted(self) -> bool:
-        """Whether the item has to run again, so that the rest of this attempt must stay unseen."""
+        """Whether the item must run again, in which case the rest of this attempt's output is suppressed."""
         return bool(self._attached and (self._record.needed or _overlay.isAborted()))
 
     def guarded(self, job: Any) -> Any:
-        """The runtime's `job`, as calls get it."""
+        """Wraps the runtime's `job` in a `_GuardedJob` if the item has attachments."""
         return _GuardedJob(job) if job is not None and self._attached else job
 
     def begin_item(self, item: Item) -> None:
@@ -201,14 +201,14 @@ class Files(Concern):
         record.involves_setup |= is_setup and bool(events or report["outputs"] or report["seen"])
         if report["needed"]:
             record.needed += report["needed"]
-            # Code that handles the error may remember that the file cannot be read.
+            # Code that caught the error may have cached the fact that the file cannot be read.
             record.is_error_hidden |= is_setup or not (isinstance(error, OSError) and error.errno == errno.EIO)
             return "nothing"
         for path, size, origin in report["outputs"] if error is None else ():
             record.outputs.append((position, path, size, origin))
             record.contents.append(_overlay.content(path).to_bytes() if size > 0 else b"")
         if not is_setup:
-            # Code that remembers something may remember these files, such as those of an archive that it has unpacked.
+            # If the call changed its variables, they may refer to these files, such as those of an unpacked archive.
             return "leftovers" if has_leftovers and record.first and record.first.have_changed() else "nothing"
         if error is not None:
             return "nothing"
@@ -217,7 +217,7 @@ class Files(Concern):
         return "all"
 
     def _relevant(self, events: list[tuple[str, str, bool]]) -> Iterator[tuple[str, str]]:
-        """Leaves out what libraries do by themselves, and the parents that `Path.resolve` has examined."""
+        """Drops the events that libraries cause by themselves, and the parents that `Path.resolve` has examined."""
         parents = {path[:end] for _, path, _ in events for end, it in enumerate(path) if it == "/"}
         for kind, path, is_of_library in events:
             if kind == "stat" and (path in parents or self._is_source(path)):
@@ -226,7 +226,7 @@ class Files(Concern):
                 yield kind, path
 
     def _is_source(self, path: str) -> bool:
-        """Whether tracebacks or `inspect` may have looked for it."""
+        """Whether the path is a source file that tracebacks or `inspect` may have looked for."""
         name, scope = path.rpartition("/")[2], self._item.scope
         if not name.endswith(_SOURCE_ENDINGS):
             return False

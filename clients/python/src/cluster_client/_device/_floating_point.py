@@ -22,7 +22,9 @@ _DEFAULTS = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "wa
 
 
 def _reports(*modes: object, **named: object) -> bool:
-    """Whether the arguments of `numpy.errstate` or `numpy.seterr` ask to hear of an error. The defaults do not."""
+    """Whether the arguments of `numpy.errstate` or `numpy.seterr` enable the reporting of an error. The defaults do
+    not.
+    """
     return named != _DEFAULTS and any(isinstance(it, str) and it != "ignore" for it in (*modes, *named.values()))
 
 
@@ -38,7 +40,7 @@ def _shows(action: str = "", category: Any = Warning, *_: object, **__: object) 
 
 
 def _filter_shows(action: str = "", message: str = "", category: Any = Warning, *_: object, **__: object) -> bool:
-    """The same for `warnings.filterwarnings`."""
+    """Whether the arguments of `warnings.filterwarnings` enable numpy's floating-point warnings."""
     is_about_them = not message or any(it in message for it in ("divide", "invalid", "flow", "encountered"))
     return is_about_them and _shows(action, category)
 
@@ -55,7 +57,7 @@ def _watched(function: Callable[..., Any], asks: Callable[..., bool]) -> Callabl
 
 
 def watch(numpy: Any) -> None:
-    """Covers the modes and filters that a call sets. The client warns of the caller's own."""
+    """Watches the error modes and warning filters that a call sets. The client warns about the caller's own."""
     numpy.seterr = _watched(numpy.seterr, _reports)
     numpy.errstate.__init__ = _watched(numpy.errstate.__init__, _reports)
     warnings.simplefilter = _watched(warnings.simplefilter, _shows)

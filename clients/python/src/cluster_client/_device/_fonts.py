@@ -47,7 +47,7 @@ def _version(library: str) -> str | None:
 
 
 def explain(text: str) -> str | None:
-    """At the caller: the sentence for a notice, unless the versions are equal or the library is not installed."""
+    """Returns the warning for a `font` notice, or None if FreeType's version here is equal or unknown."""
     library, _, there = text.partition(" ")
     if library not in _LIBRARIES or (here := _version(library)) in (None, there):
         return None

@@ -16,11 +16,11 @@ from typing import Any
 from . import _forks, _notices
 from ._concern import Concern, Item, is_own, module_of
 
-#: These import on behalf of other code.
+# Packages that import on behalf of other code.
 _IMPORT_SYSTEM = frozenset(("importlib", "_frozen_importlib", "pkgutil", "lazy_loader"))
-#: Their optional imports concern speed, or objects of the other package, which a call would then import itself.
+# Packages whose optional imports are ignored: they only affect speed, or objects that a call imports itself.
 PROBING = frozenset(("PIL", "joblib", "matplotlib", "numpy", "pandas", "scipy", "sklearn", "threadpoolctl"))
-#: Libraries look for these to work with the machine, a terminal or a developer, and devices offer none of that.
+# Optional modules that are ignored: libraries use them for terminals, debugging and the OS, which devices lack.
 TOOLS = frozenset(
     ("Cython", "IPython", "colorama", "ipykernel", "ipywidgets", "pkg_resources", "psutil", "pytest", "setuptools")
 )
@@ -36,11 +36,11 @@ class Imports(Concern):
 
     def __init__(self) -> None:
         self._item: Item | None = None
-        #: Missing modules that code has gone on without: while the program was loading, and in the running call.
+        # Missing modules that code has continued without, while the program was loading and in the running call.
         self._at_loading: set[str] = set()
         self._in_call: set[str] = set()
         self._latest: str | None = None
-        #: Reported since the last item whose result was not void. A library may try only once, so they are repeated.
+        # Modules reported since the last item whose result counted. A library may try only once, so they are repeated.
         self._undelivered: set[str] = set()
         sys.meta_path.append(self)
 
@@ -59,7 +59,7 @@ class Imports(Concern):
             item.again["imports"] = name
             raise _Stop
         if is_own(frame):
-            # While the program loads, this is its own attempt to import ahead of the calls.
+            # Without an item, this is the program's own import ahead of the calls, which needs no notice.
             self._in_call.update([name] if item else ())
         elif name not in TOOLS and not item:
             self._at_loading.add(name)
@@ -99,7 +99,7 @@ class Imports(Concern):
         self._item = None
 
     def _cause_of(self, error: BaseException | None) -> str | None:
-        """Libraries often replace the error with one that tells what to install."""
+        """Returns the missing module behind an error. Libraries often wrap it in one that says what to install."""
         chain: list[BaseException] = []
         while error is not None and not any(error is it for it in chain):
             chain.append(error)

@@ -15,7 +15,7 @@ from typing import Any
 from . import _notices
 from ._concern import Concern, Item
 
-#: Of the records of one item, as JSON.
+# The limit for the log records of one item, as JSON.
 MAX_CHARACTERS = 4 << 20
 #: The threshold of a logger that has only a `NullHandler`.
 _NEVER = 10**9
@@ -35,7 +35,7 @@ class _Forwarder(logging.Handler):
 
 
 def read(_: object, kind: type[logging.Handler] = _Forwarder) -> dict[tuple[str, str], Any]:
-    """The attributes of loggers that are not the default. `handlers` is the lowest level of those of this `kind`."""
+    """Returns the non-default attributes of all loggers. `handlers` is the lowest level of those of this `kind`."""
     values: dict[tuple[str, str], Any] = {DISABLED: logging.root.manager.disable}
     for name, logger in [("", logging.root), *logging.root.manager.loggerDict.copy().items()]:
         if not isinstance(logger, logging.Logger):

@@ -14,7 +14,7 @@ from typing import Any
 
 from . import _notices
 
-#: Stands for the name in a notice if code goes through all globals.
+# Replaces the name in a notice if code iterates over all globals.
 ALL = "*"
 _MAX_NAME = 200
 _QUOTED = re.compile(r"'(\w+)'")
@@ -26,7 +26,7 @@ def _missed(namespace: Mapping[str, Any], name: object) -> None:
 
 
 def failed(error: BaseException, is_sent: Callable[[dict[str, Any]], bool]) -> None:
-    """Notices the name of a `NameError`, such as that of pandas for `@NAME`, in the caller's innermost frame."""
+    """Adds a notice for the name in a `NameError`, such as pandas' for `@NAME`, in the caller's innermost frame."""
     if isinstance(error, NameError) and (name := _QUOTED.search(str(error.args[:1]))):
         namespace, below = None, error.__traceback__
         while below:
@@ -37,7 +37,7 @@ def failed(error: BaseException, is_sent: Callable[[dict[str, Any]], bool]) -> N
 
 
 class WatchedModule(types.ModuleType):
-    """For `getattr(sys.modules[__name__], name)`."""
+    """A module that reports missing attributes, as in `getattr(sys.modules[__name__], name)`."""
 
     def __getattr__(self, name: str) -> Any:
         _missed(vars(self), name)
@@ -45,7 +45,9 @@ class WatchedModule(types.ModuleType):
 
 
 class _Globals(dict[str, Any]):
-    """A live view. It also holds a copy, because compiled code reads a dict without calling its methods."""
+    """A live view of a module's globals. It also holds a copy, because compiled code reads a dict without calling its
+    methods.
+    """
 
     __slots__ = ("namespace",)
 
@@ -112,7 +114,7 @@ def _run(run: Callable[..., Any], source: Any, namespace: Any, variables: Any, n
     namespace, variables = (it.namespace if isinstance(it, _Globals) else it for it in (namespace, variables))
     try:
         return run(source, namespace, variables, **named)
-    except NameError as error:  # The code may catch it.
+    except NameError as error:  # Reported here, because the caller's code may catch the error.
         failed(error, lambda it: it is frame.f_globals is namespace)
         raise
 

@@ -1,15 +1,15 @@
 """Notices: reports from a call to the caller, such as that it has read a variable that was not sent.
 
-`_dispatch/_notices.py` words each kind, and makes it a warning or a note on the call's exception.
+`_dispatch/_notices.py` has the text of each kind, and makes it a warning or a note on the call's exception.
 
 Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
 time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time
-work of libraries (see `_concern.is_importing`). The runner sees to it that the caller's own caches hide no cause.
+work of libraries (see `_concern.is_importing`). The runner ensures that the caller's own caches hide no cause.
 """
 
 from __future__ import annotations
 
-#: Of each kind, in one call.
+# The limit for each kind of notice in one call.
 MAX_NOTICES = 50
 MAX_CHARACTERS = 1000
 
@@ -31,7 +31,7 @@ def has(kind: str, text: str) -> bool:
 
 
 def taken() -> list[Notice]:
-    """The notices since the last time, sorted."""
+    """Returns the pending notices, sorted, and clears them."""
     if not _texts:
         return []
     notices = sorted((kind, text) for kind, texts in _texts.items() for text in texts)

@@ -13,7 +13,7 @@ from ._files import files
 _MAX_OUTPUT_BYTES = 1 << 20
 _MAX_WARNINGS = 100
 
-#: The instance, its text, file and line, and the module that filters know it by.
+# A warning: the instance, its text, file and line, and the module name that filters match.
 Warned = tuple[Warning, str, str, int, str | None]
 
 
@@ -82,7 +82,7 @@ class Output(Concern):
         self._output[-1][1].extend(content)
 
     def pieces(self) -> list[tuple[int, str]]:
-        """The item's output, with the number of its stream."""
+        """Returns the item's output as (stream number, text) pairs."""
         return [(number, content.decode("utf-8", "replace")) for number, content in self._output]
 
     def _warn(self, message: Any, category: Any, file: str, line: int, *others: Any) -> None:

@@ -7,7 +7,7 @@
 /** @typedef {[size: number, mtime: number] | string | null} Entry A file, the target of a link, or a directory. */
 /** @typedef {{ isComplete: boolean, entries: Map<string, Entry>, folded?: Map<string, string> }} Listing */
 /**
- * @typedef {object} Settings The same for all calls of an item.
+ * @typedef {object} Settings The file system settings that all calls of an item share.
  * @property {string} cwd
  * @property {string} home
  * @property {string[]} directories exist on the caller's machine, with unknown content
@@ -28,7 +28,7 @@ const DEVICE_HOME = '/home/pyodide';
 const MODULE_DIRECTORY = '/home//pyodide';
 const TEMPORARY = '/tmp/device';
 const OF_RUNTIME = /^\/(lib|dev|proc|items|\.parked|data\/cluster-client|tmp\/device)(\/|$)/;
-/** Where libraries look for fonts, time zones, certificates and the like. */
+/** System directories in which libraries look for fonts, time zones, certificates and the like. */
 const OF_SYSTEM = /^\/(etc|sys|s?bin|run|usr\/(local\/)?(share|lib|s?bin|etc|ssl|X11\w*))(\/|$)/;
 const MAX_MISSES = 1000;
 const MAX_RETAINED_DESCRIPTORS = 256;
@@ -51,17 +51,17 @@ function normalized(path) {
   return `/${names.join('/')}`;
 }
 
-/** What one call has done so far. */
+/** The file accesses of the running call. */
 class Trace {
-  /** @type {FileNode[]} Made by the call, or for it from the manifest; parents first. */
+  /** @type {FileNode[]} Nodes that the call or the manifest has added; parents first. */
   nodes = [];
-  /** @type {Set<FileNode>} Created or changed. */
+  /** @type {Set<FileNode>} Nodes that the call has created or changed. */
   written = new Set();
   /** @type {Set<string>} */
   created = new Set();
-  /** @type {Set<string>} Shared paths. */
+  /** @type {Set<string>} Shared paths that the call has removed or renamed. */
   removed = new Set();
-  /** @type {Map<string, string>} The kind of access, by path. */
+  /** @type {Map<string, string>} The kind of each access to a missing path. */
   missed = new Map();
   /** @type {Set<string>} Files that an earlier call has left. */
   stale = new Set();
@@ -92,11 +92,11 @@ class Overlay {
   trace;
   /** @type {FileNode[]} Nodes that have outlived their call. */
   kept = [];
-  /** @type {{ node: FileNode }[]} Descriptors of maps that may still exist, which would write to their next user. */
+  /** @type {{ node: FileNode }[]} Kept open: a live memory map would write to whichever file reused its descriptor. */
   retained = [];
   /** @type {[directory: string, name: string] | undefined} The latest lookup that failed. */
   absent;
-  /** Imports in progress. What they look for depends on earlier calls, and is not reported. */
+  /** The number of imports in progress. Their lookups depend on earlier calls, and are not reported. */
   imports = 0;
   isInHook = false;
   deviceCwd = DEVICE_HOME;
@@ -134,7 +134,7 @@ class Overlay {
     this.hookMappings();
   }
 
-  // For Python
+  // Methods that Python calls
 
   /** @param {string} manifest JSON: `[path, isComplete, [name, entry][]][]` */
   setManifest(manifest) {
@@ -190,7 +190,10 @@ class Overlay {
     return true;
   }
 
-  /** JSON. An event is `[kind, path, isOfLibrary]`, and an output `[path, size, origin]`, with -1 for a directory. */
+  /**
+   * Returns the call's report as JSON. An event is `[kind, path, isOfLibrary]`, and an output `[path, size, origin]`,
+   * with -1 for a directory.
+   */
   report() {
     const { FS } = this;
     const trace = this.current();
@@ -288,7 +291,10 @@ class Overlay {
     };
   }
 
-  /** Emscripten writes a memory map back through its first descriptor, which numpy closes at once. So that stays open. */
+  /**
+   * Emscripten writes a memory map back through its first descriptor, which numpy closes at once. So closing is
+   * deferred.
+   */
   hookMappings() {
     const { FS } = this;
     const { mmap, msync, close } = FS;
@@ -315,7 +321,7 @@ class Overlay {
     };
   }
 
-  /** Unmapping writes a map back, so one that was never written back still exists, as when a call returns it. */
+  /** Writes back the memory maps that are still open, as when a call returns one. Unmapping has written the others. */
   releaseMappings() {
     const { mappings } = this.current();
     for (const [stream, { ptr, length, position, isSynced, isClosed }] of mappings) {
@@ -487,7 +493,7 @@ class Overlay {
     Object.assign(node, { isTransient: true, isOfImport: this.imports > 0 });
     nodes.push(node);
     created.add(path);
-    // `makedirs` finds out by trial which parents it has to make.
+    // `makedirs` finds the missing parents by failing first, so those misses are no difference.
     const kind = missed.get(path);
     if (kind === 'write' || kind === 'remove' || (kind === 'stat' && this.FS.isDir(node.mode))) missed.delete(path);
     this.write(node);
@@ -585,7 +591,7 @@ class Overlay {
     }
   }
 
-  /** @param {string} directory Whether it has the same visible names as on the caller's machine. */
+  /** @param {string} directory Returns whether it has the same visible names as on the caller's machine. */
   isComplete(directory) {
     for (let path = directory; path !== '/'; path = parentOf(path)) {
       const listing = this.listings.get(path);
@@ -603,7 +609,7 @@ class Overlay {
     return Boolean(this.settings?.outputs.some((root) => isWithin(fold(normalized(path)), fold(root))));
   }
 
-  /** @param {string} path Whether libraries keep or seek files there, and the caller does not work there. */
+  /** @param {string} path Returns whether libraries keep files there, outside the caller's directories. */
   isOfLibrary(path) {
     const { cwd = '/', home = DEVICE_HOME, directories = [], outputs = [] } = this.settings ?? {};
     const matches = (/** @type {string} */ it) =>
@@ -611,7 +617,7 @@ class Overlay {
     return matches(path) && ![cwd, ...directories, ...outputs].some((root) => matches(root) && isWithin(path, root));
   }
 
-  /** @param {FileNode} node Whether a path leads to it. */
+  /** @param {FileNode} node Returns whether the node is still reachable from the root. */
   isLinked(node) {
     for (; node !== node.parent; node = node.parent) if (node.parent.contents?.[node.name] !== node) return false;
     return true;

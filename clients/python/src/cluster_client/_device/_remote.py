@@ -34,7 +34,7 @@ _P = typing.ParamSpec("_P")
 
 
 class Absent:
-    """Stands for an optional value that could not be sent or loaded."""
+    """The placeholder for an optional value that could not be sent or loaded."""
 
 
 class Scope:
@@ -43,7 +43,7 @@ class Scope:
     def __init__(self, initialized: Scope | None = None) -> None:
         """With an initializer, all scopes share its modules and classes, as the calls in one process would."""
         self.modules: dict[str, types.ModuleType] = initialized.modules if initialized else {}
-        #: Globals that are no module's, as after `exec`, by their `id` at the caller.
+        # Namespaces of globals that belong to no module, as after `exec`, by their `id` in the caller's process.
         self.detached: dict[int, types.ModuleType] = initialized.detached if initialized else {}
         #: The variables of the function around a class, by the `id` of the class.
         self.cells: dict[int, dict[str, types.CellType]] = dict(initialized.cells) if initialized else {}
@@ -115,9 +115,9 @@ class Scope:
 
 
 _active = Scope()
-#: The scope whose state the objects of libraries got last.
+# The scope that last applied its `exports` to the libraries' global objects.
 _exporting = _active
-#: The interpreter's own modules whose names the caller's have too, such as `__main__`.
+# The interpreter's own modules that a caller's module of the same name hides, such as `__main__`.
 _shadowed: dict[str, types.ModuleType] = {}
 #: Locks and type variables by their number at the caller: definitions and arguments must get the same object.
 _unique: dict[int, Any] = {}
@@ -148,7 +148,7 @@ def _tolerant(step: Callable[_P, Any]) -> Callable[_P, Any]:
 
 @_tolerant
 def imported(name: str) -> types.ModuleType:
-    """A module of Python or of a package."""
+    """Imports a module of the standard library or of an installed package."""
     return importlib.import_module(name)
 
 
@@ -163,7 +163,7 @@ def active_packages() -> set[str]:
 
 
 def restore(target: object, package_and_state: tuple[str, _exports.State]) -> None:
-    """Gives a library's global object the caller's state. What the initializer sets takes precedence."""
+    """Gives a library's global object the caller's state. The initializer's changes take precedence."""
     global _exporting
     package, state = package_and_state
     if target is not Absent and package not in _active.configured:
@@ -173,18 +173,18 @@ def restore(target: object, package_and_state: tuple[str, _exports.State]) -> No
 
 
 def read_only(array: Any) -> Any:
-    """Stands for a writable memmap, so that a write fails instead of being lost."""
+    """Makes the copy of a writable memmap read-only, so that a write fails instead of being lost."""
     array.flags.writeable = False
     return array
 
 
 def sent(number: int) -> Any:
-    """A function or class that an argument refers to."""
+    """Returns the function or class that an argument refers to by number."""
     return _active.definitions[number]
 
 
 def home(name: str, package: str | None = None) -> types.ModuleType:
-    """The module in which the definitions of the caller's module `name` live here."""
+    """Returns the module that holds the definitions of the caller's module `name`, and creates it if necessary."""
     if name not in _active.modules:
         if name in sys.modules:
             _shadowed.setdefault(name, sys.modules[name])
@@ -199,14 +199,14 @@ def home(name: str, package: str | None = None) -> types.ModuleType:
 
 
 def detached(identity: int, name: str, package: str | None) -> types.ModuleType:
-    """The same for globals that belong to no imported module."""
+    """Like `home`, for globals that belong to no imported module."""
     module = _active.detached.setdefault(identity, types.ModuleType(name))
     module.__package__ = package
     return module
 
 
 def watch(module: types.ModuleType) -> None:
-    """Reports the attributes that a module is asked for and lacks."""
+    """Makes a module report lookups of attributes that it lacks."""
     module.__class__ = _lookups.WatchedModule
 
 
@@ -231,22 +231,22 @@ def bind(owner: Any, name: str, value: Any) -> None:
 
 
 def reserve(module: types.ModuleType, name: str, empty: object) -> None:
-    """Stands in for a registry while its members are defined, which add themselves to it."""
+    """Binds an empty placeholder for a registry, to which its members add themselves while they are defined."""
     vars(module).setdefault(name, empty)
 
 
 def first(value: Any, *_: object) -> Any:
-    """`value`, once the other arguments have been unpickled for their effects."""
+    """Returns `value`. The other arguments are unpickled only for their side effects."""
     return value
 
 
 def last(*values: Any) -> Any:
-    """The last argument, which is unpickled after the others."""
+    """Returns the last argument, which is unpickled after the others."""
     return values[-1]
 
 
 def optional(content: bytes, imports: Sequence[str], loaded: Sequence[str]) -> Any:
-    """A value of a library, or `Absent`. It is not worth importing the packages in `loaded` for it."""
+    """Unpickles a library's value. Returns `Absent` if that fails, or if a package in `loaded` is not imported yet."""
     if not all(it in sys.modules for it in loaded):
         return Absent
     for name in imports:
@@ -279,7 +279,7 @@ def define(source: Source, name: str, module: types.ModuleType, free: dict[str, 
 
 
 def define_registering(*arguments: Any) -> Any:
-    """The same where decorators or bases run the caller's code, whose effects the sent variables already show."""
+    """Like `define`, but undoes the side effects of decorators and bases: the sent variables already include them."""
     before = [(it, name, value) for it in _active.owners() for name, value in vars(it).items() if name[:2] != "__"]
     contents = [(value, value.copy()) for _, _, value in before if type(value) in REGISTRIES]
     made = define(*arguments)
@@ -294,7 +294,7 @@ def define_registering(*arguments: Any) -> Any:
 
 @_tolerant
 def with_closure(made: types.FunctionType, cells: dict[str, types.CellType]) -> Any:
-    """An inner function with variables that other functions may share."""
+    """Rebuilds an inner function with closure cells that other functions may share."""
     own = zip(made.__code__.co_freevars, made.__closure__ or (), strict=True)
     closure = tuple(cells.get(variable, cell) for variable, cell in own)
     function = types.FunctionType(made.__code__, made.__globals__, closure=closure)
@@ -305,29 +305,29 @@ def with_closure(made: types.FunctionType, cells: dict[str, types.CellType]) -> 
 
 
 def new_cell() -> types.CellType:
-    """A variable of a closure, which `complete` fills."""
+    """Returns an empty closure cell, which `complete` fills."""
     return types.CellType()
 
 
 def unique(number: int, make: Callable[[], Any]) -> Any:
-    """The interpreter's one object for the caller's object with this number."""
+    """Returns this interpreter's single counterpart of the caller's object with this number."""
     if number not in _unique:
         _unique[number] = make()
     return _unique[number]
 
 
 def singleton(kind: type, name: str) -> object:
-    """The one instance for an object of the caller that is pickled as a name."""
+    """Returns the single counterpart of a caller's object whose `__reduce__` returns a name."""
     return _active.singletons.setdefault((kind, name), object.__new__(kind))
 
 
 def lock(*, is_reentrant: bool) -> Any:
-    """Stands for a lock in `initargs`."""
+    """Creates the device's replacement for a lock in `initargs`."""
     return _Lock(threading.RLock() if is_reentrant else threading.Lock())
 
 
 class _Lock:
-    """Takes the arguments of both `threading` and `multiprocessing`, which name them differently."""
+    """A lock that accepts the argument names of both `threading` and `multiprocessing`."""
 
     def __init__(self, inner: Any) -> None:
         self._inner = inner
@@ -350,13 +350,13 @@ class _Lock:
 
 
 def new_type(kind: str, module: str, arguments: Sequence[Any], named: dict[str, Any]) -> Any:
-    """A `TypeVar`, `NewType` or the like, which takes its `__module__` from the frame that makes it."""
+    """Creates a `TypeVar`, `NewType` or similar in a frame of `module`, from which it takes its `__module__`."""
     return eval("make()", {"__name__": module, "make": functools.partial(getattr(typing, kind), *arguments, **named)})
 
 
 @_tolerant
 def define_class(identity: int, module: str, make: Callable[..., type], *arguments: Any) -> type:
-    """Makes a class, unless the initializer has it."""
+    """Creates a class, unless this scope or the initializer's already has it."""
     if identity not in _active.shared:
         if module not in sys.modules:  # `dataclasses` and `typing` look there.
             home(module)
@@ -365,7 +365,7 @@ def define_class(identity: int, module: str, make: Callable[..., type], *argumen
 
 
 def new_class(name: str, bases: tuple[type, ...], members: dict[str, Any]) -> type:
-    """A class that has no source, such as one made by calling `type` or `Enum`."""
+    """Creates a class that has no source, such as one made by calling `type` or `Enum`."""
 
     def fill(namespace: dict[str, Any]) -> None:
         for key, value in members.items():
@@ -376,7 +376,7 @@ def new_class(name: str, bases: tuple[type, ...], members: dict[str, Any]) -> ty
 
 @functools.lru_cache(maxsize=512)
 def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
-    """`enclosed` is the name of a class, followed by the variables of the function to put around it."""
+    """Compiles a definition. `enclosed` is empty, or a class name and the variables of the function to wrap it in."""
     file, line, text, is_future = source
     tree = ast.parse("\n" * (line - 1) + text, file)
     if enclosed:
@@ -424,22 +424,22 @@ def complete_class(kind: Any, state: dict[str, Any]) -> None:
 
 
 def cached(function: Callable[..., Any], parameters: dict[str, Any]) -> object:
-    """A function that the caller passed to `functools.lru_cache`."""
+    """Rebuilds a function that the caller wrapped in `functools.lru_cache`."""
     return functools.lru_cache(**parameters)(function)
 
 
 def proxy(mapping: dict[Any, Any]) -> object:
-    """A read-only view, whose type `pickle` cannot name."""
+    """Rebuilds a `MappingProxyType`, which `pickle` cannot refer to by name."""
     return types.MappingProxyType(mapping)
 
 
 def dispatcher() -> Callable[..., Any]:
-    """A generic function of `functools.singledispatch` that has no cases yet."""
+    """Creates a `functools.singledispatch` function without cases."""
     return functools.singledispatch(lambda *_: None)
 
 
 def dispatch(function: Any, cases: dict[type, Callable[..., Any]]) -> None:
-    """Registers its cases, which may call it."""
+    """Registers the cases of a `singledispatch` function. This is a second step, because they may call the function."""
     for kind, case in cases.items():
         function.register(kind, case)
 
@@ -451,7 +451,7 @@ def call_each(calls: Sequence[tuple[Callable[..., Any], Sequence[Any], dict[str,
 
 
 def _show(file: str, line: int, text: str) -> None:
-    """Lets tracebacks quote the definition at its own lines."""
+    """Adds a definition to `linecache` at its original lines, so that tracebacks can quote it."""
     known = linecache.cache.get(file)
     lines = list(known[2]) if known and len(known) == 4 else []
     own = text.splitlines(keepends=True)

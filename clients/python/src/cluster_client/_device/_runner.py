@@ -59,7 +59,7 @@ def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: An
     """The result of an item. `packages` is for `Item`. `job` is the runtime's object for progress and checkpoints."""
     number, callee, *calls = item
     attached = calls.pop() if isinstance(calls[-1], dict) else None
-    if len(calls) > 1:  # They would read each other's checkpoints.
+    if len(calls) > 1:  # Several calls would read each other's checkpoints.
         job = None
     if callee is None:
         scope = _scope(args["definitions"][number], None)
@@ -88,7 +88,7 @@ def _payload(entry: Sequence[Any]) -> bytes:
 
 
 def _scope(entry: Sequence[Any], initialized: Scope | None) -> Scope:
-    """Unchanged definitions are reused, so their variables persist as in a worker process."""
+    """Activates a set of definitions. Unchanged ones are reused, so variables persist as in a worker process."""
     key = entry[0]
     if key not in _scopes:
         # Scopes that share the initializer's modules overwrite each other's variables.
@@ -132,7 +132,9 @@ class _Call:
 
 
 def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
-    """The message holds `(values, {position: (stage, error, traceback)}, output, warnings, sections)`."""
+    """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
+    warnings, sections)`.
+    """
     notices: list[list[Notice]] = [[] for _ in calls]
     with contextlib.ExitStack() as ends:
         for concern in _CONCERNS:
@@ -186,7 +188,7 @@ def _run_calls(
             stage = "result"
             values[position] = encoder.attempt(_pickled.packed(value, classes) if item.args.get("pickles") else value)
         except MemoryError:
-            raise  # Another device may have more.
+            raise  # Another device may have more memory.
         except BaseException as error:
             if stage == "result" and isinstance(error, Unsupported):
                 failures[position] = ("result", None, error.at("result"))
@@ -199,7 +201,7 @@ def _run_calls(
 
 
 def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
-    """Each item gets the initializer's notices, because any may be the first on its device."""
+    """Runs the initializer once. Every item repeats its notices, because any item may be the first on its device."""
     if entry[0] in _initialized:
         notices += _initialized[entry[0]][1]
         return _initialized[entry[0]][0]
@@ -216,7 +218,7 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
 
 
 def _unpickled(parts: Sequence[bytes]) -> Any:
-    """A fresh copy of the caller's own data."""
+    """Unpickles a callable or its arguments into writable copies. The data comes from the caller, and is trusted."""
     return pickle.loads(parts[0], buffers=map(bytearray, parts[1:]))
 
 
@@ -224,7 +226,7 @@ def _unpickled(parts: Sequence[bytes]) -> Any:
 
 
 def _run_json(function: Any, calls: Sequence[Any]) -> list[Any]:
-    """`[values, {position: error}, names of the types that JSON changes]`."""
+    """Runs an item of a `Cluster`. Returns `[values, {position: error}, names of the types that JSON changes]`."""
     values: list[Any] = []
     errors = {}
     for position, call in enumerate(calls):
@@ -232,7 +234,7 @@ def _run_json(function: Any, calls: Sequence[Any]) -> list[Any]:
         try:
             value = function(*arguments, **named)
         except MemoryError:
-            raise  # Another device may have more.
+            raise  # Another device may have more memory.
         except Exception as error:
             value = None
             errors[str(position)] = _described(error)
@@ -244,7 +246,7 @@ def _run_json(function: Any, calls: Sequence[Any]) -> list[Any]:
 
 
 def _revived(value: dict[str, Any]) -> Any:
-    """Bytes in a call that came as a file. In items, the runtime has decoded them."""
+    """Decodes `$bytes` in a call that was sent as a file. For inline calls, the runtime has done that."""
     return binascii.a2b_base64(value["$bytes"]) if value.keys() == {"$bytes"} else value
 
 

@@ -16,7 +16,7 @@ from . import _floating_point, _fonts, _notices
 from ._concern import Concern, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
-#: By the text of the notice.
+# The advice for each unavailable feature, by the text of its `sandbox` notice.
 ADVICE = {
     "timer": "Devices have no timer signals. Limit each call with timeout_ms=, or check time.monotonic() in its loop",
     "thread": "Devices have no threads. Use a plain loop, or submit the parts as calls of their own",
@@ -39,10 +39,10 @@ _MAX_ERRORS = 100
 class _Limit(NamedTuple):
     kind: str
     modules: str
-    #: Functions and methods. Those with an `AttributeError` do not exist, and `hasattr` goes on saying so.
+    # Functions and methods. With `AttributeError` they stay missing, so that `hasattr` is still false.
     names: str
     error: type[Exception]
-    #: Libraries look for these words.
+    # The original error text, which libraries match on.
     words: str = ""
 
 
@@ -66,7 +66,7 @@ _LIMITS = (
     _Limit("input", "getpass", "getpass", EOFError),
     _Limit("zone", "time", "tzset", AttributeError),
 )
-#: For other errors, by the package that raised them or that they could not import. The first match counts.
+# The feature behind any other error, by the package that raised it or failed to import. The first match counts.
 _KINDS_BY_MODULE = {
     "memory": ("_posixshmem", "multiprocessing.synchronize", "multiprocessing.sharedctypes"),
     "thread": ("multiprocessing.dummy",),
@@ -85,7 +85,7 @@ def _chain(error: BaseException | None) -> list[BaseException]:
 
 
 def _frames(error: BaseException) -> Iterator[FrameType]:
-    """From the frame that caught an exception to the one that raised it."""
+    """Yields the frames of a traceback, from the one that caught the exception to the one that raised it."""
     below = error.__traceback__
     while below:
         yield below.tb_frame
@@ -118,7 +118,8 @@ class Sandbox(Concern):
         self._is_checked = item.is_checked
         if not self._is_installed and sys.platform == "emscripten":
             self._is_installed = True
-            sys.stdin = io.TextIOWrapper(io.BytesIO(), "utf-8")  # Empty, as in a worker process. Pyodide's fails.
+            # An empty stdin, as in a worker process. Reading Pyodide's fails.
+            sys.stdin = io.TextIOWrapper(io.BytesIO(), "utf-8")
             when_imported("numpy", _floating_point.watch)
             _fonts.watch()
             for limit in _LIMITS:

@@ -36,11 +36,11 @@ _REMOVED = object()
 class Setting(NamedTuple):
     """A row of `SETTINGS`."""
 
-    #: Gets the module.
+    # Reads the values from the module.
     read: Callable[[Any], Values]
-    #: Gets the module, the new values, and those of the last time. Keys that have gone return to their defaults.
+    # Takes the module, the new values and the previous ones. Keys that are gone return to their defaults.
     write: Callable[[Any, Values, Values], None]
-    #: For messages.
+    # The name of the setting in messages.
     title: str
 
 
@@ -50,7 +50,7 @@ class Pickled(NamedTuple):
     payload: bytes
 
     def loaded(self) -> Any:
-        """The value, with a scope of its own."""
+        """Unpickles the value in a scope of its own."""
         active, scope = _remote._active, _remote.Scope()
         try:
             scope.load(self.payload)
@@ -104,7 +104,7 @@ class _ByName(type):
 
 
 def _name_of(category: type) -> tuple[str, str]:
-    """Packages move their classes between modules, and `_pickler` adds a number to the module of a local class."""
+    """Identifies a warning class by package and name, because its module varies between versions and on devices."""
     return re.sub(r"(_\d+)?(\..*)?$", "", category.__module__, count=1), category.__name__
 
 
@@ -180,7 +180,7 @@ def _write_options(write: Callable[[str, Any], None], defaults: Values, values: 
         raise ValueError(", ".join(rejected))
 
 
-#: By the name of the module.
+# The settings that are sent, by the name of their module.
 SETTINGS = {
     "os": Setting(_environment.read, _environment.write, "environment variables"),
     "sys": Setting(_read_limits, _write_limits, "limits on recursion and on the digits of integers"),

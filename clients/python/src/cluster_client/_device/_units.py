@@ -10,7 +10,7 @@ from typing import Any
 
 
 def registry(description: bytes, is_application_registry: bool) -> Any:
-    """The interpreter's registry with these options and definitions."""
+    """Returns the interpreter's `UnitRegistry` with these options and definitions."""
     made = _made(description)
     if is_application_registry:
         importlib.import_module("pint").set_application_registry(made)
@@ -30,5 +30,5 @@ def _made(description: bytes) -> Any:
 
 
 def after(_registry: object, rebuild: Callable[..., Any], arguments: Sequence[Any]) -> Any:
-    """A quantity, which Pint attaches to the application registry of that moment."""
+    """Rebuilds a quantity after its registry, because Pint attaches it to the current application registry."""
     return rebuild(*arguments)

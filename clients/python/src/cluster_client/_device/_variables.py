@@ -9,10 +9,10 @@ from collections.abc import Iterable, Sequence
 from types import CellType, FunctionType, ModuleType
 from typing import Any
 
-#: The work for each item is bounded: so many members are copied, and of other containers only the length is known.
+# Bounds on the work for each item: the members copied in all, and per container. Of the rest, only lengths are kept.
 _MAX_MEMBERS = 5_000
 _MAX_LENGTH = 500
-#: Python itself adds these to modules and classes.
+# Attributes that Python itself adds to modules and classes.
 _OF_PYTHON = frozenset(("__builtins__", "__warningregistry__", "__slotnames__"))
 _ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 
@@ -54,7 +54,7 @@ class Variables:
         return [getattr(value, "__dict__", None)] if self._is_own_class(type(value)) else ()
 
     def have_changed(self) -> bool:
-        """Whether the code has remembered anything since the copy."""
+        """Whether any variable, container or cache has changed since the copy."""
         return (
             any(len(it) != length for it, length in self._lengths)
             or any(it.cache_info().currsize != size for it, size in self._caches)
@@ -83,7 +83,7 @@ class Variables:
 
 
 def _members(value: Any) -> Sequence[Any]:
-    """For a mapping, keys and values alternate."""
+    """Returns the members of a container, cell or class. For a mapping, keys and values alternate."""
     if isinstance(value, CellType):
         with contextlib.suppress(ValueError):
             return [value.cell_contents]

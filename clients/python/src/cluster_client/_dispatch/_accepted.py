@@ -11,19 +11,20 @@ from ._sending import Batch, Task
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0
-#: Unless its results are larger than this, and the server cannot free them.
+# If the server cannot free acknowledged results, a job with more result bytes than this is deleted anyway.
 _MAX_KEPT_BYTES = 1 << 20
-#: A job may lack devices for a moment, as while a server starts, and devices usually load it faster than this.
+# Shorter waits are not reported: a job may lack devices briefly, as while a server starts or devices load it.
 _WORTH_TELLING_SECONDS = 3.0
 #: The log is only read for a call that has run this long.
 _LONG_CALL_SECONDS = 1.0
 
 
 class AcceptedJob:
-    """The dispatcher's lock guards all fields."""
+    """The state of a job that the server has accepted. The dispatcher's lock guards all fields."""
 
     def __init__(self, job: str, batch: Batch, *, is_acknowledged: bool) -> None:
-        #: Whether the server frees results once the client has them. Older ones keep them as long as the job.
+        # Whether the server frees results once the client acknowledges them. Older servers keep them as long as the
+        # job.
         self.is_acknowledged = is_acknowledged
         self.id, self.sending = job, batch.sending
         self.name = batch.tasks[0].name
@@ -39,7 +40,7 @@ class AcceptedJob:
         self.downloading: set[int] = set()
         #: When devices got the tasks that have no result yet, oldest first.
         self.running: dict[int, float] = {}
-        #: The done part of the job, if running calls report their progress.
+        # The finished fraction of the job, if running calls report their progress.
         self.progress: float | None = None
         self.waiting: str | None = None
         self.waiting_since = self.polled = self.begin
@@ -49,22 +50,24 @@ class AcceptedJob:
         self.output = LiveOutput(job)
 
     def is_kept(self) -> bool:
-        """Whether it stays in the server's job list if it ends now."""
+        """Whether the job would stay in the server's job list if it ended now."""
         if not self.is_acknowledged and self.result_bytes > _MAX_KEPT_BYTES:
             return False
         return self._is_kept or time.monotonic() >= self.begin + _KEPT_SECONDS
 
     def lasting_wait(self) -> str | None:
-        """The reason why nothing runs, once it has lasted."""
+        """Returns the reason why nothing runs, once the wait is long enough to report."""
         return self.waiting if time.monotonic() >= self.waiting_since + _WORTH_TELLING_SECONDS else None
 
     def has_long_call(self) -> bool:
-        """Whether a call has been running for a while."""
+        """Whether a call has run for `_LONG_CALL_SECONDS`."""
         now = time.monotonic()
         return now >= next(iter(self.running.values()), now) + _LONG_CALL_SECONDS and not self.waiting
 
     def take(self, index: int, seq: int) -> Task | None:
-        """The task that a result is for. None for a repeated result: during a takeover, two streams may deliver it."""
+        """Removes and returns the task of a result. None for a repeated result: during a takeover, two streams may
+        deliver it.
+        """
         self.running.pop(index, None)
         self.seq = max(self.seq, seq)
         if index in self.tasks:
@@ -100,6 +103,6 @@ class AcceptedJob:
         self.waiting = reason
 
     def may_be_paused(self) -> bool:
-        """Whether to ask for its status: progress lines do not mention a pause."""
+        """Whether to poll the job's status, because progress lines do not mention a pause."""
         is_idle = not self.running and self.waiting in (None, PAUSED)
         return is_idle and time.monotonic() >= self.checked + _WORTH_TELLING_SECONDS

@@ -58,10 +58,9 @@ class Dispatcher:
         self._notes: set[str] = set()
         _exit.register(self)
 
-    # The caller's side
+    # Methods that the caller's threads use
 
     def submit(self, tasks: Iterable[Task]) -> None:
-        """Queues tasks."""
         _exit.check_running()
         with self._lock:
             for task in tasks:
@@ -76,7 +75,7 @@ class Dispatcher:
             self._wake()
 
     def wait_until_accepted(self, task: Task) -> None:
-        """Raises the error with which the task's job was rejected."""
+        """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""
         wait_for(self._changed, lambda: task.is_accepted or task.done())
         if not task.is_accepted and task.done():
             task.result()
@@ -93,7 +92,7 @@ class Dispatcher:
             task.cancel()
 
     def abandon(self, tasks: Iterable[Task] | None = None) -> None:
-        """Ends these tasks, or all, even if devices have them."""
+        """Cancels these tasks, or all, even if they are running on devices."""
         with self._lock:
             tasks = list(self._open if tasks is None else tasks)
         for task in reversed(tasks):
@@ -182,7 +181,7 @@ class Dispatcher:
                 self._idle += 1
 
     def _send(self) -> None:
-        """Submits the next batch, and follows it until it ends or another request takes it over."""
+        """Submits the next batch, and reads its results until it ends or another request takes it over."""
         batch = self._next_batch()
         if batch is None:
             return
@@ -206,7 +205,9 @@ class Dispatcher:
             self._streams.remove(follower)
 
     def _fail_users(self, follower: Follower, failed: UploadFailed) -> None:
-        """The other tasks of the batch go back to the front of the queue."""
+        """Fails the tasks that need a file whose upload failed. The rest of the batch returns to the front of the
+        queue.
+        """
         assert follower.batch
         tasks, users = follower.batch.tasks, follower.batch.users_of(failed.hash)
         for task in users:
@@ -306,7 +307,7 @@ class Dispatcher:
                 line["value"] = restorer.value(line["value"])
         except Exception as error:
             line["unreadable"] = error
-        # Before the task is done, because a program may end as soon as it is.
+        # Acknowledge before completing the task, because the program may exit as soon as it is done.
         with self._lock:
             size = line["size"] + restorer.downloaded
             seq = job.received(line["seq"], size)
@@ -329,7 +330,7 @@ class Dispatcher:
                 task.set_result(value)
 
     def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
-        """The task stays running, and goes ahead of those that no device has had."""
+        """Requeues a task at the front, ahead of those that no device has had. Its future stays running."""
         with self._lock:
             if job := self._open.get(task):
                 again.change(task)

@@ -22,18 +22,18 @@ _is_exiting = threading.Event()
 
 
 def register(client: _Client) -> None:
-    """Includes a dispatcher, for as long as it lives."""
+    """Makes the exit handlers cover a dispatcher, for as long as it lives."""
     _clients.add(client)
 
 
 def check_running() -> None:
-    """Raises in an exit handler, because nothing would wait for its calls."""
+    """Raises if called from an exit handler, because nothing would wait for the new calls."""
     if _is_exiting.is_set() and threading.current_thread() is threading.main_thread():
         raise RuntimeError("cannot schedule new futures after interpreter shutdown")
 
 
 def _wait() -> None:
-    """After Ctrl-C, calls are cancelled instead."""
+    """Waits for all calls at exit. After Ctrl-C, cancels them instead."""
     _is_exiting.set()
     try:
         if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):

@@ -1,4 +1,4 @@
-"""Words the notices of `_device/_lookups.py`."""
+"""The warning texts for the notices of `_device/_lookups.py`."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from ._notices import Explain
 
 
 def lookups_of(*parts: Packed | None) -> Explain:
-    """For the notices of calls that have these definitions."""
+    """Returns the function that explains `global` notices of calls with these definitions."""
     return partial(_explained, [it for part in parts if part for it in part.namespaces])
 
 
 def _explained(namespaces: Iterable[tuple[dict[str, Any], bool]], text: str) -> str | None:
-    """The name is only looked for, and its value is never shown."""
+    """Explains a failed lookup of a global that exists here. Never reveals its value."""
     module, _, name = text.partition(" ")
     own = [it for it, is_searched in namespaces if name_of(it) == module and (is_searched or name != ALL)]
     if name == ALL and own:

@@ -22,11 +22,11 @@ from ._sending import Sending, Task
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
-#: Of a batch.
+# The limits of one batch.
 _MAX_CALLS, _MAX_BYTES = 200_000, 32 << 20
-#: After waiting this long for arguments, those that are there are sent.
+# After waiting this long for the input iterator, the arguments read so far are sent.
 _GATHER_SECONDS = 0.5
-#: Up to this many calls are sent one by one, and more as this many items.
+# Up to this many calls get an item each. More are grouped into this many items.
 _USUAL_ITEMS = 1_000
 #: Errors that concern a whole job, so that repeating single calls would not help.
 _OF_JOBS = (JobFailed, Refused, Unreachable, futures.CancelledError)
@@ -38,13 +38,13 @@ class Plan:
 
     sending: Sending
     new_packer: Callable[[], Packer]
-    #: Checks the packages of definitions, and makes the task for a callable and its calls.
+    # `check` verifies the packages of definitions. `new_task` creates the task for a callable and its calls.
     check: Callable[[Packed], None]
     new_task: Callable[[str, Packed, Sequence[Part]], Task]
     count: int | None
     chunksize: int | None
     buffersize: int | None
-    #: A time of the monotonic clock.
+    # The deadline, in `time.monotonic()` seconds.
     until: float | None
     is_shown: bool | None
 
@@ -86,7 +86,7 @@ class Mapped:
             raise
 
     def start_lazily(self) -> None:
-        """Submits the first batch, and raises if that fails. Calls are cancelled when nobody can read their results."""
+        """Submits the first batch, and raises if that fails. Calls are cancelled when this object is freed."""
         self._fails_alone = self._plan.sending.is_awaited = False
         weakref.finalize(self, _abandon, self._dispatcher, self._chunks).atexit = False
         try:
@@ -98,7 +98,7 @@ class Mapped:
             raise
 
     def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
-        """Submits these calls instead, and hands over their chunks. The end of the program does not wait for them."""
+        """Submits these calls, and returns the futures of their chunks. The program does not wait for them at exit."""
         self._arguments, self._plan.sending.is_awaited = iter(arguments), False
         self.start()
         chunks: list[futures.Future[list[Outcome]]] = []
@@ -112,7 +112,7 @@ class Mapped:
         self._finished += calls
 
     def progress(self) -> Progress:
-        """Draws a bar until it is closed."""
+        """Starts a progress bar, which the caller must close."""
         progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
         self._plan.sending.has_bar = progress.is_visible
         return progress
@@ -125,7 +125,7 @@ class Mapped:
             self._low_water = self._submit_batch(self._size)
 
     def _submit_batch(self, size: int) -> int:
-        """Returns the number of its chunks."""
+        """Submits up to `size` calls, and returns the number of chunks."""
         first = self._packed
         calls = self._gathered(size)
         if len(calls) == self._size:
@@ -161,7 +161,7 @@ class Mapped:
                 self.packed_bytes += len(part.text)
                 for blob in part.blobs:
                     self.packed_bytes += blob.size
-                    # The first call is free, because all may share its large arguments.
+                    # The first call's files do not count, because all calls may share its large arguments.
                     room -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
                     counted.add(blob.hash)
             self._packed += 1
@@ -209,7 +209,7 @@ class Mapped:
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:
-        """The values in order. Raises what a call has raised, and then cancels the others, as when it is closed."""
+        """Yields the values in order. A call's exception is raised, and cancels the other calls, as closing does."""
         progress = self.progress()
         try:
             self._refill()
@@ -226,7 +226,7 @@ class Mapped:
             _abandon(self._dispatcher, self._chunks)
 
     def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
-        """Those of the first chunk, in reverse, so that a value is freed once it is returned."""
+        """Waits for the first chunk, and returns its outcomes in reverse, so that each is freed once yielded."""
         task, _, again = self._chunks[0]
         if not isinstance(task, Task):
             raise task
@@ -241,7 +241,7 @@ class Mapped:
             and (task.may_run_again or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs))
         )
         if error is not None and again and (is_of_argument or not isinstance(error, _OF_JOBS)):
-            # One call has made the whole item fail, and the others should not suffer for it.
+            # One call has failed the whole item, so repeat its calls one by one to save the others.
             definitions, (callee, *calls) = again
             chunks = [self._chunk(definitions, (callee, call)) for call in calls]
             self._chunks.extendleft(reversed(chunks))
@@ -261,7 +261,7 @@ class Mapped:
 
 
 def failed(error: BaseException) -> futures.Future[Any]:
-    """A future that has ended with `error`."""
+    """Returns a future that has failed with `error`."""
     future: futures.Future[Any] = futures.Future()
     future.set_exception(error)
     return future

@@ -15,7 +15,7 @@ from .._device._sandbox import ADVICE
 from .._errors import DeviceDiffers
 from ._outcomes import Outcome
 
-#: Gets the untrusted text of a notice. Returns a sentence without its subject, the function, or None to say nothing.
+# Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
 Explain = Callable[[str], str | None]
 
 #: The kinds that need nothing but their text. `ClusterExecutor._tasks` adds those that depend on the submission.
@@ -40,7 +40,7 @@ class Origin(NamedTuple):
 
     @classmethod
     def here(cls, name: str = "") -> Origin:
-        """With the innermost line outside this package."""
+        """Returns the origin at the innermost stack frame outside this package."""
         frame = sys._getframe()
         while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] == "cluster_client":
             frame = frame.f_back
@@ -65,7 +65,7 @@ class Notices:
                         outcomes[position] = self.added(outcomes[position], origin, kind, sentence)
 
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
-        """Warns, unless that was done before."""
+        """Issues a warning, once for each origin and sentence."""
         given, turn = self._given.setdefault((origin, kind), {}), object()
         if len(given) >= MAX_NOTICES or given.setdefault(sentence, turn) is not turn:
             return
@@ -76,7 +76,7 @@ class Notices:
             raise
 
     def added(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
-        """The outcome of a call after one more notice."""
+        """Applies a notice to an outcome: as a note on its exception, or else as a warning."""
         error = outcome[1]
         if error is not None:
             notes = vars(error).setdefault("__notes__", [])

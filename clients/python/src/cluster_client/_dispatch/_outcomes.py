@@ -24,7 +24,7 @@ SectionReader = Callable[[object, list[Outcome]], None]
 _MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
 _DEVICE_ENOENT = 44
-#: The start of a note, which the report of files replaces if it knows more.
+# The start of the note on a `FileNotFoundError`. The item's file report replaces the note if it knows more.
 MISSING_FILE = "Devices cannot read your files"
 
 
@@ -51,7 +51,7 @@ def json_outcomes(line: Line, count: int, places: Mapping[str, str], name: str, 
         kinds = [printable(kind)[:60] for kind in changed[:_MAX_KINDS_OF_CHANGE]]
     except (AttributeError, LookupError, TypeError, ValueError):
         raise _malformed() from None
-    if len(outcomes) != count:  # The values of all later calls would be in the wrong places.
+    if len(outcomes) != count:  # The values of all later calls would be at the wrong positions.
         raise _malformed()
     for kind in kinds if len(warned) < _MAX_KINDS_OF_CHANGE else ():
         warn_once(warned, f"result {kind}", f"the result of {name}: a value of type {kind} was converted to JSON")
@@ -70,7 +70,7 @@ def exact_outcomes(
     *,
     unpickles: bool = False,
 ) -> list[Outcome]:
-    """The same for a `ClusterExecutor`. Also shows the calls' output, and warnings that are not in `shown`.
+    """Like `json_outcomes`, for a `ClusterExecutor`. Shows the calls' output, and warnings that are not in `shown`.
 
     `readers` get the sections that the modules on the device have added to the result, by name. `checks` get
     theirs before anything is shown, and may raise `RunAgain`. `unpickles` must come from the options of the
@@ -121,12 +121,12 @@ def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception
 
 
 def _last_line(traceback: str) -> str:
-    """The exception's own text, without running its `__str__`."""
+    """Returns the exception's text from its traceback, without running its `__str__`."""
     return printable(traceback.rpartition("\n")[2])
 
 
 def _explain_missing_file(error: FileNotFoundError) -> None:
-    """The device chose the path, so it is not looked up: on Windows, that can connect to another machine."""
+    """Suggests `share=`. The device's path is not looked up here: on Windows, that can connect to another machine."""
     if vars(OSError)["errno"].__get__(error) == _DEVICE_ENOENT:
         vars(OSError)["errno"].__set__(error, errno.ENOENT)
         path = vars(OSError)["filename"].__get__(error)
@@ -165,5 +165,5 @@ def _with_text(message: Exception, text: str) -> Any:
 
 @functools.lru_cache(maxsize=256)
 def _plain_subclass(kind: type[Warning]) -> type[Warning]:
-    """Warning filters match subclasses."""
+    """Subclasses a warning to replace its `__str__`. Filters still match, because they include subclasses."""
     return type(kind.__name__, (kind,), {"__module__": kind.__module__, "__str__": Warning.__str__})

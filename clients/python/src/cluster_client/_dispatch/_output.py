@@ -57,7 +57,7 @@ class LiveOutput:
                     task.context.copy().run(show, [piece], task.replayed)
 
     def take(self, index: int) -> Counter[Piece] | None:
-        """The lines that were shown for a task, which must have left `tasks`."""
+        """Removes and returns the lines that were shown for a task. The task must have left `tasks` first."""
         with self._lock:
             return self._shown.pop(index, None)
 
@@ -75,7 +75,7 @@ def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
 
 
 def _lines(pieces: Iterable[Piece]) -> Iterator[Piece]:
-    """Whole lines, as the log has them: it ends an incomplete last line too."""
+    """Regroups output into whole lines, as the job's log does. An incomplete last line gets a newline."""
     rests = {1: "", 2: ""}
     for number, text in pieces:
         *lines, rests[number] = (rests[number] + text).split("\n")

@@ -19,11 +19,11 @@ from .._pickling._program import Packed, check_callable, name_of, packed, packed
 from .._storage import Blob, Uploads
 from .._values import Converter, as_base64
 
-#: Characters, of which an item may have a million bytes.
+# In characters. An item may have a million bytes, and a character takes up to four.
 LONGEST_ITEM = 240 << 10
 #: Larger buffers travel as files.
 _INLINE_BYTES = 16 << 10
-#: The same for the callable, which every item repeats.
+# The inline limit for the callable is lower, because every item repeats it.
 _INLINE_CALLEE_BYTES = 2 << 10
 _ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 #: Packing that takes longer is shared by the calls of a `Cluster` that follow within `_BURST_SECONDS`.
@@ -46,7 +46,7 @@ class Packer(Protocol):
     callee: Part
 
     def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
-        """A snapshot of the arguments. Raises `CannotTravel`."""
+        """Packs the arguments as they are now. Raises `CannotTravel`."""
 
     def definitions(self) -> Packed:
         """The functions and classes that the calls so far need. Raises `CannotTravel`."""
@@ -87,7 +87,7 @@ class JsonPacker:
 
 
 class RecentFunction:
-    """Spares a burst of `Cluster.submit` calls from pickling the same large variables again and again."""
+    """A cache that spares a burst of `Cluster.submit` calls from pickling the same large variables each time."""
 
     def __init__(self) -> None:
         self._slow: tuple[object, Packed] | None = None
@@ -95,7 +95,7 @@ class RecentFunction:
         self._time = 0.0
 
     def packed(self, function: Callable[..., Any]) -> Packed:
-        """The function as it is now, or as it was when the burst began."""
+        """Packs the function, or reuses the result from the start of the burst."""
         begin, slow, future = time.monotonic(), self._slow, self._future
         if slow and future and not future.done() and begin < self._time + _BURST_SECONDS and slow[0] == function:
             return slow[1]
@@ -105,7 +105,7 @@ class RecentFunction:
         return fresh
 
     def submitted(self, future: Future[Any]) -> None:
-        """Continues the burst."""
+        """Records a submission, which extends the burst."""
         self._future, self._time = future if self._slow else None, time.monotonic()
 
 

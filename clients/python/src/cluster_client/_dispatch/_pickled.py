@@ -22,7 +22,7 @@ class _Unpickler(pickle.Unpickler):
 
 
 def outcome(packed: object, name: str, classes: Sequence[type]) -> tuple[Any, Exception | None]:
-    """The outcome of a call, from the output of `_device._pickled.packed`."""
+    """Reads the outcome of a call from the output of `_device._pickled.packed`."""
     match packed:
         case ("closed", bytes(content)):
             return _decoder.loads(content), None

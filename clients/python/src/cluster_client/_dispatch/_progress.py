@@ -1,4 +1,4 @@
-"""Tells how far a map is: a bar in terminals and notebooks."""
+"""The progress bar of a map, in terminals and notebooks."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-#: What is over sooner needs no bar.
+# A map that ends sooner gets no bar.
 _FIRST_LOOK_SECONDS = 0.7
 _LOOK_SECONDS = 1.0
 _WIDTH = 24
 
 
 class State(NamedTuple):
-    """How far the calls of a map are."""
+    """The progress of a map's calls."""
 
     done: int
     #: The sum of the fractions that running calls have reported.
     reported: float = 0.0
-    #: What the others are doing instead of running, such as "waiting for a device to connect".
+    # The reason why no call is running, such as "waiting for a device to connect".
     waiting: str | None = None
 
 
 class Progress:
-    """Draws until it is closed."""
+    """A progress bar that a thread redraws until it is closed."""
 
     def __init__(self, name: str, total: int | None, state: Callable[[], State], *, is_shown: bool | None) -> None:
         self._name, self._total, self._state = name, total, state
@@ -36,14 +36,14 @@ class Progress:
         self._begin = time.monotonic()
         self._closed = threading.Event()
         self._is_drawn = False
-        #: Whether there is anything to draw on.
+        # Whether a bar is wanted, and there is a terminal or notebook for it.
         self.is_visible = self._bar is not None
         if self._bar:
             look = contextvars.copy_context().run
             threading.Thread(target=look, args=(self._look,), name="cluster-progress", daemon=True).start()
 
     def close(self) -> None:
-        """Draws for a last time, if ever."""
+        """Stops the thread, and draws the final state if the bar was ever shown."""
         self._closed.set()
         if self._bar and self._is_drawn:
             done = self._state().done
@@ -89,7 +89,7 @@ def notebook() -> Any:
 
 
 def _bar() -> Any:
-    """What can be drawn on here, if anything."""
+    """Returns a bar for the notebook or terminal, or None if there is neither."""
     if notebook():
         return _NotebookBar()
     return _TerminalBar() if sys.stderr and sys.stderr.isatty() else None
@@ -112,7 +112,7 @@ logging.getLogger("cluster_client").addFilter(_erase_before_logging)
 
 
 class _TerminalBar:
-    #: The characters on the line. Spaces erase them, because Windows consoles may print escape sequences literally.
+    #: The length of the drawn line. Spaces erase it, because Windows consoles may print escape sequences literally.
     width = 0
 
     def draw(self, text: str, share: float | None) -> None:

@@ -12,19 +12,19 @@ from .._errors import ClusterError
 from .._transport._calls import is_transient
 from .._transport._http import Http
 
-#: Of the jobs that one request names in each field.
+# The most jobs that one request names in each field.
 _MAX_JOBS = 256
-#: News waits this long for a submission that takes it along, unless it frees `_URGENT_BYTES`.
+# A release waits this long for a submission to carry it, unless it frees `_URGENT_BYTES`.
 _DELAY_SECONDS, _URGENT_BYTES = 1.0, 4 << 20
 #: Requests that may fail in a row. The server also expires jobs that nobody follows.
 _MAX_FAILURES = 600
-#: The time that cleaning up may take.
+# The time limit for each cleanup step at shutdown.
 CLEANUP_SECONDS = 5.0
 JSON = {"content-type": "application/json"}
 
 
 class Releases:
-    """Threads may share it. Its own thread runs while there is something to send."""
+    """A thread-safe queue of cancellations, deletions and acknowledgements. A thread sends them while there are any."""
 
     def __init__(self, http: Http) -> None:
         self._http = http
@@ -58,7 +58,7 @@ class Releases:
             self._schedule(is_urgent=self._bytes >= _URGENT_BYTES)
 
     def take(self) -> dict[str, Any]:
-        """Fields for a request that is sent anyway. Older servers reject `received`, even if it is empty."""
+        """Takes pending fields to add to a request. Older servers reject `received`, even if it is empty."""
         with self._changed:
             released = [*islice(self._released, _MAX_JOBS)]
             for job in released:

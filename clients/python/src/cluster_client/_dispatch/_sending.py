@@ -28,13 +28,13 @@ from ._waiting import wait_for
 #: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
 Files = Mapping[str, bytes | str | Path]
 
-#: Of a request, which may have 8 MiB.
+# The size limit for the items of one request. The server allows 8 MiB in all.
 _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
-#: The first devices start while the files of later calls are still uploading.
+# Upload limits of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOAD_BYTES, _MAX_UPLOADS = 4 << 20, 64
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
-#: The room that the other members of `args` and each entry's key take.
+# The bytes reserved for the other fields of `args`, and for the key of each entry.
 _ARGS_RESERVE, _ENTRY_BYTES = 256, 80
 
 
@@ -51,7 +51,7 @@ class Options:
 
     @property
     def is_captured(self) -> bool:
-        """Whether output comes back. If it differed from run to run, devices that check each other would disagree."""
+        """Whether results include output. If it varied between runs, devices that check each other would disagree."""
         return self.fields.get("redundancy", "none") == "none" and "verifyOn" not in self.fields
 
     @property
@@ -71,12 +71,12 @@ class Sending:
         self.is_awaited = True
         #: Whether a progress bar shows why the tasks wait.
         self.has_bar = False
-        #: The size of the shared files that a call names.
+        # Returns the total size of the shared files that a call names.
         self.shared_bytes: Callable[[Part], int] = lambda _: 0
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     def files(self) -> dict[str, Blob]:
-        """The caller's files as they are now."""
+        """Returns the blobs for `files=`, with their current content."""
         files = expanded(self.options.files)
         return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
 
@@ -84,7 +84,7 @@ class Sending:
 class RunAgain(BaseException):
     """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
 
-    `change` first adds what the device has lacked to the task. The reader must see to it that this ends.
+    `change` first adds what the device has lacked to the task. The reader must bound the repeats.
     This is no `Exception`, because a device can make its call raise any of those.
     """
 
@@ -113,9 +113,9 @@ class Task(Future[Any]):
         self.is_accepted = False
         #: Whether it keeps its input until it is done, for `RunAgain`.
         self.may_run_again = False
-        #: The lines that were shown during its earlier runs, and that this one has not printed yet.
+        # The output lines that were shown during earlier runs of the task, and that this run has not printed yet.
         self.replayed: Counter[tuple[int, str]] | None = None
-        #: The file that could not be uploaded for it.
+        # The hash of a file of this task whose upload failed.
         self.failed_upload: str | None = None
         self._is_started = False
 
@@ -137,7 +137,7 @@ class Task(Future[Any]):
         return is_cancelled
 
     def start(self) -> bool:
-        """Marks it as running. Returns whether it still needs an outcome."""
+        """Marks the future as running. Returns whether it still needs an outcome."""
         with self._condition:
             if not self._is_started:
                 self._is_started = True
@@ -145,13 +145,13 @@ class Task(Future[Any]):
             return not self.done()
 
     def fail(self, error: BaseException) -> None:
-        """Ends it with an error, unless it is done."""
+        """Sets the future's exception, unless it is done."""
         if self.start():
             with contextlib.suppress(InvalidStateError):
                 self.set_exception(error)
 
     def names(self, digest: str) -> bool:
-        """Whether this file holds its definitions or one of its arguments."""
+        """Whether the file with this hash holds the task's definitions or one of its arguments."""
         is_definitions = self.definitions is not None and self.definitions.key == digest
         return is_definitions or any(blob.hash == digest for part in self.parts for blob in part.blobs)
 
@@ -184,7 +184,7 @@ class Batch:
         self._variables: tuple[tuple[str, str], ...] = ()
 
     def add(self, task: Task) -> bool:
-        """Adds a task, unless it needs another job."""
+        """Adds a task. Returns False if it does not fit this job."""
         definitions = task.definitions
         assert definitions is not None
         text = ",".join([part.text for part in task.parts])

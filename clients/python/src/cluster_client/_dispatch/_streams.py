@@ -21,7 +21,7 @@ from ._releases import JSON, Releases
 from ._sending import Batch
 
 _MAX_STREAMS = 4
-#: Of the jobs that one request may follow.
+# The most jobs that one request may follow.
 _MAX_JOBS = 256
 
 
@@ -29,7 +29,7 @@ class Follower:
     """One thread's sequence of requests, with the jobs that it follows."""
 
     def __init__(self, batch: Batch) -> None:
-        #: Until it is accepted.
+        # The batch to submit. None once the server has accepted it.
         self.batch: Batch | None = batch
         self.jobs: dict[str, AcceptedJob] = {}
         self.stream: Stream | None = None

@@ -12,12 +12,12 @@ from .._transport._reasons import PAUSED, Reporter, polled_reason
 from ._accepted import AcceptedJob
 
 _WATCH_SECONDS = 0.5
-#: Logs that are read in each interval.
+# The most job logs that are read in each interval.
 _MAX_POLLS = 4
 
 
 class Watcher:
-    """Runs while there are `jobs`, which `lock` guards."""
+    """A thread that runs while there are `jobs`. `lock` guards them."""
 
     def __init__(
         self, calls: Calls, lock: threading.RLock, jobs: Mapping[str, AcceptedJob], *, shows_output: bool
@@ -27,7 +27,7 @@ class Watcher:
         self._reporter = Reporter(calls.http.url)
 
     def start(self) -> None:
-        """Does nothing if the thread runs. The caller holds the lock."""
+        """Starts the thread, unless it is running. The caller holds the lock."""
         if not self._is_running:
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
                 threading.Thread(target=self._watch, name="cluster-watch", daemon=True).start()
@@ -51,7 +51,7 @@ class Watcher:
                     job.output.poll(self._calls, job.tasks)
 
     def _check_for_pause(self, jobs: Sequence[AcceptedJob]) -> None:
-        """One job in each interval."""
+        """Asks the server whether an idle job is paused, for at most one job in each interval."""
         if job := min(filter(AcceptedJob.may_be_paused, jobs), key=lambda it: it.checked, default=None):
             is_paused = polled_reason(self._calls.http, job.id) == PAUSED
             with self._lock:

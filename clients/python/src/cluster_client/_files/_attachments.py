@@ -13,21 +13,21 @@ from .._storage import Blob, Uploads
 from ._report import Shortage, malformed
 from ._snapshot import Snapshot
 
-#: They are in a device's memory together.
+# The limit for the attachments of one item, which are in a device's memory together.
 _MAX_BYTES = 1 << 30
 _MAX_ATTEMPTS = 1_000
 #: A call that has read this many files is taken to be in a loop.
 _LOOP_FILES = 3
 _MIN_GUESSED_BYTES = 1 << 20
-#: An item has room for a few thousand hashes. Beyond this many, small files are joined into bundles.
+#: An item can hold a few thousand hashes. Beyond this many, small files are joined into bundles.
 _MAX_SEPARATE, _SMALL_BYTES, _BUNDLE_BYTES = 256, 512 << 10, 8 << 20
 
 
 class Attachments:
-    """Paths are spelt as on devices."""
+    """The shared files to send with an item, by their paths on devices."""
 
     def __init__(self, paths: Iterable[str], named: Sequence[str], name: str) -> None:
-        """`named` are all shared files in the arguments, which may be too many to attach them unasked."""
+        """`named` are all shared files that the arguments name. There may be too many to attach them in advance."""
         self._paths = dict.fromkeys(paths)
         self._named, self._name = named, name
         self._attempts = 1
@@ -72,7 +72,7 @@ class Attachments:
         return chain((f"{directory}/{it}" for it in listed.names), after)
 
     def packed(self, snapshot: Snapshot, uploads: Uploads) -> tuple[dict[str, Any], list[Blob]]:
-        """The item's `files` and `bundles`, and the blobs that these name."""
+        """Returns the item's `files` and `bundles` fields, and the blobs that these name."""
         files = {it: snapshot.files[it] for it in self._paths if it in snapshot.files and snapshot.files[it].size}
         if (size := sum(it.size for it in files.values())) > _MAX_BYTES:
             largest = max(files.values(), key=lambda it: it.size)
@@ -101,7 +101,7 @@ class Attachments:
 
 
 def _bundle(contents: dict[str, bytes]) -> bytes:
-    """A line with `[path, offset]` of each file, followed by their contents."""
+    """Joins files into a bundle: a JSON line with `[path, offset]` for each, followed by their contents."""
     index, offset = [], 0
     for path, content in contents.items():
         index.append((path, offset))

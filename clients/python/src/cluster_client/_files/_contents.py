@@ -17,7 +17,7 @@ from pathlib import Path
 from .._errors import ClusterError
 from .._storage import Blob
 
-#: Of the copies that one executor keeps in the temporary directory. Further files must not change until they are sent.
+# The limit for one executor's temporary copies. Files beyond it must not change until they are sent.
 _MAX_COPIED_BYTES = 1 << 30
 _MAX_FILE_BYTES = 256 << 20
 #: A spool file is deleted once none of its copies is needed.
@@ -44,7 +44,7 @@ class Version:
         self.changed_before = changed_at(status) + step
 
     def matches(self, status: os.stat_result) -> bool:
-        """Whether the metadata is the same."""
+        """Whether the inode, size and times are unchanged."""
         return self._fields == (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
 
     def proves_unchanged(self, status: os.stat_result) -> bool:
@@ -53,12 +53,12 @@ class Version:
 
 
 class _Spool:
-    """Copies, one after another, in a temporary file without a name."""
+    """An anonymous temporary file that holds several copies, one after another."""
 
     def __init__(self) -> None:
         with tempfile.TemporaryFile() as file:
             descriptor = os.dup(file.fileno())
-        # Calls may still need it while the program exits, when an open file object would cause a warning.
+        # Not owned by the file object: calls may need it at exit, when an open one would cause a ResourceWarning.
         self._file = io.FileIO(descriptor, "r+", closefd=False)
         self._lock = threading.Lock()
         self.size = 0
@@ -94,7 +94,7 @@ class Copies:
         return size <= _MAX_FILE_BYTES and sum(it.size for it in self._spools) + size <= self._capacity
 
     def add(self, content: bytes) -> Callable[[], bytes]:
-        """Returns the function that reads the copy."""
+        """Stores a copy, and returns a function that reads it."""
         if self._latest is None or self._latest.size >= _SPOOL_BYTES:
             self._latest = _Spool()
             self._spools.add(self._latest)
@@ -128,7 +128,7 @@ class SharedFile:
         return True
 
     def blob(self) -> Blob:
-        """Raises `ClusterError` if the content is no longer available."""
+        """Returns the content as a blob. Raises `ClusterError` if it is no longer available."""
         if self._blob is None:
             self._blob = Blob(hashlib.sha256(self._read_original()).hexdigest(), self._read_original)
         return self._blob

@@ -18,7 +18,7 @@ from ._snapshot import Directory
 
 _SHARE = "To let devices read it, name it or its directory in share="
 _OUTPUTS = "To get it, name its directory in outputs="
-#: Sentences without their subject, the function.
+# The message for each kind of event. The function's name is put before it.
 _TEXTS = {
     "open": "tried to open {}, which devices do not have. " + _SHARE,
     "stat": "looked for {}, which devices do not have. " + _SHARE,
@@ -34,13 +34,13 @@ _TEXTS = {
     "cwd": "asked for the working directory, which is {} on devices. With share= or outputs= it is the same as here",
 }
 _HIDDEN = ". Hidden files have to be named themselves"
-#: The kinds that are no difference if this machine lacks the path too.
+# Events that are not reported if this machine lacks the path too.
 _MISSES = ("open", "stat", "list", "remove")
 _MAX_LISTINGS = 64
 
 
 class Explainer:
-    """The messages of one executor. Threads may share it."""
+    """Builds the messages about file accesses for one executor. Thread-safe."""
 
     def __init__(self, outputs: Outputs, roots: Sequence[Path]) -> None:
         """`roots` are those of `share` and `outputs`. Without any, devices have a working directory of their own."""

@@ -20,9 +20,9 @@ from .._errors import CannotTravel, ClusterError
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
 from ._snapshot import Snapshot
 
-#: Of one item. Directories count as files.
+# The limits for the outputs of one item. Directories count as files.
 MAX_BYTES, MAX_FILES = 256 << 20, 10_000
-#: No call fills the disk beyond this.
+# The disk space that outputs must leave free.
 _RESERVED_BYTES = 256 << 20
 #: Each file and directory takes at least this much.
 _BLOCK_BYTES = 4096
@@ -54,7 +54,7 @@ class Output(NamedTuple):
     path: str
     #: None for a directory.
     content: memoryview | None
-    #: What the call started from: `new`, a `shared` file, or an empty file for one that it `appended` to.
+    # The file's content before the call: `new` (none), `shared`, or `appended` (assumed to be empty).
     origin: str
 
 
@@ -99,7 +99,7 @@ def _risks(root: Root) -> Iterator[str]:
 
 
 def name_problem(name: str, *, is_windows: bool = sys.platform == "win32") -> str | None:
-    """Why a device may not give this name to a file or directory."""
+    """Returns the reason why a device may not create a file or directory with this name, or None."""
     if not name or _CONTROLS.search(name) or len(name.encode()) > _MAX_NAME_BYTES:
         return "is not a valid name"
     if name.startswith("."):
@@ -115,7 +115,7 @@ class _Refusal(Exception):
 
 
 class Outputs:
-    """The directories that calls may write to. Threads may share it."""
+    """The directories that calls may write to. Thread-safe."""
 
     def __init__(self, roots: Sequence[Root]) -> None:
         for root in roots:
@@ -123,11 +123,12 @@ class Outputs:
         self.roots = roots
         self._roots_and_parents = {path for it in roots for path in (it.real, *it.real.parents)}
         self._lock = threading.Lock()
-        #: The files that calls have written. Unlike a path, this identifies a file however it is spelt.
+        # The (inode, size, mtime) of the files that calls have written. Unlike a path, this does not depend on
+        # spelling.
         self._written: set[tuple[int, int, int]] = set()
 
     def subdirectories(self, limit: int) -> tuple[list[Path], int]:
-        """The first directories that calls may write to, and the number of entries that were examined."""
+        """Returns up to `limit` existing directories within the outputs, and the number of entries examined."""
         found, count = [it.real for it in self.roots], 0
         for directory in found:
             with contextlib.suppress(OSError), os.scandir(directory) as entries:
@@ -162,7 +163,7 @@ class Outputs:
         return local, status
 
     def write(self, outputs: Sequence[Output], snapshot: Snapshot | None, name: str, limit: int) -> int:
-        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is refused.
+        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is rejected.
 
         Returns the number of files and new directories, which may be at most `limit`.
         """

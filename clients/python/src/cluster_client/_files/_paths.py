@@ -16,7 +16,7 @@ from .._codec._exceptions import printable
 #: A path, or several.
 Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
 
-#: The default of these systems' file systems.
+# File systems ignore case by default on Windows and macOS.
 IGNORES_CASE = sys.platform in ("win32", "darwin")
 #: The search for paths in the arguments of a call ends after this many values. Without `share`, the paths only
 #: serve to rule out warnings about files that the caller lacks too.
@@ -29,14 +29,14 @@ _FILE_ATTRIBUTE_HIDDEN, _JUNCTION = 0x2, 0xA0000003
 class Root(NamedTuple):
     """A value of `share` or `outputs`."""
 
-    #: Absolute, as the caller spells it.
+    # The absolute path, as the caller spells it.
     given: Path
-    #: Without links.
+    # The path with links resolved.
     real: Path
 
 
 def roots_of(paths: Paths | None, option: str) -> list[Root]:
-    """Relative paths refer to the current working directory, even if that changes later."""
+    """Resolves the value of `share` or `outputs`. Relative paths are fixed now, so a later `chdir` has no effect."""
     given: Any = () if paths is None else [paths] if isinstance(paths, str | bytes | os.PathLike) else paths
     roots = []
     for path in given if isinstance(given, Iterable) else [given]:
@@ -55,7 +55,7 @@ def link_of(root: Root) -> Root:
 
 
 def home() -> Path:
-    """Unlike `Path.home`, this does not fail for a user without one."""
+    """Returns the home directory. Unlike `Path.home`, this does not fail for a user without one."""
     return Path(os.path.expanduser("~")).absolute()  # noqa: PTH111
 
 
@@ -66,7 +66,7 @@ def on_device(path: PurePath) -> str:
 
 
 def shown(path: str) -> str:
-    """A path that a device has chosen, for a message."""
+    """Formats an untrusted path from a device for a message."""
     if sys.platform == "win32":
         path = re.sub(r"^/(?=[A-Z]:)", "", path).replace("/", "\\")
     path = printable(path).replace("\n", " ").encode("utf-8", "replace").decode()
@@ -87,7 +87,7 @@ def is_link(status: os.stat_result) -> bool:
 
 
 def is_hidden(name: str, status: os.stat_result) -> bool:
-    """Whether file managers leave it out."""
+    """Whether a file is hidden, by a leading dot or by Windows' attribute."""
     return name.startswith(".") or bool(getattr(status, "st_file_attributes", 0) & _FILE_ATTRIBUTE_HIDDEN)
 
 

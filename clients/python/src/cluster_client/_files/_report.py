@@ -15,18 +15,18 @@ _MAX_PATH = 4_096
 
 
 class Shortage(NamedTuple):
-    """The item has to run again with more of the shared files."""
+    """A device's request to run an item again with more of the shared files."""
 
     needed: Sequence[str]
-    #: The attached files that it has read.
+    # The attached files that the item has read.
     used: Sequence[str]
     has_listed: bool
-    #: Whether the initializer or the definitions need them, and so every item.
+    # Whether the initializer or the definitions need the files, in which case every item does.
     is_of_setup: bool
 
 
 class Report(NamedTuple):
-    """The keys of both tables are positions of calls, or `SETUP`."""
+    """The file events and outputs of an item, each by the position of the call or `SETUP`."""
 
     #: Kind and path of each access that may differ from one on the caller's machine.
     events: dict[int, list[tuple[str, str]]]

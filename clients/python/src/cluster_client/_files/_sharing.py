@@ -31,18 +31,18 @@ from ._outputs import MAX_FILES, Outputs
 from ._paths import IGNORES_CASE, Paths, home, link_of, named_in, names_below, on_device, roots_of, shown
 from ._snapshot import Snapshot
 
-#: A call that names more shared files than this probably picks some of them.
+# If a call names more shared files than this, it probably reads only some, so none is attached in advance.
 _MAX_NAMED = 16
 #: Up to this many shared files and directories are examined at each submission. For more, that may take a twentieth
 #: of the time, and in between only those that a call names or turns out to use are examined.
 _FEW_ENTRIES, _SCAN_PAUSE = 100, 20
-#: Of each kind, for one `map`; and of paths that are skipped, for one scan.
+# The limit for warnings: of each kind for one `map`, and about skipped paths for one scan.
 _MAX_WARNINGS = 3
 _MAX_ITEM_BYTES = 400 << 10
 
 
 class Sharing:
-    """Threads may share it."""
+    """The `share` and `outputs` state of one executor. Thread-safe."""
 
     def __init__(self, share: Paths | None, outputs: Paths | None, initargs: Iterable[object]) -> None:
         """Raises for paths that cannot be used."""
@@ -59,7 +59,7 @@ class Sharing:
         roots = [*self.roots, *self.outputs.roots]
         links = {link_of(it) for it in roots if it.given != it.real}
         self.aliases = sorted(((on_device(it.given), on_device(it.real)) for it in links), reverse=True)
-        #: Devices learn that these exist, and that they are not those of libraries.
+        # Directories that devices treat as existing, and as the caller's rather than a library's.
         self.directories = [it.given.parent for it in sorted(links)]
         self.directories += islice((it.real for it in self.roots if it.real.is_dir()), _FEW_ENTRIES)
         self.home = home().resolve()
@@ -87,7 +87,7 @@ class Sharing:
         return snapshot, True
 
     def subdirectories(self) -> list[Path]:
-        """Some of the directories within the outputs, because pandas, for one, looks before it writes."""
+        """Returns some of the directories within the outputs, because pandas, for one, checks them before it writes."""
         begin, (next_scan, found) = time.monotonic(), self._subdirectories
         if begin >= next_scan:
             found, count = self.outputs.subdirectories(_FEW_ENTRIES)
@@ -134,7 +134,9 @@ class Submission:
         }
 
     def state(self, names: Sequence[str]) -> _State:
-        """The shared files as they were at submission. The input of a `map` may go on to change those that it names."""
+        """Returns the shared files as of submission. Rescans if the input of a `map` has since changed a file in
+        `names`.
+        """
         sharing = self.sharing
         if self._state is None:
             now = time.time_ns()
@@ -148,7 +150,7 @@ class Submission:
         return self._state
 
     def files_among(self, names: Iterable[str], snapshot: Snapshot) -> list[str]:
-        """The shared files that some strings name by their path, or by a last name that only one has."""
+        """Returns the shared files that these strings name, by path or by a unique base name."""
         keys = ((self.sharing.key_of(it, self.cwd), it) for it in names) if snapshot.files else ()
         found = (key if key in snapshot.files else snapshot.by_name.get(name) for key, name in keys)
         return list(dict.fromkeys(filter(None, found)))
@@ -164,7 +166,7 @@ class Submission:
 
 class _State(NamedTuple):
     snapshot: Snapshot
-    #: Whether all files were examined for this submission. If not, it happened at this time, in nanoseconds.
+    # Whether all files were examined for this submission. If not, `submitted` is its time, in nanoseconds.
     is_exact: bool
     submitted: int
 
@@ -181,7 +183,7 @@ class ItemFiles:
         self._attachments: Attachments | None = None
         self._verified: set[str] = set()
         self._changed: list[str] = []
-        #: The paths that a renewed snapshot may show as they became after the submission.
+        # Paths whose version in a renewed snapshot may be newer than the submission.
         self._late: frozenset[str] = frozenset()
 
     @property
@@ -206,7 +208,7 @@ class ItemFiles:
         task.add_done_callback(self._release)
 
     def _release(self, _: object) -> None:
-        """A future that is kept should not keep the copies of old files."""
+        """Drops the snapshot, so that a future that the caller keeps does not keep the copies of old files."""
         self._state = self._attachments = None
         del self._submission
 

@@ -39,13 +39,13 @@ class Directory:
 
 
 class Snapshot:
-    """All paths are spelt as on devices."""
+    """The shared files and directories at one moment, by their paths on devices."""
 
     def __init__(self, roots: Sequence[Root], copies: Copies, previous: Snapshot | None) -> None:
         """Reads the files that have changed since `previous`."""
         self.files: dict[str, SharedFile] = {}
         self.directories: dict[str, Directory] = {}
-        #: Why each of some paths is left out.
+        # The paths that are left out, each with the reason.
         self.skipped: dict[Path, str] = {}
         self._links: dict[str, str] = {}
         self._copies, self._known = copies, previous.files if previous else {}
@@ -97,7 +97,7 @@ class Snapshot:
 
     @cached_property
     def manifest(self) -> Blob:
-        """The argument of `Overlay.setManifest`. It has no hashes, so a device can only fetch what items name."""
+        """The input of `Overlay.setManifest`. It has no hashes, so a device can only fetch what items name."""
         entries: dict[str, object] = {
             **dict.fromkeys(self.directories),
             **{key: (it.size, it.mtime_ms) for key, it in self.files.items()},
@@ -118,7 +118,7 @@ class Snapshot:
 
     @cached_property
     def by_name(self) -> dict[str, str | None]:
-        """The file with each last name, or None if there are several."""
+        """The path for each base name, or None if several files have that name."""
         found: dict[str, str | None] = {}
         for key in self.files:
             name = posixpath.basename(key)
@@ -127,11 +127,11 @@ class Snapshot:
 
     @cached_property
     def in_order(self) -> tuple[list[str], list[str]]:
-        """The files as `sorted` orders them, and with `9.csv` before `10.csv`."""
+        """The paths in two orders: as `sorted` has them, and by length first, which puts `9.csv` before `10.csv`."""
         return sorted(self.files), sorted(self.files, key=lambda it: (len(it), it))
 
     def change_of(self, key: str) -> int | None:
-        """When a shared file or directory has changed since this snapshot; 0 if that is unknown. Else None."""
+        """Returns when a shared path changed after this snapshot, in nanoseconds: 0 if unknown, None if it has not."""
         entry = self.files.get(key) or self.directories.get(key)
         if entry is None:
             return None

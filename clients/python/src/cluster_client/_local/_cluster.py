@@ -143,7 +143,7 @@ class LocalCluster(ClusterExecutor):
 
 
 def _delete_earlier_calls(calls: Calls) -> None:
-    """The programs that made the calls in a reused directory are gone. The server ignores jobs of other kinds."""
+    """Deletes the call jobs that earlier programs left in a reused directory. The server ignores other jobs."""
     # All pages are read first, because the page after a deleted job may be empty.
     pages: list[list[str]] = []
     after = ""
@@ -158,7 +158,7 @@ def _delete_earlier_calls(calls: Calls) -> None:
 
 
 def _server_flag(name: str, value: object) -> str:
-    """Unlike a variable, a flag with a misspelt name is an error."""
+    """Formats a setting as a flag, because the server rejects a misspelt flag but not a misspelt variable."""
     text = str(value).lower() if isinstance(value, bool) else value
     return f"--{name.lower().replace('_', '-')}={text}"
 
@@ -181,7 +181,7 @@ class _Stopper:
         return os.getpid() != self._owner
 
     def request(self) -> None:
-        """Returns at once."""
+        """Asks the thread to stop the cluster, without waiting."""
         self._requests.put(None)
 
     def join(self) -> None:

@@ -78,7 +78,6 @@ class ManagedProcess:
 
     @property
     def is_running(self) -> bool:
-        """Whether the process has not ended."""
         return self._process.poll() is None
 
     def check(self) -> None:
@@ -127,7 +126,7 @@ class ManagedProcess:
 
 
 def _program() -> Path:
-    """The installed wheel comes first: a notebook's environment is often not on the PATH."""
+    """Finds the `cluster` program. The wheel's comes first: a notebook's environment is often not on the PATH."""
     with contextlib.suppress(importlib.metadata.PackageNotFoundError):
         for file in importlib.metadata.files("cluster-client-binary") or ():
             if file.name == _PROGRAM and (path := Path(file.locate())).is_file():
@@ -139,7 +138,7 @@ def _program() -> Path:
 
 
 def _has_up(program: Path) -> bool:
-    """Graphviz also installs a program called `cluster`."""
+    """Whether a program is ours, with the subcommand `up`. Graphviz also installs one called `cluster`."""
     try:
         done = subprocess.run(
             [program, "up", "--help"], input=b"", capture_output=True, check=False, timeout=_STOP_SECONDS, **_DETACHED

@@ -72,7 +72,7 @@ class LocalView:
 
 
 def rendered(announced: Announcement, workers: Sequence[Mapping[str, Any]]) -> str:
-    """HTML that takes its colours from the notebook's theme."""
+    """Renders the view as HTML that takes its colours from the notebook's theme."""
     code = ""
     if announced.qr_data_url:
         code = f'<img src="{escape(announced.qr_data_url)}" alt="QR code of the invite" width="180" height="180">'

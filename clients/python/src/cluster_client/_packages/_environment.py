@@ -55,7 +55,7 @@ class Environment:
         return any(name in it.record for it in self._providers_in(_absolute(directory)).get(module, ()))
 
     def providers(self, module: str) -> list[Installed]:
-        """The packages that have a top-level module. The name only selects among them, so it may come from a device."""
+        """Returns the packages that provide a top-level module. The name is only a key, so it may be untrusted."""
         return [it for path in self._paths for it in self._providers_in(_absolute(path)).get(module, ())]
 
     @cached_property

@@ -22,7 +22,7 @@ from ._messages import Messages, failed_module, missing_module, version_of
 from ._resolver import Offer, Resolution, Resolver, Source
 from ._wheels import Wheel, normalized, read_wheel, without_demands
 
-#: Devices need it for time zones, even if this machine has them in its operating system.
+# Devices need this package for time zones, even if this machine gets them from its operating system.
 _TIME_ZONES = "tzdata"
 
 
@@ -31,7 +31,7 @@ class Packages(NamedTuple):
 
     #: Names that the server offers.
     names: Sequence[str]
-    #: Wheels that it gets from here.
+    # Wheels to upload from this machine.
     wheels: Sequence[Path]
 
 
@@ -40,7 +40,7 @@ class _Found(NamedTuple):
     resolution: Resolution
     #: The packages that functions import themselves, each with the name that it has on this machine.
     used: Mapping[str, str]
-    #: The input of `_concern.Item`.
+    # The `packages` argument of `_concern.Item`.
     for_devices: Mapping[str, Any]
 
 
@@ -52,7 +52,7 @@ def offer_of(calls: Calls) -> Offer:
     try:
         packages = calls.get("/api/packages")["packages"]
     except Refused as error:
-        if error.status != 404:  # an older server
+        if error.status != 404:  # Older servers lack the route.
             raise
         packages = []
     # Several packages may share a namespace, such as `google`.
@@ -67,7 +67,7 @@ def offer_of(calls: Calls) -> Offer:
 
 
 class Finder:
-    """Finds the packages of one session. Threads may share it."""
+    """Finds the packages of one session. Thread-safe."""
 
     def __init__(self, calls: Calls, *, sends_installed: bool = False) -> None:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
@@ -93,7 +93,7 @@ class Finder:
         return self._with_earlier(wanted, needs).packages
 
     def for_devices(self, wanted: Sequence[str | Path], needs: Needs) -> tuple[Packages, Mapping[str, Any]]:
-        """The same, with the optional modules that devices may ask for, and the digests that they should compare."""
+        """Like `find`, but also returns the optional modules that devices may request, and the digests to compare."""
         found = self._with_earlier(wanted, needs)
         return found.packages, found.for_devices
 
@@ -112,7 +112,7 @@ class Finder:
             return name in self._environment.packages and isinstance(self._latest(wanted).sources.get(name), str)
 
     def check(self, wanted: Sequence[str | Path], needs: Needs) -> None:
-        """The same before anything is sent. Warns of packages that differ on devices, and of private ones."""
+        """Like `find`, before anything is sent. Warns about packages that differ on devices, and about private ones."""
         with self._lock:
             found = self._with_earlier(wanted, needs)
             if found is self._checked or found is _NOTHING:
@@ -228,7 +228,7 @@ class Finder:
         return {"offered": offered, "digests": digests}
 
     def _providable(self, modules: set[str], resolver: Resolver, resolution: Resolution) -> Iterator[str]:
-        """Those that this machine has, and that devices lack but can have."""
+        """Yields the modules that this machine has, and that devices lack but could get."""
         for module in sorted(modules - sys.stdlib_module_names - TOOLS - {PACKAGE}):
             owners = self._environment.owners(module) if self._environment.providers(module) else []
             if len(owners) == 1 and not is_own(module) and resolver.can_add(owners[0]):
@@ -237,7 +237,7 @@ class Finder:
                     yield module
 
     def _meant_by(self, text: str) -> list[str]:
-        """`packages=` may also name a top-level module of this machine, including one of the caller's own."""
+        """Maps an entry of `packages=` to package names. It may name a top-level module, even the caller's own."""
         if not (self._sends_installed and text.isidentifier()) or text in sys.stdlib_module_names:
             return [text]
         if normalized(text) in self._offer.versions or normalized(text) in self._environment.packages:
@@ -247,7 +247,7 @@ class Finder:
         return [it.name for it in (self._environment.owners(text) if is_here else ())] or [text]
 
     def _optional(self, needs: Needs, resolver: Resolver) -> list[str]:
-        """Code that can do without a package takes the path that it takes here."""
+        """Returns the packages for optional imports, so that code takes the same branch on devices as here."""
         if not self._sends_installed:
             return sorted({self._package_of(it, []) for it in needs.optional} & self._offer.versions.keys())
         modules = sorted(it for it in needs.optional if it not in sys.stdlib_module_names and not is_own(it))

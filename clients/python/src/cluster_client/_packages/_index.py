@@ -43,14 +43,14 @@ def _remove(directory: Path, process: int) -> None:
 
 
 def _python_with_pip() -> list[str]:
-    """Environments that uv makes have no pip, so then uv provides one."""
+    """Returns a command that runs Python with pip. uv's environments have no pip, so there uv provides one."""
     if not importlib.util.find_spec("pip") and (uv := os.environ.get("UV") or shutil.which("uv")):
         return [uv, "run", "--quiet", "--no-project", "--with=pip", f"--python={sys.executable}", "python"]
     return [sys.executable]
 
 
 def _index_failure(log: Path, name: str) -> str:
-    """pip finds "no matching distribution" also if the index fails, which only its log tells. Empty if it has not."""
+    """Returns the index failure in pip's log, or "". pip itself reports it only as "no matching distribution"."""
     text = log.read_text("utf-8", "replace") if log.exists() else ""
     # The package that pip did not find is the last that it looked for.
     text = text.rpartition(" to search for versions of ")[2]
@@ -62,7 +62,7 @@ def _index_failure(log: Path, name: str) -> str:
 
 
 class Index:
-    """Remembers what pip has found, and what it has not."""
+    """A cache of the wheels that pip has downloaded, and of its failures."""
 
     def __init__(self) -> None:
         self.wheels: list[Wheel] = []

@@ -23,7 +23,7 @@ from ._wheels import normalized, write_wheel
 
 _LIBRARY = re.compile(r"\.(so(\.\d+)*|pyd|dll|dylib)$")
 _EXTENSION_MODULE = re.compile(r"\.((cpython-|abi3|pypy)[\w-]*\.so|pyd)$")
-#: Files of a `.dist-info` directory that describe this installation, or that each wheel gets anew.
+# Files of a `.dist-info` directory that describe this installation, or that are generated for each wheel.
 _OF_INSTALLATION = re.compile(r"(direct_url\.json|uv_\w+\.json|INSTALLER|REQUESTED|RECORD(\.\w+)?|METADATA|WHEEL)$")
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: cluster-client\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 _UNCONDITIONAL_IMPORT = re.compile(rb"^(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
@@ -80,12 +80,12 @@ class Installed:
 
     @property
     def is_of_system(self) -> bool:
-        """Whether a Linux distribution has installed it, perhaps changed to use other files of the system."""
+        """Whether a Linux distribution installed the package, and so may have patched it to use system files."""
         return self.info is not None and self.info.as_posix().startswith("/usr/lib")
 
     @cached_property
     def modules(self) -> frozenset[str]:
-        """The names of its top-level modules."""
+        """The names of the package's top-level modules."""
         if self.record and not self.is_editable:
             names = {re.split(r"[/.]", it, maxsplit=1)[0] for it in self.record if not it.endswith(".pth")}
         else:
@@ -93,7 +93,7 @@ class Installed:
         return frozenset(it for it in names if it.isidentifier() and it != "__pycache__")
 
     def _on_added_paths(self) -> Iterator[str]:
-        """The packages in the directories that an editable install adds to `sys.path`, unless one has its name."""
+        """Yields the packages that an editable install adds to `sys.path`, unless a module has its name."""
         if self.info is None or locations_of(self._module):
             return
         for name in (it for it in self.record if it.endswith(".pth")):
@@ -104,7 +104,7 @@ class Installed:
 
     @cached_property
     def files(self) -> Mapping[str, Path]:
-        """Its modules and recorded data, by their names in a wheel."""
+        """The package's modules and recorded data files, by their names in a wheel."""
         found = dict(self._recorded_files() if self.record and not self.is_editable else self._unrecorded_files())
         names = (it for it in sorted(found) if "/." not in f"/{it}" and "__pycache__/" not in it)
         return {name: found[name] for name in names if name.rpartition("/")[2] != "direct_url.json"}
@@ -131,7 +131,9 @@ class Installed:
                         yield name, path
 
     def _unrecorded_files(self) -> Iterator[tuple[str, Path]]:
-        """Only an installer's directory is known to hold nothing private besides the modules."""
+        """Yields the files of a package without `RECORD`. Data files may be private, so only installed ones are
+        included.
+        """
         has_data = self.info is not None and not self.is_editable
         for module in self.modules:
             for location in locations_of(module):
@@ -145,19 +147,19 @@ class Installed:
 
     @cached_property
     def is_compiled(self) -> bool:
-        """Whether it has code that runs only on this kind of machine."""
+        """Whether the package has native code, which runs only on this platform."""
         pattern = _EXTENSION_MODULE if "-none-any" in self._text("WHEEL") else _LIBRARY
         names = self.record if self.record and not self.is_editable else self.files
         return any(pattern.search(it) for it in names)
 
     @property
     def is_from_index(self) -> bool:
-        """Whether its metadata says so. Unlike `peculiarity`, this reads none of its modules."""
+        """Whether the metadata says that it came from a package index. Unlike `peculiarity`, this reads no modules."""
         return self._other_origin is None
 
     @cached_property
     def peculiarity(self) -> str | None:
-        """Why it may differ from the package that an index has under its name and version, if it may."""
+        """The reason why the package may differ from the index's release of the same version, or None."""
         if self._other_origin or self.is_of_system or not self.record:
             return self._other_origin
         changed = next((name for name, path in self.files.items() if self._is_changed(name, path)), None)

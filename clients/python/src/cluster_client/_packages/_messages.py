@@ -27,7 +27,7 @@ def version_of(source: Source) -> str:
 
 
 class Messages:
-    """Mentions each package once."""
+    """Issues the warnings about packages, once for each package."""
 
     def __init__(self) -> None:
         self._differing: set[tuple[str, str]] = set()
@@ -71,7 +71,7 @@ class Messages:
             warn(DeviceDiffers(f"{text}. To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}"))
 
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
-        """A filter that turns the warning into an error prevents the upload for good."""
+        """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""
         for it in sources.values():
             if isinstance(it, Installed) and (it.name, it.version) not in self._announced and it.peculiarity:
                 has_data = it.info and not it.is_editable
@@ -81,7 +81,7 @@ class Messages:
 
 
 def missing_module(module: str, resolution: Resolution, offer: Offer, environment: Environment) -> str | None:
-    """A device chose `module`, so it is only compared with the names that this machine has."""
+    """Explains why devices lack `module`. A device chose the name, so it is only compared with local names."""
     top = module.partition(".")[0]
     if top in sys.stdlib_module_names:
         return None
@@ -112,7 +112,9 @@ def missing_module(module: str, resolution: Resolution, offer: Offer, environmen
 
 
 def failed_module(module: str, resolution: Resolution, offer: Offer) -> str | None:
-    """The caller's version may be too old for the devices' Python, or need the changes that Pyodide makes to it."""
+    """Suggests the server's version of a package whose import failed: the caller's may be too old, or lack Pyodide's
+    patches.
+    """
     for name, it in resolution.sources.items():
         if isinstance(it, Installed) and module in it.modules and offer.versions.get(name, it.version) != it.version:
             return (

@@ -1,4 +1,4 @@
-"""The caller's half of `_device/_imports.py`: provides the optional modules that calls ask for, and words notices."""
+"""The caller's half of `_device/_imports.py`: provides requested optional modules, and explains notices."""
 
 from __future__ import annotations
 

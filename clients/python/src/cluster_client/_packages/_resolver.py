@@ -32,7 +32,7 @@ class Resolution(NamedTuple):
     """The packages that devices get, and the dependencies that they do not."""
 
     sources: Mapping[str, Source]
-    #: The reason for each, by name.
+    # The dependencies that devices lack, each with the reason.
     absent: Mapping[str, str]
 
 
@@ -41,13 +41,13 @@ class _Demand:
 
     def __init__(self, reason: str) -> None:
         self.reason = reason
-        #: Whether devices cannot do without it.
+        # Whether resolution fails without the package.
         self.is_required = False
-        #: Each with the installed package that states it. Those only express a preference, since this machine may not
-        #: meet them either.
+        # Version specifiers, each with the installed package that states it, or None. An installed package's specifier
+        # is only a preference, since this machine may not meet it either.
         self.specifiers: list[tuple[Any, Installed | None]] = []
         self.extras: set[str] = set()
-        #: Those that must exist. Installers accept a dependency on one that does not.
+        # The extras that must exist. In a dependency, installers accept an unknown extra.
         self.required_extras: set[str] = set()
 
     def allows(self, version: str) -> bool:
@@ -81,7 +81,7 @@ class Resolver:
         self._replaced: set[str] = set()
 
     def resolve(self, required: Mapping[str, str], optional: Sequence[str], own: Sequence[Wheel]) -> Resolution:
-        """`required` has requirements, each with the beginning of its error messages."""
+        """Resolves all dependencies. `required` maps each requirement to the prefix of its error messages."""
         given = {wheel.name: wheel for wheel in own}
         demands = self._demands = {name: _Demand("") for name in (*given, *optional)}
         for text, reason in required.items():
@@ -107,7 +107,7 @@ class Resolver:
         raise CannotTravel(f"The versions that {', '.join(required)} need do not settle: pin them in packages=[…]")
 
     def name_of(self, package: Installed) -> str:
-        """A compiled package may have another name on the server, as `opencv-python-headless` has."""
+        """Returns a package's name on the server, which may differ for a compiled one like `opencv-python-headless`."""
         if package.name in self._offered or not package.is_compiled:
             return package.name
         # A namespace such as `google` has no source, and says nothing about the package.
@@ -115,7 +115,7 @@ class Resolver:
         return next(filter(None, names), package.name)
 
     def can_add(self, package: Installed) -> bool:
-        """Whether devices can have it and its dependencies, with no search and no package from outside an index."""
+        """Whether devices can get a package and its dependencies without a search, and without a private package."""
         pending, seen = [package], {package}
         for it in pending:
             if not (self.name_of(it) in self._offered if it.is_compiled else it.is_from_index):
@@ -151,7 +151,7 @@ class Resolver:
             demand.specifiers.append((wanted.specifier, user))
 
     def _choose(self, name: str, demand: _Demand, given: Mapping[str, Wheel]) -> Source | None:
-        """None if a wheel must be downloaded."""
+        """Chooses the source of a package. Returns None if a wheel must be downloaded first."""
         if name in given:
             if not demand.tolerates(given[name].version):
                 raise CannotTravel(f"{demand.reason}{given[name].path.name} does not satisfy {name}{demand.text()}")
@@ -173,12 +173,14 @@ class Resolver:
         return same if self._fallback(name) else [*same, f"{name}{demand.text()}"]
 
     def _fallback(self, name: str) -> str | None:
-        """The server's version, if only installed packages would like another."""
+        """Returns the server's version, if only the preferences of installed packages exclude it."""
         offered = self._offered.get(name)
         return offered if offered and self._demands[name].tolerates(offered) else None
 
     def _replace_users_of(self, name: str) -> bool:
-        """pydantic, for one, runs only with its own version of pydantic-core."""
+        """Switches the packages that need another version of `name` to the server's, as pydantic must match
+        pydantic-core.
+        """
         if not (offered := self._fallback(name)):
             return False
         users = (user for it, user in self._demands[name].specifiers if user and not _contains(it, offered))
@@ -226,7 +228,7 @@ class Resolver:
                     yield Requirement(owner.name, frozenset())
 
     def _requirements_of(self, name: str, source: Wheel | str) -> Sequence[str]:
-        """The server adds the dependencies of its own packages, but not for their extras."""
+        """Returns the requirements to resolve here. For its own packages the server does that, except for extras."""
         if isinstance(source, Wheel):
             self._check_extras(name, source.extras)
             return source.requirements

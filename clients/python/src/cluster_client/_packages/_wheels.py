@@ -44,12 +44,11 @@ class Wheel(NamedTuple):
 
 
 def normalized(name: str) -> str:
-    """A name as package indexes compare it."""
+    """Normalizes a package name as in PEP 503."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def read_wheel(path: Path, *, is_given: bool = False) -> Wheel:
-    """Reads the metadata of a wheel."""
     try:
         with zipfile.ZipFile(path) as file:
             names = file.namelist()
@@ -72,7 +71,7 @@ def read_wheel(path: Path, *, is_given: bool = False) -> Wheel:
 
 
 def write_wheel(path: Path, files: Iterable[tuple[str, bytes]]) -> None:
-    """Equal files give an equal archive, so the server needs it only once. Makes all dependencies optional."""
+    """Writes a reproducible wheel, so that it is uploaded only once. Makes all its dependencies optional."""
     with zipfile.ZipFile(path, "w") as archive:
         for name, content in files:
             member = zipfile.ZipInfo(name)
@@ -82,14 +81,16 @@ def write_wheel(path: Path, files: Iterable[tuple[str, bytes]]) -> None:
 
 
 def _relaxed(metadata: bytes) -> bytes:
-    """The server rejects a wheel whose dependency it lacks, unless that has a marker. URLs may contain passwords."""
+    """Adds a marker to each dependency, so that the server tolerates its absence, and drops URLs, which may hold
+    passwords.
+    """
     head, *rest = re.split(rb"(\r?\n\r?\n)", metadata, maxsplit=1)
     head = _REQUIRES.sub(lambda it: it[1].rstrip() + (it[2].strip() or b'; python_version >= "3"'), head)
     return b"".join([head, *rest])
 
 
 def without_demands(wheel: Wheel, directory: Path) -> Path:
-    """A copy that the server accepts although it lacks a dependency."""
+    """Copies a wheel with all dependencies made optional, so that the server accepts it although one is missing."""
     path = directory / wheel.path.name
     with zipfile.ZipFile(wheel.path) as archive:
         write_wheel(path, ((name, archive.read(name)) for name in archive.namelist() if not name.endswith("/")))
@@ -107,7 +108,7 @@ class Requirement(NamedTuple):
 
 
 def requirement(text: str, extras: Iterable[str] = ("",)) -> Requirement | None:
-    """None if its marker excludes devices. Raises `CannotTravel` if it cannot be parsed."""
+    """Parses a requirement. Returns None if its marker excludes devices. Raises `CannotTravel` if it is invalid."""
     if (plain := _NAME.fullmatch(text)) and plain[2] is None:
         return Requirement(normalized(plain[1]), frozenset())
     module = _packaging()
@@ -124,7 +125,7 @@ def requirement(text: str, extras: Iterable[str] = ("",)) -> Requirement | None:
 
 
 def installed_requirement(text: str, extras: Sequence[str], installed: Mapping[str, object]) -> Requirement | None:
-    """The same for the dependency of an installed package, which works without `packaging` too.
+    """Like `requirement`, for an installed package's dependency. Works without `packaging` too.
 
     Environments of uv have neither that nor pip. There a dependency with a marker counts if it is installed.
     """

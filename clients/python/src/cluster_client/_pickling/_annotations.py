@@ -23,15 +23,15 @@ _PLAIN_DECORATORS = frozenset(
 class Annotations(NamedTuple):
     """Expressions, with those in quotes parsed."""
 
-    #: Those of fields, of decorated functions and of inner definitions, on which results commonly depend.
+    # Annotations of fields, decorated functions and inner definitions, on which results commonly depend.
     early: ast.Tuple
-    #: Those of other functions. They are not worth a package.
+    # Annotations of other functions, which do not justify sending a package.
     late: ast.Tuple
 
 
 @lru_cache(maxsize=1024)
 def of_definition(node: ast.AST, is_decorated: bool, has_hooks: bool) -> Annotations:
-    """`has_hooks` says that a metaclass or `__init_subclass__` sees the methods."""
+    """Collects a definition's annotations. With `has_hooks`, a metaclass or `__init_subclass__` sees its methods."""
     found = Annotations(ast.Tuple([], ast.Load()), ast.Tuple([], ast.Load()))
     has_hooks = has_hooks or (isinstance(node, ast.ClassDef) and _is_inspected(node))
     outer = list(_definitions(node))
@@ -52,7 +52,7 @@ def _is_inspected(node: ast.ClassDef | _Function) -> bool:
 
 
 def _definitions(node: ast.AST) -> Iterator[ast.AST]:
-    """A definition, and those that are made together with it."""
+    """Yields a definition and, for a class, the definitions in its body."""
     yield node
     for it in _source.below(node) if isinstance(node, ast.ClassDef) else ():
         yield from _definitions(it)

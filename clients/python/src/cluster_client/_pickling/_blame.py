@@ -1,4 +1,4 @@
-"""Finds what keeps a function from travelling, and says how it comes in."""
+"""Finds the value that keeps a function from being pickled, and the chain of references that leads to it."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def _failure(value: object, mode: Mode) -> Exception | None:
 
 
 def _uses(value: Any) -> Iterator[tuple[str, Any]]:
-    """What belongs to a value, with words for it."""
+    """Yields the values that `value` refers to, each with a label for the error message."""
     if isinstance(value, FunctionType):
         known = value.__globals__
         names = _names.globals_of(value.__code__)
@@ -80,7 +80,7 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
         yield from ((f"{it.__name__}()", it) for it in _source.methods_of(value))
         yield from ((f".{name}", it) for name, it in vars(value).items() if not name.startswith("_"))
     elif type(value).__name__ == "UnitRegistry":
-        return  # It is not sent by its attributes, and `_units` gives the reason.
+        return  # A registry is not sent by its attributes, and `_units` gives the reason.
     elif hasattr(value, "__self__"):
         yield f"the {type(value.__self__).__name__} that it belongs to", value.__self__
     elif isinstance(getattr(value, "__dict__", None), dict):

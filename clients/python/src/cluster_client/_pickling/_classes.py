@@ -1,4 +1,4 @@
-"""How a class is made, and the difference between the class that this gives and the class as it is now."""
+"""The recipe that recreates a class on a device, and the changes made to the class since its definition."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def has_source(kind: type) -> bool:
 
 
 def without_source(kind: Any) -> tuple[Any, ...]:
-    """The call that makes a class which was itself made by a call."""
+    """Returns `(callable, *arguments)` that recreates a class which was made by a call, such as a `namedtuple`."""
     if "_fields" in vars(kind) and issubclass(kind, tuple):
         make: Callable[..., Any] = partial(namedtuple, defaults=tuple(kind._field_defaults.values()), rename=True)
         return make, kind.__name__, kind._fields
@@ -117,7 +117,7 @@ def has_hooks(kind: type) -> bool:
 
 
 def _registered(kind: type) -> list[type]:
-    """The virtual subclasses of an abstract class, of which `abc` only offers a dump."""
+    """Returns the virtual subclasses of an abstract class. `abc` exposes them only through `_get_dump`."""
     references = abc._get_dump(kind)[0] if isinstance(kind, abc.ABCMeta) else ()  # type: ignore[attr-defined]
     return sorted(filter(None, (it() for it in references)), key=repr)
 
@@ -162,7 +162,7 @@ def _names_in(node: ast.ClassDef) -> tuple[dict[str, Any], set[str]]:
 
 
 def _is_unchanged(kind: type, value: object, node: ast.FunctionDef) -> bool:
-    """Whether a member is still what its `def` made. A decorator's wrapper is an inner function or an object."""
+    """Whether a member is still the result of its `def`. A decorator's wrapper is an inner function or an object."""
     function = _source.function_of(value)
     if function is None:
         return bool(node.decorator_list) and hasattr(type(value), "__get__")

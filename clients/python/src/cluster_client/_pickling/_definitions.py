@@ -1,4 +1,4 @@
-"""Which values are the caller's definitions, where these live, and the pickling of data that refers to them."""
+"""Recognition of the caller's own functions, classes and modules, and the pickling of data that refers to them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from . import _libraries, _modules, _source
 from ._libraries import Mode
 from ._modules import Needs
 
-#: What pickling raises for what it cannot do.
+# The exceptions with which pickling rejects a value.
 FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RuntimeError, pickle.PicklingError)
 
 #: Smaller buffers stay within the pickle.
@@ -25,7 +25,7 @@ _SEPARATE_BYTES = 16 << 10
 
 
 class Call:
-    """Is unpickled as the result of a call. Its arguments are unpickled first, in order."""
+    """An object that unpickles as the result of a call. Its arguments are unpickled first, in order."""
 
     def __init__(self, function: Callable[..., Any], *arguments: Any) -> None:
         self.reduced: tuple[Any, ...] = function, arguments
@@ -35,7 +35,7 @@ class ArgumentPickler:
     """Pickles data. The functions and classes in it are only numbered, and `Pickler` sends them once for all calls."""
 
     def __init__(self, mode: Mode = Mode.ARGUMENT) -> None:
-        #: What `_remote.sent()` finds by number.
+        # The definitions found so far. `_remote.sent()` looks them up by index.
         self.definitions: list[Any] = []
         self.needs = Needs()
         self._libraries = _libraries.Reducer(self.needs, mode)
@@ -58,7 +58,7 @@ class ArgumentPickler:
         return [file.getvalue(), *buffers]
 
     def number_of(self, definition: object) -> int:
-        """Adds a definition, unless it is known."""
+        """Returns the index of a definition, and adds it if it is new."""
         if id(definition) not in self._numbers:
             self._numbers[id(definition)] = len(self.definitions)
             self.definitions.append(definition)
@@ -69,7 +69,7 @@ class ArgumentPickler:
 
 
 class _Overridden(pickle.Pickler):
-    """Unlike its base, it accepts `reducer_override` as an attribute of the instance."""
+    """A `Pickler` that, unlike the C base class, accepts `reducer_override` as an instance attribute."""
 
 
 def is_picklable(value: object, mode: Mode) -> bool:
@@ -82,7 +82,7 @@ def is_picklable(value: object, mode: Mode) -> bool:
 
 
 def is_definition(value: object) -> bool:
-    """Whether devices must be told how to make it."""
+    """Whether a value must be sent as source, because devices cannot import it."""
     if isinstance(value, type):
         return is_own_class(value) or _is_record(value)
     if isinstance(value, FunctionType):
@@ -94,20 +94,20 @@ def is_definition(value: object) -> bool:
 
 
 def is_own_module(module: ModuleType) -> bool:
-    """Whether it is the caller's, or one that code made and that cannot be imported."""
+    """Whether a module is the caller's, or was created at run time and cannot be imported."""
     name = module.__name__
     return _is_own(name) or (name not in sys.modules and vars(module).get("__spec__") is None)
 
 
 def _is_own(name: str) -> bool:
-    """Also true of a top-level module that code made and put into `sys.modules`."""
+    """Like `_modules.is_own`, but also true of a top-level module that code created and put into `sys.modules`."""
     module = sys.modules.get(name)
     is_made = type(module) is ModuleType and vars(module).get("__spec__") is None and "__file__" not in vars(module)
     return _modules.is_own(name) or (is_made and "." not in name and name not in sys.stdlib_module_names)
 
 
 def is_own_class(kind: type) -> bool:
-    """Whether it is the caller's, or one that a call or `exec` made, and that its module lacks."""
+    """Whether a class is the caller's, or was made by a call or `exec` and is missing from its module."""
     module = str(kind.__module__)
     if _is_own(module):
         return True
@@ -134,7 +134,7 @@ def is_attached(namespace: dict[str, Any]) -> bool:
 
 
 def is_own_function(function: FunctionType) -> bool:
-    """Whether its globals must be sent, whatever a decorator says about its module."""
+    """Whether a function's globals must be sent, whatever `__module__` a decorator has given it."""
     return _is_own(name_of(function.__globals__)) or not is_attached(function.__globals__)
 
 
@@ -159,7 +159,7 @@ def wrapped(value: object) -> FunctionType | None:
 
 
 def decorated_by_others(value: object) -> FunctionType | None:
-    """The caller's function, if `value` is what the decorators above its definition have made of it."""
+    """Returns the caller's function if `value` is the result of the decorators on its definition, else None."""
     original = wrapped(value)
     if original is None or isinstance(value, _libraries.METHODS):
         return None
@@ -182,7 +182,7 @@ def owner_of(member: Any, module: str) -> type | None:
 
 
 def free_of(function: FunctionType) -> dict[str, Any]:
-    """Variables of functions around it. One that is not set yet is left out, and raises there as here."""
+    """Returns a function's closure variables. An unset one is left out, so it raises on devices as it does here."""
     found = {}
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         try:
@@ -209,12 +209,12 @@ def is_code(value: object, text: str = "") -> bool:
 
 
 def is_type(value: object) -> bool:
-    """Whether it is an annotation other than a class, such as `list[int]`."""
+    """Whether a value is a type annotation other than a class, such as `list[int]`."""
     return type(value).__module__ == "typing" or isinstance(value, GenericAlias | UnionType)
 
 
 def _is_exported(value: Any) -> bool:
-    """Whether it is a library's callable of another type, such as a ufunc."""
+    """Whether a value is a callable that a library exports by name, such as a ufunc."""
     name = getattr(value, "__name__", None) if callable(value) else None
     module = str(getattr(value, "__module__", type(value).__module__))
     return isinstance(name, str) and not _modules.is_own(module) and named(module, [name]) is value

@@ -13,9 +13,9 @@ from typing import Any
 
 from . import _names
 
-#: Words of a name that always mean configuration.
+# Function names that always mean configuration.
 _CERTAIN = re.compile(r"^set_|^set[A-Z]|(^|_)(un|de)?register|seed$")
-#: Words that mean it if the result is discarded.
+# Function names that mean configuration if the result is discarded.
 _LIKELY = re.compile(
     r"^set[a-z]*$|^add_|^config|_limit$|(^|_)(configure|disable|enable|init|install|patch|reset|use)(_|$)"
 )
@@ -25,7 +25,7 @@ _CACHE = re.compile(r"cache|memo|warned", re.IGNORECASE)
 
 
 def configures(name: str, callee: Any, *, is_discarded: bool) -> bool:
-    """`callee` is None if it is unknown. A function whose result is used is taken to be called for that result."""
+    """Whether a call configures its library. `callee` is None if unknown. A call whose result is used rarely counts."""
     if _CERTAIN.search(name):
         return True
     if not is_discarded or isinstance(callee, type):
@@ -41,7 +41,7 @@ def writes_state(callee: Any) -> bool:
     function = inspect.unwrap(callee.__func__ if isinstance(callee, MethodType) else callee) if callable(callee) else 0
     if not isinstance(function, FunctionType):
         return False
-    # The helpers of Python's own functions only remember what the system can do.
+    # Helpers in the standard library are not followed, because they only cache what the system supports.
     is_of_python = str(function.__module__).partition(".")[0] in sys.stdlib_module_names
     return _writes(function, isinstance(callee, MethodType), 0 if is_of_python else 1)
 
@@ -62,7 +62,7 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
         # `os.remove(path)` calls a function, whatever its name.
         return root is not node or not isinstance(function.__globals__.get(root.id), ModuleType)
 
-    # Its decorators ran long ago.
+    # Only the body is scanned: the decorators ran at import time.
     for node in (it for statement in getattr(tree.body[0], "body", ()) for it in ast.walk(statement)):
         match node:
             case ast.Global(names=names) if not _CACHE.search(" ".join(names)):
@@ -87,7 +87,7 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
 
 
 def _root(node: ast.expr) -> ast.expr:
-    """`a` of `a.b[0].c` and of `a().b`. A call with arguments makes a new object."""
+    """Returns `a` for `a.b[0].c` and for `a().b`. Stops at a call with arguments, which makes a new object."""
     while isinstance(node, ast.Attribute | ast.Subscript) or (isinstance(node, ast.Call) and not node.args):
         node = node.func if isinstance(node, ast.Call) else node.value
     return node

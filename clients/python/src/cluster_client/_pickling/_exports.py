@@ -19,7 +19,9 @@ _MAX_DEPTH = 6
 
 
 def state_of(value: object) -> State | None:
-    """None if it has none. Python's own objects, such as `os.environ`, and known settings travel otherwise."""
+    """Returns a library object's plain state, or None. The standard library's objects and `SETTINGS` are sent
+    otherwise.
+    """
     if not _is_of_library(value):
         return None
     state, _ = _state(value, {id(value)})
@@ -32,7 +34,7 @@ def _is_of_library(value: object) -> bool:
 
 
 def _state(value: object, seen: set[int]) -> tuple[State, bool]:
-    """Also says whether that is all of its state."""
+    """Returns an object's plain state, and whether that is all of its state."""
     kind: Any = next((it for it in (dict, list, set) if isinstance(value, it)), None)
     members = kind and kind.copy(value)
     is_whole = _is_plain(members)
@@ -65,7 +67,7 @@ def _attributes(value: object) -> dict[str, Any]:
 
 
 def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
-    """Whether it is data, or something of the caller's, which the library cannot have put there."""
+    """Whether a value is plain data or belongs to the caller, and so is not the library's internal state."""
     kind = type(value)
     if kind in _ATOMS:
         return True

@@ -27,13 +27,13 @@ _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
 
 
 class Mode(enum.Enum):
-    """What is pickled, which decides what happens to the global objects of libraries and to writable memmaps."""
+    """The kind of value being pickled, which decides the handling of libraries' global objects and writable memmaps."""
 
-    #: What a function of `ClusterExecutor` uses. The objects are imported, and the memmaps become read-only.
+    # Globals of a `ClusterExecutor` function. Library objects are imported, and memmaps become read-only.
     EXECUTOR = enum.auto()
-    #: Its arguments. The objects are copied, and the memmaps are refused.
+    # Arguments of a `ClusterExecutor` call. Library objects are copied, and memmaps are rejected.
     ARGUMENT = enum.auto()
-    #: What a function of `Cluster` uses. Both are copied, and computed names find nothing more.
+    # Globals of a `Cluster` function. Both are copied, and nothing extra is sent for computed names.
     CLUSTER = enum.auto()
 
 
@@ -45,7 +45,7 @@ class Reducer:
         self._globals: dict[type, dict[int, tuple[str, str, object]]] = {}
 
     def reduce(self, value: Any) -> Any:
-        """A result for `reducer_override`."""
+        """Returns the `reducer_override` result for a value that is not one of the caller's definitions."""
         needs = self._needs
         kind: type = type(value)
         if sys.platform == "win32" and (portable := _portable(value)):
@@ -82,7 +82,7 @@ class Reducer:
         return _numpy(value, self._mode) if package == "numpy" else NotImplemented
 
     def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
-        """The same for a global object of a library. None if it is to be copied."""
+        """Reduces a library's global object to a reference. Returns None if it is to be copied instead."""
         reference = getattr, (sys.modules[module], name)
         if self._mode is not Mode.EXECUTOR:
             return None if _has_state(value) else reference
@@ -91,7 +91,7 @@ class Reducer:
 
 
 def _has_state(value: Any) -> bool:
-    """Whether a copy would hold anything. One of a sentinel would only lose its identity, and a stream has none."""
+    """Whether a copy would hold any state. A sentinel's would only lose its identity, and a stream cannot be copied."""
     try:
         _, arguments, *state = value.__reduce_ex__(5)
     except TypeError:
@@ -139,7 +139,7 @@ def _has_own_pickling(kind: type) -> bool:
 
 
 def _typing(value: Any) -> Any:
-    """Objects of `typing` that `pickle` would look up by name in a module of the caller, or cannot handle."""
+    """Reduces the `typing` objects that `pickle` cannot handle, or would look up by name in a module of the caller."""
     kind = type(value).__name__
     if kind == "ForwardRef":
         return typing.ForwardRef, (value.__forward_arg__,)
@@ -157,12 +157,12 @@ def _typing(value: Any) -> Any:
 
 @functools.cache
 def _number_of(value: object) -> int:
-    """The cache keeps the value alive, so that no other gets its `id`."""
+    """Returns a unique number for a value. The cache keeps the value alive, so that no other gets its `id`."""
     return id(value)
 
 
 def _portable(value: Any) -> Any:
-    """Devices have POSIX paths. On Windows, `Path`, `os` and `os.path` would be pickled as that system's variants."""
+    """Reduces Windows' `Path`, `os.path` and their functions to the generic ones, since devices are POSIX."""
     if isinstance(value, pathlib.WindowsPath):
         return pathlib.Path, (value.as_posix(),)
     if value is os.path:
@@ -190,7 +190,7 @@ def _callable(value: Any, needs: Needs) -> Any:
 
 
 def _pandas(value: Any, needs: Needs) -> Any:
-    """The pickles of pandas depend on its version, and the closed format does not."""
+    """Reduces a pandas value to the closed format, which unlike pandas' pickles does not depend on its version."""
     try:
         message = _encoder.dumps(value)
     except Unsupported:

@@ -48,7 +48,7 @@ class Lookups:
 
 @lru_cache(maxsize=1024)
 def of_definition(node: ast.AST) -> Lookups:
-    """The result is shared, and must not be modified."""
+    """Finds the lookups in a definition. The result is cached, and must not be modified."""
     return _Finder(node).found
 
 
@@ -57,7 +57,7 @@ class _Finder:
         self.found = Lookups()
         self._nodes = list(ast.walk(definition))
         self._assigned: dict[str, list[ast.expr]] = {}
-        #: What is added to variables, as by `+=` or `append`.
+        # The expressions added to each variable, as by `+=` or `append`.
         self._added: dict[str, list[ast.expr]] = {}
         for it in self._nodes:
             match it:
@@ -73,7 +73,7 @@ class _Finder:
                 members = it.iter.elts if isinstance(it.iter, ast.Tuple | ast.List) else [it.iter]
                 self._assigned.setdefault(it.target.id, []).extend(members)
         self._variables = _names.variables_of(definition)
-        #: The expressions for the globals whose use is understood.
+        # The expressions like `globals()` whose use has been analysed. Any other use counts as a computed name.
         self._explained: set[ast.AST] = set()
         for it in self._nodes:
             self._visit(it)
@@ -117,7 +117,7 @@ class _Finder:
                 self._formula(formula)
 
     def _formula(self, text: str) -> None:
-        """Prose and paths with a tilde are no expression."""
+        """Records the names that a formula calls. Text that does not parse, such as prose or a path, is ignored."""
         with contextlib.suppress(SyntaxError, ValueError):
             tree = ast.parse(text.strip().replace("~", "+").replace(":", "*"), mode="eval")
             for it in ast.walk(tree):
@@ -163,7 +163,7 @@ class _Finder:
                     yield from self._literals(part, followed)
 
     def _texts(self, node: ast.expr, depth: int = 3) -> list[str]:
-        """The strings that an expression may give, with holes."""
+        """Returns the strings that an expression may evaluate to, with `_HOLE` for the computed parts."""
         match node:
             case ast.Constant(str(text)):
                 return [text]

@@ -1,4 +1,4 @@
-"""Whose a module is: Python's, a package's, or the caller's own, which travels as source."""
+"""The origin of a module: the standard library, a package, or the caller's own code, which is sent as source."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ _CURRENT = f"{PACKAGE}._current"
 
 
 def is_of_python(name: str) -> bool:
-    """Whether devices have it without a package."""
+    """Whether devices can import a module without installing a package."""
     top = name.partition(".")[0]
     return (top in sys.stdlib_module_names and top not in _ABSENT) or is_own(name)
 
 
 @lru_cache(maxsize=1024)
 def is_own(name: str) -> bool:
-    """Whether it is neither Python's nor installed, so its source is the caller's."""
+    """Whether a module is the caller's own: neither in the standard library nor installed."""
     top = name.partition(".")[0]
     if top in ("__main__", "__mp_main__"):
         return True
@@ -50,7 +50,7 @@ def is_own(name: str) -> bool:
         file = found.origin if found else None
         if file is None:
             return False
-    if file is None:  # A folder without __init__.py, or a module that a program made.
+    if file is None:  # A directory without __init__.py, or a module that a program made.
         return bool(getattr(module, "__path__", None)) and not _is_installed(str(next(iter(module.__path__))))  # type: ignore[union-attr]
     return file.endswith(".py") and not _is_installed(file)
 
@@ -95,9 +95,9 @@ class Needs:
     def __init__(self) -> None:
         #: Full names, which the program imports before the time limit starts.
         self.imports: set[str] = set()
-        #: Top-level modules that devices lack without a package, each with what uses it.
+        # Top-level modules that devices lack without a package, each with the name of its user, for messages.
         self.modules: dict[str, str] = {}
-        #: Those of them that are not only imported within an `if`.
+        # The top-level modules that have at least one unconditional import.
         self.certain: set[str] = set()
         #: Top-level modules that the code can do without.
         self.optional: set[str] = set()

@@ -1,4 +1,4 @@
-"""Which names a piece of code looks up outside of itself."""
+"""Static analysis of the global names and imports that code uses."""
 
 from __future__ import annotations
 import __future__
@@ -25,13 +25,13 @@ class Import(NamedTuple):
     names: dict[str, str]
     #: Whether the code handles `ImportError`.
     is_optional: bool
-    #: Whether it is within an `if`, a `match` or an exception handler.
+    # Whether the import is within an `if`, a `match` or an exception handler.
     is_conditional: bool
 
 
 @_cached
 def globals_of(code: CodeType) -> set[str]:
-    """What a function looks up outside of functions, with all that is defined in it."""
+    """Returns the global names that a function and its nested definitions read."""
     loads = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
     names = {str(it.argval) for it in dis.get_instructions(code) if it.opname in loads}
     for inner in _inner(code):
@@ -71,7 +71,7 @@ def _split(body: CodeType) -> tuple[set[str], set[str]]:
 
 
 def _inner(code: CodeType) -> Iterator[CodeType]:
-    """Functions and classes within. Annotations are only evaluated by who asks for them."""
+    """Yields the nested functions and classes. Annotation functions are skipped, because they run only on demand."""
     found = (it for it in code.co_consts if isinstance(it, CodeType))
     return (it for it in found if it.co_name != "__annotate__")
 
@@ -88,7 +88,7 @@ def variables_of(node: ast.AST) -> set[str]:
 
 @_cached
 def attributes_of(node: ast.AST, name: str) -> set[str] | None:
-    """What is used of `name`: of `helpers` in `helpers.clean(helpers.LIMIT)` these two. None if it is used itself."""
+    """Returns the attributes of `name` that code uses: `clean` for `helpers.clean(x)`. None for a bare use."""
     parts = name.split(".")
     uses = sum(path_of(it) == parts for it in ast.walk(node))
     taken = [it.attr for it in ast.walk(node) if isinstance(it, ast.Attribute) and path_of(it.value) == parts]

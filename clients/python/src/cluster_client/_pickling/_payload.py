@@ -15,14 +15,14 @@ from ._modules import PACKAGE
 from ._pickler import Deferred, Pickler
 from ._stamp import Stamp
 
-#: Signs that code reads annotations, so that the packages which only annotations name are worth sending.
+# Signs that code reads annotations, in which case packages that only annotations name are sent too.
 _INTROSPECTION = re.compile(r"get_type_hints|_annotations|signature|getfullargspec")
-#: With more bytes, a payload is not worth keeping in memory for the sake of the search.
+# Larger payloads are not cached, even if they took a search for computed names.
 _MAX_CACHED_BYTES = 2 << 20
 
 
 class Payload:
-    """Pickles definitions with what they name. Fails with one of `FAILURES`."""
+    """Pickles definitions with the globals that they name. Fails with one of `FAILURES`."""
 
     def __init__(self, definitions: Sequence[object], mode: Mode) -> None:
         self.pickler = pickler = Pickler(mode)
@@ -33,19 +33,19 @@ class Payload:
             self._dump(Call(_remote.note_packages, sorted(pickler.needs.modules)))
         while self._add_annotated() or self._add_named():
             pass
-        #: The definitions that something names.
+        # The definitions that are used by name, without those that `finish()` adds for computed names.
         self.code = list(pickler.code)
         self._named = set(pickler.seen)
 
     def search_key(self) -> object:
-        """Equal for payloads that `finish()` continues alike while their `stamp()` is current. None if it is cheap."""
+        """Returns the cache key for `finish()`, valid while `stamp()` is current. None if caching is not worthwhile."""
         pickler = self.pickler
         if not pickler.searched or pickler.file.tell() > _MAX_CACHED_BYTES:
             return None
         return hashlib.sha256(pickler.file.getvalue()).digest(), *pickler.searched, *pickler.places.values()
 
     def stamp(self) -> Stamp:
-        """All that `finish()` has depended on."""
+        """Records all the definitions and globals that `finish()` has depended on."""
         unnamed = (it for key, it in self.pickler.seen.items() if key not in self._named)
         return Stamp((it for it, _ in self.pickler.namespaces), unnamed)
 
@@ -68,7 +68,7 @@ class Payload:
         self.pickler.dump(added)
 
     def _add(self, found: Sequence[Deferred], *, is_wanted: bool) -> bool:
-        """Returns whether any was new."""
+        """Pickles optional bindings for the globals that are not sent yet. Returns whether there were any."""
         fresh = {(id(it.namespace), it.name, id(it.node) if _is_module(it) else 0): it for it in found}
         fresh = {key: it for key, it in fresh.items() if key not in self._done}
         self._done.update(fresh)
@@ -91,7 +91,9 @@ class Payload:
         return self._add([it for it in self._candidates(is_named=True) if not _is_own_module(it)], is_wanted=True)
 
     def _candidates(self, *, is_named: bool) -> Iterator[Deferred]:
-        """With `is_named`, only those that the key of a lookup spells out in part, as `f"step_{name}"` does."""
+        """Yields the globals that a computed name may find. With `is_named`, only matches of a key like
+        `f"step_{name}"`.
+        """
         for namespace, patterns in list(self.pickler.searched.values()):
             for name, value in list(namespace.items()) if patterns or not is_named else ():
                 is_new = isinstance(name, str) and (id(namespace), name, 0) not in self._done
@@ -104,7 +106,7 @@ def is_candidate(value: object) -> bool:
     """Whether a computed name may find a global."""
     try:
         return (callable(value) or isinstance(value, ModuleType)) and _definitions.is_code(value)
-    except Exception:  # Any global is asked for attributes here, also a proxy or a function without source.
+    except Exception:  # Attribute access can fail on an arbitrary global, such as a proxy or a function without source.
         return False
 
 

@@ -45,7 +45,7 @@ class Deferred(NamedTuple):
 
 
 class _Optional:
-    """Is unpickled as its value, or as `_remote.Absent` where that is impossible."""
+    """A wrapper that unpickles as its value, or as `_remote.Absent` if that is impossible."""
 
     def __init__(self, value: object, imports: Iterable[str] = (), *, is_wanted: bool = True) -> None:
         """`imports` are submodules of the value that are used. Only a wanted value may add packages to the job."""
@@ -57,21 +57,21 @@ class Pickler(pickle.Pickler):
     """Pickles definitions for `_remote.Scope.load()`."""
 
     def __init__(self, mode: Mode, parent: Pickler | None = None) -> None:
-        """With a `parent`, it only tries whether that one could pickle a value, and what the value would need."""
+        """With a `parent`, this is a dry run that tests whether a value can be pickled, and collects its needs."""
         self.file = io.BytesIO()
         super().__init__(self.file, protocol=5)
         #: The classes whose instances may come back.
         self.classes: list[type] = []
-        #: Where the source files are here, by the names that devices know them by.
+        # The local paths of the source files, by their names on devices.
         self.places: dict[str, str] = {}
         self.needs = Needs()
         #: The definitions so far, with their globals and the modules in their closures.
         self.code: list[tuple[Definition, Mapping[str, Any]]] = []
         #: Names that only the annotations of plain functions have.
         self.annotated: list[Deferred] = []
-        #: Globals in which code looks up computed names, by `id`, with regular expressions for what it spells out.
+        # The namespaces in which code looks up computed names, by `id`, with patterns for the partly literal ones.
         self.searched: dict[int, tuple[Namespace, set[str]]] = {}
-        #: Whether to send no values, because nothing names the definitions that use them.
+        # Whether data is withheld, as it is for definitions that are sent only in case a computed name finds them.
         self.is_code_only: bool = parent.is_code_only if parent else False
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
@@ -122,7 +122,7 @@ class Pickler(pickle.Pickler):
         return self._homes[id(namespace)][1]
 
     def optional_binding(self, deferred: Deferred, *, is_wanted: bool) -> Call:
-        """Binds a global if it can travel."""
+        """Returns the call that binds a global on devices, or does nothing if its value cannot be sent."""
         namespace, name, node = deferred
         value, imports = namespace[name], set()
         if isinstance(value, ModuleType) and node:
@@ -181,7 +181,9 @@ class Pickler(pickle.Pickler):
         return *made.reduced, self._state(function, None, [], is_decorated=False), None, None, _remote.complete
 
     def _defined(self, function: FunctionType, *, is_decorated: bool) -> Any:
-        """With `is_decorated` it is sent with its decorators, because their result cannot be taken apart."""
+        """Reduces a caller's function. With `is_decorated`, its decorators run again, as their result cannot be
+        pickled.
+        """
         user, namespace = f"{function.__qualname__}()", function.__globals__
         definition = _source.of_function(function, is_decorated=is_decorated)
         if function.__code__.co_flags & _ASYNCHRONOUS:
@@ -287,7 +289,7 @@ class Pickler(pickle.Pickler):
         return bindings, (define, self._source(definition), definition.name, self.home(namespace), enclosed, known)
 
     def _source(self, definition: Definition) -> _remote.Source:
-        """Tracebacks of devices have only the last part of the path."""
+        """Returns a definition's `Source`. Devices get only the file's base name, made unique with apostrophes."""
         name = re.split(r"[/\\]", definition.file)[-1]
         while self.places.setdefault(name, definition.file) != definition.file:
             name = f"{name}'"
@@ -342,7 +344,7 @@ class Pickler(pickle.Pickler):
         return [Call(_remote.bind, self.home(namespace), name, value) for name, value in uses.items()]
 
     def _bindings(self, namespace: Namespace, uses: dict[str, Any]) -> list[Call]:
-        """Each name is bound as soon as its value exists, since a decorator may run while its registry is unpickled."""
+        """Binds each name as soon as its value exists, since a decorator may run while its registry is unpickled."""
         home = self.home(namespace)
         if self.is_code_only:
             uses = {name: it for name, it in uses.items() if name == "__file__" or _is_bare_code(it)}
@@ -370,7 +372,7 @@ class Pickler(pickle.Pickler):
         return found
 
     def _used(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> dict[str, Any]:
-        """The same with the modules that the definition imports."""
+        """Like `_values`, plus the modules that the definition imports."""
         found = self._values(names, namespace, definition.node, user)
         if "__file__" in definition.text and "__file__" in namespace:
             found["__file__"] = _portable("__file__", namespace["__file__"])
@@ -397,7 +399,7 @@ class Pickler(pickle.Pickler):
         return found
 
     def _imported(self, name: str, names: dict[str, str], node: ast.AST, user: str) -> Any:
-        """What `import` in a function finds of a module of the caller."""
+        """Returns the part of a caller's module that an `import` statement in a function needs."""
         module = importlib.import_module(name)
         if not names:
             return self._lessened(module, node, _names.alias_of(node, name), user)
@@ -405,7 +407,9 @@ class Pickler(pickle.Pickler):
         return self._part(module, {k: self._lessened(it, node, names.get(k, k), user) for k, it in members.items()})
 
     def _lessened(self, value: Any, node: ast.AST | None, name: str, user: str) -> Any:
-        """Without a `node` it is unknown which attributes of a module are used."""
+        """Trims a caller's module to the attributes that `node` uses, or all without a `node`. Other values are
+        unchanged.
+        """
         if not isinstance(value, ModuleType):
             return value
         if not _definitions.is_own_module(value):
@@ -417,11 +421,11 @@ class Pickler(pickle.Pickler):
         return self._part(value, {k: self._lessened(it, inner, f"{name}.{k}", user) for k, it in members.items()})
 
     def _part(self, module: ModuleType, members: dict[str, Any]) -> Call:
-        """A module of the caller with some of its variables."""
+        """Returns the call that rebuilds a caller's module with only these variables."""
         return Call(_remote.first, self.home(vars(module)), *self._bindings(vars(module), members))
 
     def _members(self, module: ModuleType, names: set[str] | None) -> dict[str, Any]:
-        """`names` None stands for all that it has, except for the script, whose values must be named."""
+        """Returns a module's variables. `names=None` means all of them, but none of `__main__`."""
         known = vars(module)
         if names is None and module.__name__ == "__main__":
             if self._mode is not Mode.CLUSTER:
@@ -451,7 +455,7 @@ def _submodules(module: ModuleType, node: ast.AST, name: str) -> set[str]:
 
 
 def _is_bare_code(value: object) -> bool:
-    """Unlike `is_code`, it is false for None and for containers."""
+    """Like `is_code`, but false for None and for containers."""
     is_data = value is None or isinstance(value, tuple | list | set | frozenset | dict)
     return isinstance(value, Call) or (not is_data and _definitions.is_code(value))
 
@@ -462,5 +466,5 @@ def _emptied(registry: Any) -> object:
 
 
 def _portable(name: str, value: Any) -> Any:
-    """Devices have POSIX paths, so that of a source file gets slashes, as a `WindowsPath` does."""
+    """Converts `__file__` to forward slashes on Windows, because devices have POSIX paths."""
     return value.replace("\\", "/") if name == "__file__" and sys.platform == "win32" and value else value

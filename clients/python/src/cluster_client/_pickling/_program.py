@@ -94,25 +94,25 @@ class Packed(NamedTuple):
     namespaces: Sequence[tuple[dict[str, Any], bool]]
 
 
-#: The latest results that took a search for computed names, which pickles all code of a script.
+# Cached results that needed a search for computed names, which pickles all of a script's code.
 _searches: dict[object, tuple[Stamp, Packed]] = {}
 _MAX_SEARCHES = 4
 
 
 def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
-    """A callable with all that it uses. Fails for what cannot travel, and says why."""
+    """Packs a callable with all that it uses. Raises `CannotTravel`, with the reason, if something cannot be sent."""
     check_callable(function)
     return packed_all([function], mode)
 
 
 def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
-    """The same for an initializer with its arguments, which may hold locks."""
+    """Packs an initializer with its arguments, which may hold locks."""
     with _shared.accepting_locks():
         return packed(partial(initializer, *arguments))
 
 
 def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR) -> Packed:
-    """The same for several functions and classes, which then share their modules."""
+    """Packs several functions and classes, which then share their modules."""
     try:
         payload = Payload(definitions, mode)
         search = payload.search_key()
@@ -134,7 +134,6 @@ def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR) -> Pac
 
 
 def check_callable(function: object) -> None:
-    """Fails for what cannot be called."""
     if not callable(function):
         raise CannotTravel(f"{function!r} is not a function")
 
@@ -153,7 +152,7 @@ def program(imports: frozenset[str], *, uses_job: bool = False, packages: str = 
 
 
 def sources() -> bytes:
-    """The JSON of the modules that the program imports, by their full names."""
+    """Returns the source of this package's device modules, as JSON by their full names."""
     return json.dumps(dict(_device_sources())).encode()
 
 
@@ -172,7 +171,7 @@ def _device_sources() -> Iterator[tuple[str, str]]:
 
 
 def name_of(function: object) -> str:
-    """As messages and the server's lists call it."""
+    """Returns a function's name for messages and job lists, such as `fit()` or `lambda`."""
     while isinstance(function, partial) and not hasattr(function, "__qualname__"):
         function = function.func
     name = getattr(function, "__qualname__", None) or type(function).__qualname__

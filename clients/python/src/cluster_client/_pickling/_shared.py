@@ -45,7 +45,7 @@ _LOCKS = {
     ("multiprocessing.synchronize", "Lock"): False,
     ("multiprocessing.synchronize", "RLock"): True,
 }
-#: The entries of a class in the two tables.
+# A class's entries in `_LOCKS` and `_REFUSED`.
 _Kind = tuple[bool | None, tuple[str, str] | None]
 
 _is_in_initargs = contextvars.ContextVar("is_in_initargs", default=False)
@@ -56,7 +56,7 @@ _numbers = itertools.count(-1, -1)  # `_remote.unique` also holds objects by the
 
 @contextlib.contextmanager
 def accepting_locks() -> Iterator[None]:
-    """Locks that are pickled meanwhile become locks of each interpreter, then and later."""
+    """Permits locks in the values pickled within the block. Each interpreter gets its own copy, also for later uses."""
     token = _is_in_initargs.set(True)
     try:
         yield
@@ -65,7 +65,7 @@ def accepting_locks() -> Iterator[None]:
 
 
 def reduce(value: Any) -> Any:
-    """A result for `reducer_override`, or None for an object that is not shared."""
+    """Reduces an accepted lock, and raises for other shared objects. Returns None for an object that is not shared."""
     if _kind(value) == (None, None):
         return None
     if (is_reentrant := _is_reentrant(value)) is not None:
@@ -77,7 +77,7 @@ def reduce(value: Any) -> Any:
 
 
 def is_view(value: Any) -> bool:
-    """Whether it is a writable numpy array in shared memory. A process pool shares it only as a global."""
+    """Whether a value is a writable numpy array in shared memory. A process pool shares it only as a global."""
     if type(value).__name__ != "ndarray" or type(value).__module__ != "numpy" or not value.flags.writeable:
         return False
     while type(value).__name__ == "ndarray" or isinstance(value, memoryview):
@@ -104,7 +104,7 @@ def explanation(value: Any) -> str | None:
 
 
 def _is_reentrant(value: Any) -> bool | None:
-    """None for anything but a lock."""
+    """Whether a lock is reentrant. None if the value is not a lock."""
     if type(value).__name__ == "AcquirerProxy":
         return {"Lock": False, "RLock": True}.get(value._token.typeid)
     return _kind(value)[0]

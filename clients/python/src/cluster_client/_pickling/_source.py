@@ -1,6 +1,6 @@
 """The source text of functions and classes: of scripts, of the interactive interpreter (3.13 and later), of notebooks.
 
-`inspect.getsource` gives the lines around a lambda and no class of a notebook; here are exactly the definitions.
+`inspect.getsource` gives the lines around a lambda and no class of a notebook; this module finds the exact text.
 """
 
 from __future__ import annotations
@@ -37,20 +37,22 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 
 class Definition(NamedTuple):
-    """Runs as a module, and defines `name`, or `_scope`, which returns it."""
+    """The source of a function or class. `text` runs as a module, and defines `name`: the object, or a `_scope`
+    factory.
+    """
 
     file: str
     line: int
     text: str
     name: str
     node: ast.AST
-    #: Whether it was compiled with `from __future__ import annotations`.
+    # Whether the source was compiled with `from __future__ import annotations`.
     is_future: bool
     #: Whether the text has the decorators of `node`.
     is_decorated: bool
 
 
-#: By the `id` of a code object or class, which the entry keeps alive.
+# Definitions by the `id` of their code object or class, which the entry keeps alive.
 _cache: dict[tuple[int, bool], tuple[object, Definition]] = {}
 
 
@@ -62,7 +64,7 @@ def _remember(subject: object, is_decorated: bool, definition: Definition) -> De
 
 
 def of_function(function: FunctionType, *, is_decorated: bool = False) -> Definition:
-    """A function or lambda. Its defaults are None, unless they are literals. Decorators are left out, or not."""
+    """Finds the source of a function or lambda. Defaults other than literals are replaced with None."""
     code = function.__code__
     if known := _cache.get((id(code), is_decorated)):
         return known[1]
@@ -113,7 +115,7 @@ def _of_node(code: CodeType, lines: Sequence[str], node: _Function, is_decorated
     indent = text[: len(text) - len(text.lstrip())]
     if not indent:
         return Definition(code.co_filename, first, text, node.name, node, *flags)
-    # In place of the line above, so that all lines keep their numbers.
+    # The wrapper takes the place of the line above, so that all lines keep their numbers.
     text = f"def _scope({free}):\n{text}\n{indent}return {node.name}"
     return Definition(code.co_filename, first - 1, text, "_scope", node, *flags)
 
@@ -123,14 +125,14 @@ def _is_future(code: CodeType) -> bool:
 
 
 def of_class(kind: type) -> Definition:
-    """A class with its decorators. Computed values of plain attributes are None, because current values follow."""
+    """Finds the source of a class, with decorators. Computed attributes become None; their values follow later."""
     if known := _cache.get((id(kind), True)):
         return known[1]
     found = []
     for file, lines in _files_of(kind):
         nodes = reversed(list(_classes(lines, kind.__qualname__.split("."))))
         found += [(_differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, kind)]
-        # Methods tell the file. Without them, the name may have been defined again in a later cell.
+        # Methods identify the file. Without them, the name may have been defined again in a later cell.
         if found and (methods_of(kind) or not all(it[0] for it in found)):
             break
     if not found:
@@ -189,7 +191,7 @@ def computed_attributes(node: ast.AST, kind: type) -> dict[str, ast.expr]:
 
 
 def _is_local_resource(value: object) -> bool:
-    """Locks and the like cannot be pickled, so a device makes its own."""
+    """Whether a value is a lock or similar, which cannot be pickled, so that a device must create its own."""
     return type(value).__module__ in ("_thread", "threading", "weakref", "itertools")
 
 
@@ -303,7 +305,7 @@ def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
 
 
 def _essence(code: CodeType) -> list[object]:
-    """The behaviour of code, without what depends on the module around it."""
+    """Normalizes bytecode for comparison, without the instructions that depend on the surrounding module."""
     found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
     for it in dis.get_instructions(code):
         if it.opname not in _IGNORED_INSTRUCTIONS:
@@ -315,7 +317,7 @@ def _essence(code: CodeType) -> list[object]:
 
 
 def _text(lines: Sequence[str], node: _Function | ast.ClassDef, first: int, blanked: Iterable[ast.expr] = ()) -> str:
-    """The lines of a node from `first` on; of a lambda nothing around it. `blanked` and computed defaults are None."""
+    """Returns a node's source from line `first`, with `blanked` expressions and computed defaults replaced by None."""
     assert node.end_lineno is not None and node.end_col_offset is not None
     own = [line.encode() for line in lines[first - 1 : node.end_lineno]]
     own[-1] = own[-1][: node.end_col_offset]
@@ -356,7 +358,7 @@ def _blank(lines: list[bytes], node: ast.expr, first: int) -> None:
 
 
 def _files_of(kind: type) -> Iterator[tuple[str, Sequence[str]]]:
-    """Where the source of a class may be, the likeliest first."""
+    """Yields the files and cells that may hold the source of a class, the likeliest first."""
     files = [function.__code__.co_filename for function in methods_of(kind)]
     module = sys.modules.get(kind.__module__)
     if (path := getattr(module, "__file__", None)) is not None:
@@ -427,7 +429,7 @@ def below(parent: ast.AST) -> Iterator[ast.ClassDef | ast.FunctionDef | ast.Asyn
 
 
 def _holds(node: ast.ClassDef, file: str, kind: type) -> bool:
-    """Whether this is the definition of a class: notebooks keep the earlier versions of a cell."""
+    """Whether `node` is the definition of `kind`, and not an earlier version of a notebook's cell."""
     methods = [it.__code__ for it in methods_of(kind) if it.__code__.co_filename == file]
     if not {it.co_firstlineno for it in methods} <= {_begins(it) for it in ast.walk(node) if isinstance(it, _Function)}:
         return False

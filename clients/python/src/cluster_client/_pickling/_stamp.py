@@ -1,4 +1,4 @@
-"""Tells whether definitions are still as they were, at a small part of the cost of pickling them."""
+"""Detects changes to definitions, at a fraction of the cost of pickling them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Stamp:
         self._parts = self._current()
 
     def is_current(self) -> bool:
-        """Whether none has been added, removed or replaced."""
+        """Whether no part has been added, removed or replaced."""
         parts = self._current()
         return len(parts) == len(self._parts) and all(map(operator.is_, parts, self._parts))
 

@@ -36,11 +36,11 @@ _IRRELEVANT = re.compile(
     | matplotlib\.(rc|style|use|interactive|set_loglevel|pyplot\.(?!colormaps)) | joblib\.(register_)?parallel_""",
     re.VERBOSE,
 )
-#: Parts of Python whose settings act on other modules; with none listed, on all code.
+# Standard modules whose settings affect other modules: the listed ones, or all code if none is listed.
 _ACTING_ON = {"builtins": (), "codecs": (), "locale": (), "copyreg": ("copy", "pickle")}
 #: Functions that return an object of their library, such as `get_config`.
 _GETTER = re.compile(r"\.get\w+$")
-#: Signs that code has a library draw random numbers, and that it brings its own generator.
+# Signs that code makes a library draw random numbers, and (below) that it passes its own generator.
 _DRAWS = re.compile(r"\b(rvs|\w*(sample|shuffle|[rR]andom)\w*)\(")
 _OWN_GENERATOR = re.compile(r"random_state|seed|rng|Random(State)?\(")
 #: Functions whose calls add up, instead of replacing each other.
@@ -53,19 +53,19 @@ _Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
 
 
 class _Statement(NamedTuple):
-    #: The dotted name that it calls or assigns.
+    # The dotted name that the statement calls or assigns.
     target: str
     file: str
     line: int
     text: str
-    #: What it sets of its target, see `_keys`.
+    # The parts of the target that the statement sets; see `_keys`.
     keys: frozenset[tuple[str, str]]
     #: The line of the definition that it decorates, or 0.
     decorated: int
 
 
 class Statements:
-    """Reports each statement once."""
+    """Finds the configuring statements for one executor, and reports each once."""
 
     def __init__(self) -> None:
         self._checked: set[object] = set()
@@ -74,7 +74,7 @@ class Statements:
         self._finished: dict[str, tuple[ModuleType, list[_Statement]]] = {}
 
     def warning(self, definitions: Packed, initializer: Packed | None) -> str | None:
-        """The text for the statements that have run so far, concern `definitions`, and were not reported."""
+        """Returns the warning for statements that have run, affect `definitions`, and were not reported before."""
         frames = _own_frames()
         key = (
             frozenset(definitions.needs.imports),
@@ -110,7 +110,7 @@ class Statements:
 
 
 def _is_own(module: str, file: str) -> bool:
-    """`__main__` may be an installed program, such as pytest."""
+    """Whether a module is the caller's own. `__main__` may be an installed program, such as pytest."""
     return _modules.is_own(module) and not (module == "__main__" and _is_installed(file))
 
 
@@ -147,11 +147,11 @@ class _Names:
 
     def __init__(self, namespace: Mapping[str, Any]) -> None:
         self.namespace = namespace
-        #: What the code's imports and assignments have bound. None hides a global.
+        # The dotted names that the code's imports and assignments have bound. None hides a global.
         self.aliases: dict[str, str | None] = {}
 
     def note(self, node: ast.AST) -> None:
-        """Takes in the names that a statement binds."""
+        """Records the names that a statement binds."""
         match node:
             case ast.Import(names=names):
                 for it in names:
@@ -170,7 +170,7 @@ class _Names:
             self.aliases[name] = target
 
     def dotted(self, node: ast.AST) -> str | None:
-        """Calls and subscripts are left out, so `getcontext().prec` is `decimal.getcontext.prec`."""
+        """Returns the dotted name, without calls and subscripts: `getcontext().prec` is `decimal.getcontext.prec`."""
         match node:
             case ast.Attribute(value=inner, attr=name):
                 before = self.dotted(inner)
@@ -223,21 +223,21 @@ def _resolved(dotted: str) -> Any:
 
 
 class _Scanner(_Names):
-    """Goes through code that has run, and through the caller's functions that this code has called."""
+    """Scans the code that has run, and the caller's functions that it has called, for configuring statements."""
 
     def __init__(self, namespace: Mapping[str, Any]) -> None:
         super().__init__(namespace)
         self._followed: set[object] = set()
 
     def of_file(self, file: str, lines: Sequence[str], until: int | None = None) -> list[_Statement]:
-        """`until` is the line that is running."""
+        """Scans a file, up to the running line `until` if that is given."""
         try:
             return list(self._scan(_source.parsed("".join(lines)).body, file, until))
         except (SyntaxError, ValueError):
             return []
 
     def of_frame(self, frame: FrameType) -> list[_Statement]:
-        """The statements before the running one."""
+        """Scans the statements of a frame before the running one."""
         code, lines = frame.f_code, _source.lines_of(frame.f_code)
         if code.co_name == "<module>":
             return self.of_file(code.co_filename, lines, frame.f_lineno)
@@ -249,7 +249,7 @@ class _Scanner(_Names):
     def _of_function(
         self, node: ast.AST, namespace: Mapping[str, Any], file: str, until: int | None, given: Mapping[str, str]
     ) -> list[_Statement]:
-        """`given` are the parameters that hold something of a library."""
+        """Scans a function's body. `given` maps parameters to the dotted names of their library objects."""
         inner = _Scanner(namespace)
         inner._followed = self._followed
         inner.aliases = (self.aliases if namespace is self.namespace else {}) | dict.fromkeys(_names.variables_of(node))
@@ -259,7 +259,7 @@ class _Scanner(_Names):
     def _scan(
         self, body: Iterable[ast.AST], file: str, until: int | None, *, is_in_loop: bool = False
     ) -> Iterator[_Statement]:
-        """In a loop around the running line, the statements after that line may have run too."""
+        """Scans statements up to `until`. In a loop around that line, the later statements may have run too."""
         for node in body:
             if until and getattr(node, "lineno", 0) > until and not is_in_loop:
                 return
@@ -322,7 +322,7 @@ class _Scanner(_Names):
             case ast.FunctionDef(decorator_list=decorators) | ast.ClassDef(decorator_list=decorators):
                 for it in decorators:
                     target = self.dotted(it)
-                    # Those of Python only wrap, unless their name says otherwise.
+                    # Decorators of the standard library only wrap, unless their name says otherwise.
                     if target and self._configuring(it, is_discarded=not _modules.is_of_python(target)):
                         yield target, it
             case ast.With(items=items) if until and node.lineno < until <= (node.end_lineno or 0):
@@ -331,7 +331,7 @@ class _Scanner(_Names):
                         yield target, it
 
     def _of_context(self, call: ast.Call) -> str | None:
-        """A patch concerns the library that it names."""
+        """Returns the target of a `with` item. For `mock.patch` and the like, that is the patched object."""
         target = self.dotted(call.func)
         if target and "patch" in target.split(".") and call.args:
             patched = call.args[0]
@@ -365,7 +365,7 @@ def _assigned(names: _Names, node: ast.AST) -> Iterator[str]:
 
 
 def _keys(node: ast.AST, target: str, variables: Collection[str] = ()) -> frozenset[tuple[str, str]]:
-    """What a statement sets of its target, as pairs of an entry and an option. `variables` may stand for any entry.
+    """Returns the (entry, option) pairs that a statement sets. `variables` may stand for any entry.
 
     `register_dialect("pipes", strict=True)` sets the option `strict` of the entry `"pipes"`.
     """
@@ -434,7 +434,7 @@ class _Sent:
         return top in self._packages or any(top in _dependencies(it) for it in self._installed)
 
     def repeats(self, statement: _Statement) -> bool:
-        """Whether the code or the initializer does the same."""
+        """Whether the sent code or the initializer makes the same setting."""
         if (statement.file, statement.decorated) in self._decorated:
             return True
         same = (statement.target, _exported(_resolved(statement.target)))
@@ -447,7 +447,7 @@ class _Sent:
 
 @lru_cache(maxsize=256)
 def _dependencies(package: str) -> set[str]:
-    """The packages that one always needs, as sympy needs mpmath."""
+    """Returns a package's unconditional dependencies, such as mpmath for sympy."""
     try:
         requirements = importlib.metadata.requires(package) or ()
     except importlib.metadata.PackageNotFoundError:

@@ -55,7 +55,9 @@ def _problem(registry: Any) -> str | None:
 
 
 def _description(registry: Any) -> bytes:
-    """Equal for registries that only differ in the prefixed units that they have cached."""
+    """Pickles a registry's options and extra definitions. The prefixed units that it has cached do not affect the
+    bytes.
+    """
     default, state = _default(registry.non_int_type), vars(registry)
     options = {it: state[name] for it in _OPTIONS for name in (it, f"_{it}") if name in state}
     options["system"] = registry.default_system

@@ -11,7 +11,7 @@ from .._values import warn
 
 #: The names of variables whose values are read at each submission, or names with values.
 Env = Iterable[str] | Mapping[str, str]
-#: The same, with None for a value that is read at each submission.
+# Variables by name, with None for a value that is read at each submission.
 Variables = Mapping[str, str | None]
 
 _MAX_NAMED = 10
@@ -42,7 +42,7 @@ def variables_of(env: Env | None) -> Variables:
 
 @functools.lru_cache(maxsize=4)
 def _shared(names: frozenset[str]) -> frozenset[str]:
-    """One copy for all submissions, of which very many may be waiting."""
+    """Interns a set of names, because very many submissions may be waiting with the same one."""
     return names
 
 
@@ -50,7 +50,7 @@ class Environment:
     """The variables of one submission."""
 
     def __init__(self, variables: Variables) -> None:
-        #: None stands for a variable that is not set here.
+        # The values to send. None stands for a variable that is not set here.
         self.sent = {name: os.environ.get(name) if value is None else value for name, value in variables.items()}
         self._names = _shared(frozenset(os.environ))
 

@@ -72,7 +72,7 @@ class Logs:
 
 
 def _text(text: str) -> str:
-    """Without control characters, and without the lone surrogates that handlers cannot encode."""
+    """Removes control characters, and escapes the lone surrogates that handlers cannot encode."""
     return printable(text).encode("utf-8", "backslashreplace").decode()
 
 
@@ -94,6 +94,6 @@ def _lineage(name: str) -> Iterator[str]:
 
 
 def _nearest_logger(name: str) -> logging.Logger:
-    """`getLogger` would create a logger for each name that a device invents, and never free it."""
+    """Returns the nearest existing logger. `getLogger` would create one for each name that a device invents."""
     known = map(logging.root.manager.loggerDict.get, _lineage(name))
     return next((it for it in known if isinstance(it, logging.Logger)), logging.root)

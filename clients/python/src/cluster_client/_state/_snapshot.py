@@ -79,6 +79,6 @@ def _is_plain(value: Any) -> bool:
 
 @functools.lru_cache(maxsize=4)
 def _prepared(content: bytes) -> tuple[bytes, str, dict[str, Values]]:
-    """Equal states share one copy, because very many submissions may be waiting."""
+    """Compresses and hashes a state. Equal states share the result, because very many submissions may be waiting."""
     payload = zlib.compress(content)
     return payload, hashlib.sha256(payload).hexdigest(), pickle.loads(content)

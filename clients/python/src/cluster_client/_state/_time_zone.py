@@ -12,7 +12,7 @@ from .._device._time_zone import END_YEAR
 
 #: No zone has a transition before this year.
 _FIRST_YEAR = 1840
-#: The shortest period in the time zone database has nearly 7 days.
+# The sampling interval. The shortest period in the time zone database has nearly 7 days.
 _STEP_SECONDS = 6 * 86_400
 _CONSTANTS = ("timezone", "altzone", "daylight", "tzname")
 
@@ -32,7 +32,7 @@ def _period(seconds: int) -> tuple[int, str]:
 
 @functools.lru_cache(maxsize=16)
 def _table(_variable: str | None, constants: tuple[Any, ...], _sample: object) -> dict[str, Any]:
-    """`steps` are the seconds from one transition to the next, which compress better than their times."""
+    """Finds all transitions. `steps` are the seconds from one to the next, which compress better than their times."""
     known, end = (calendar.timegm((year, 1, 1, 0, 0, 0)) for year in (_FIRST_YEAR, END_YEAR))
     periods, steps, latest = [_period(known)], [], 0
     while known < end:

@@ -1,4 +1,4 @@
-"""The server's routes as calls, which try again what may succeed later."""
+"""API requests with retries and backoff."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ _log = logging.getLogger("cluster_client")
 
 #: Shorter outages are not reported.
 _WORTH_TELLING_SECONDS = 3.0
-#: How long a server may be away that has answered before: it starts again, or the line is gone.
+# How long to retry once the server has responded before: it may be restarting, or the network may be down.
 _PATIENCE_SECONDS = 600
-#: The same for one that never has: its address may be wrong.
+# How long to retry a server that has never responded, whose address may be wrong.
 _FIRST_PATIENCE_SECONDS = 3
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 10.0
-#: Busy, starting, or behind a proxy that does not find it.
+# HTTP statuses that are retried: the server is busy or starting, or a proxy cannot reach it.
 _PASSING = frozenset((408, 429, 502, 503, 504))
 #: The server sends an empty line every 15 s, so a stream that is silent for longer is broken.
 _LONGEST_SILENCE = 45
-#: What is smaller is not worth packing.
+# Smaller request bodies are not compressed.
 _LEAST_PACKED = 4 << 10
 
 
 class Calls:
-    """Asks one server. Threads may share it."""
+    """A thread-safe API client for one server."""
 
     def __init__(self, http: Http) -> None:
         self.http = http
-        #: Whether there ever was a server.
+        # Whether the server has ever responded.
         self.has_answered = False
         #: Raises if the server is known not to come back.
         self.check_server: Callable[[], None] = lambda: None
@@ -47,23 +47,23 @@ class Calls:
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
-        """What the server takes as code."""
+        """The server's size limits for jobs."""
         limits: Mapping[str, int] = self.get("/api/public-config")["customJobLimits"]
         return limits
 
     def get(self, path: str, until: float | None = None) -> Any:
-        """The JSON at a path. `until`, of the monotonic clock, limits the retries."""
+        """Returns the JSON at a path. The deadline `until`, in `time.monotonic()` seconds, limits the retries."""
         return self._json(self.insist("GET", path, until=until))
 
     def post(self, path: str, body: object = None) -> Any:
-        """Sends JSON, and gives what comes back. The server does it once, however often it has to be sent."""
+        """Posts JSON, and returns the parsed response. An idempotency key makes retries safe."""
         content = json.dumps(body or {}, ensure_ascii=False, separators=(",", ":")).encode()
         return self.send("POST", path, content, "application/json")
 
     def send(self, method: str, path: str, content: bytes, kind: str, seconds: float = 120) -> Any:
-        """Sends bytes as `post` sends JSON."""
+        """Like `post`, for bytes with the content type `kind`."""
         headers = {"content-type": kind}
-        if method != "PUT":  # That is idempotent anyway, and the server stores a response for each key.
+        if method != "PUT":  # PUT is idempotent anyway, and the server stores a response for each key.
             headers["idempotency-key"] = str(uuid.uuid4())
         if len(content) >= _LEAST_PACKED and not self.http.is_near:
             content, encoding = packed(content)
@@ -79,7 +79,7 @@ class Calls:
         seconds: float = 60,
         until: float | None = None,
     ) -> Answer:
-        """An answer that is no refusal. Tries again for a while where the cause may pass."""
+        """Sends a request, and retries transient errors. Returns a response with a status below 400, or raises."""
         pauses = self.pauses(until)
         while True:
             try:
@@ -105,7 +105,7 @@ class Calls:
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> Stream | None:
-        """A response to read as it comes, or None after the backoff for an error that may pass."""
+        """Opens a streaming response. After a transient error, waits for the backoff and returns None."""
         if body and len(body) >= _LEAST_PACKED and not self.http.is_near:
             body, encoding = packed(body)
             headers = {**(headers or {}), **encoding}
@@ -127,7 +127,7 @@ class Calls:
         return None
 
     def pauses(self, until: float | None = None) -> Pauses:
-        """For one call that is tried again. `until` is a time of the monotonic clock."""
+        """Returns a new backoff for one request. `until` is a deadline in `time.monotonic()` seconds."""
         return Pauses(self, until)
 
     def _json(self, answer: Answer) -> Any:
@@ -142,7 +142,7 @@ class Calls:
 
 
 class Pauses:
-    """What passes between tries: longer and longer."""
+    """Exponential backoff with jitter between the attempts of one request."""
 
     def __init__(self, calls: Calls, until: float | None) -> None:
         self._calls, self._until = calls, until
@@ -152,17 +152,17 @@ class Pauses:
         self._reported: int | None = None
 
     def rest(self, error: Exception, after: str | None = None) -> None:
-        """Waits, at least as many seconds as the server asks for.
+        """Waits before the next attempt, for at least the seconds in the `Retry-After` value `after`.
 
-        Where that is too long, raises `error`, or TimeoutError if it is the caller that has no time.
+        Raises `error` if the retry period is over, or TimeoutError if the caller's deadline is.
         """
         self._calls.check_server()
         asked = float(after) if after and after.isdigit() else 0.0
-        # Clients that lost the same server do not all come back at once.
+        # Jitter, so that clients that lost the same server do not all return at once.
         pause = max(asked, self._next * random.uniform(0.5, 1))
         patience = _PATIENCE_SECONDS if self._calls.has_answered else _FIRST_PATIENCE_SECONDS
         now = time.monotonic()
-        # Time does not cure a wrong certificate. After a success it may come from a captive portal.
+        # A wrong certificate is not retried, except after a success, when it may come from a captive portal.
         is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._calls.has_answered
         if is_misconfigured or now + pause > self._begin + patience:
             raise error
@@ -188,7 +188,7 @@ def is_transient(status: int, headers: Message) -> bool:
 
 
 def refusal(url: str, status: int, content: bytes) -> ClusterError:
-    """What a server says that does not do what it was asked."""
+    """Builds the exception for an error response."""
     try:
         body = json.loads(content)
         text = str(body["error"])

@@ -1,4 +1,4 @@
-"""Requests to one server over connections that stay open. What comes back is not judged here."""
+"""HTTP requests to one server over pooled connections. Statuses and retries are left to `_calls`."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
 #: A body of this size is announced with `Expect: 100-continue`, so that the server can reject it unread.
 _ANNOUNCED_BYTES = 1 << 20
-#: Some proxies ignore the announcement.
+# How long to wait for `100 Continue`, because some proxies never send it.
 _CONTINUE_SECONDS = 1.0
 TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
 
-#: What the network raises.
+# The exceptions of a failed connection.
 _BROKEN = (OSError, http.client.HTTPException)
 
 
 class Answer(NamedTuple):
-    """A whole answer."""
+    """A response whose body has been read completely."""
 
     status: int
     headers: http.client.HTTPMessage
@@ -44,7 +44,7 @@ class Answer(NamedTuple):
 
 
 def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
-    """Headers with the key. Where a web server in front wants a login, that takes the usual one."""
+    """Returns the authentication headers. If the URL has a login for a proxy, the key moves to `X-Client-Token`."""
     if name is None:
         return {"authorization": f"Bearer {key}"}
     login = f"{unquote(name)}:{unquote(password or '')}"
@@ -52,7 +52,7 @@ def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
 
 
 def _tls_context() -> ssl.SSLContext:
-    """Slim containers have no CA certificates, nor has python.org's Python for macOS. Then certifi's are used."""
+    """Falls back to certifi's CAs if there are none, as in slim containers and python.org's macOS build."""
     context = ssl.create_default_context()
     directory = ssl.get_default_verify_paths().capath
     has_directory = directory and next(Path(directory).glob("*"), None)
@@ -99,7 +99,7 @@ def _exchange(
 
 
 def _send(sock: socket.socket, body: bytes) -> None:
-    """In chunks, because the socket's timeout applies to a whole `sendall`."""
+    """Sends a body in chunks, because the socket's timeout applies to a whole `sendall`."""
     view = memoryview(body)
     for start in range(0, len(view), _CHUNK_BYTES):
         sock.sendall(view[start : start + _CHUNK_BYTES])
@@ -113,7 +113,8 @@ def _may_continue(sock: socket.socket, response: http.client.HTTPResponse) -> bo
         with selectors.DefaultSelector() as selector:
             selector.register(sock, selectors.EVENT_READ)
             while selector.select(end - time.monotonic()):
-                with contextlib.suppress(ssl.SSLWantReadError):  # It was a message of TLS itself.
+                # The readable bytes were a TLS record without application data.
+                with contextlib.suppress(ssl.SSLWantReadError):
                     start = response.fp.peek(12)
                     return bool(start) and b"100".startswith(start[9:12])
         return True
@@ -122,7 +123,7 @@ def _may_continue(sock: socket.socket, response: http.client.HTTPResponse) -> bo
 
 
 class Http:
-    """A server. Threads may share it; each request has a connection to itself."""
+    """A thread-safe connection pool for one server. Each request has a connection to itself."""
 
     def __init__(self, url: str, key: str, check: Callable[[], None] = lambda: None) -> None:
         """`check` runs before each new connection, and may raise `Unreachable`."""
@@ -144,14 +145,14 @@ class Http:
     def ask(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = 60
     ) -> Answer:
-        """One request. Raises `Unreachable` where no whole answer comes."""
+        """Sends one request. Raises `Unreachable` unless the whole response arrives."""
         connection, is_used = self._connection(seconds)
         try:
             answer = self._ask(connection, method, path, body, headers or {})
         except _BROKEN as error:
             connection.close()
             if is_used and not isinstance(error, TimeoutError):
-                # The server closes connections that wait for long; that is known only when one is used.
+                # The server closes idle connections, which shows only when one is reused.
                 self.close()
                 return self.ask(method, path, body, headers, seconds)
             raise self._unreachable(error) from error
@@ -199,7 +200,7 @@ class Http:
             self._idle.append(connection)
 
     def close(self) -> None:
-        """Ends connections that wait."""
+        """Closes the idle connections."""
         with self._lock:
             _close_all(self._idle)
 
@@ -247,7 +248,7 @@ class Http:
 
 
 class Stream:
-    """An answer that comes little by little."""
+    """A response whose body is read incrementally."""
 
     def __init__(
         self,
@@ -267,7 +268,7 @@ class Stream:
         self.headers = response.headers
 
     def blocks(self) -> Iterator[bytes]:
-        """Whole lines, as many as there are each time. Ends where the answer does, also if it breaks off."""
+        """Yields blocks of whole lines as they arrive. Ends with the response, also if that breaks off."""
         rest = b""
         while chunk := self.chunk():
             whole, separator, tail = chunk.rpartition(b"\n")
@@ -278,7 +279,7 @@ class Stream:
                 rest += tail
 
     def chunk(self) -> bytes:
-        """The next bytes; none at the end of the response, or if it breaks off."""
+        """Returns the next bytes, or b"" if the response has ended or broken off."""
         if self._until is not None:
             left = self._until - time.monotonic()
             if left <= 0:
@@ -293,7 +294,7 @@ class Stream:
             return b""
 
     def read(self, limit: int | None = None) -> bytes:
-        """All that is left, up to `limit` bytes, as far as it comes."""
+        """Reads the rest of the body, up to `limit` bytes. Returns b"" if the connection fails."""
         try:
             return self._response.read(limit)
         except _BROKEN:
@@ -308,7 +309,7 @@ class Stream:
                 socket.socket.shutdown(self._line, socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """Reads no more. The connection is reused if the response was read to its end."""
+        """Closes the response. The connection is reused if the body was read to its end."""
         with self._lock:
             if self._is_closed:
                 return
@@ -322,7 +323,7 @@ class Stream:
 
 
 def packed(body: bytes) -> tuple[bytes, dict[str, str]]:
-    """Compressed, with the header that says so, where that saves a tenth."""
+    """Returns the gzipped body and its header, or the plain body if compression saves less than 10 %."""
     smaller = gzip.compress(body, compresslevel=1, mtime=0)
     if len(smaller) < 0.9 * len(body):
         return smaller, {"content-encoding": "gzip"}
@@ -330,7 +331,7 @@ def packed(body: bytes) -> tuple[bytes, dict[str, str]]:
 
 
 def _proxy_for(scheme: str, host: str) -> tuple[str, int, dict[str, str]] | None:
-    """The proxy that the environment or the system names, with what it wants to hear."""
+    """Returns the host, port and authorization header of the proxy that the environment or the system names."""
     url = urllib.request.getproxies().get(scheme)
     if not url or urllib.request.proxy_bypass(host):
         return None

@@ -14,7 +14,7 @@ from .._errors import ClusterError, Refused, Unreachable
 from ._calls import Calls, unreadable
 from ._http import Stream
 
-#: Of the files of one result together. A device may name any file, any number of times.
+# The limit for all files of one result. A device may name any file, any number of times.
 _MAX_FILE_BYTES = 1 << 30
 _HASH = re.compile(r"[0-9a-f]{64}")
 #: A string, a bracket, or a number that is too long for a field of the server.
@@ -24,7 +24,7 @@ Line = dict[str, Any]
 
 
 def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Line]]:
-    """Lines with `value` or `error`, as many as there are each time, through restarts. The last one has `end`.
+    """Yields batches of result lines, and reconnects through restarts. The last line has `end`.
 
     Without `in_order` they come as they are ready.
     """
@@ -45,7 +45,7 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
                 last = lines[-1]
                 if "end" in last:
                     return
-                is_in_order = in_order or "seq" not in last  # also where the server knows no other order
+                is_in_order = in_order or "seq" not in last  # Servers without `order=done` send no `seq`.
                 place = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
         pauses.rest(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
 
@@ -58,7 +58,7 @@ def _parsed_lines(texts: Sequence[bytes]) -> list[Line]:
 
 
 def _parsed_line(text: bytes | bytearray) -> Line:
-    """A line whose value Python cannot parse keeps the server's fields, and gets the error as `unreadable`."""
+    """Parses a line. If its value cannot be parsed, the server's fields are kept, and `unreadable` holds the error."""
     try:
         line: Line = json.loads(text)
     except (ValueError, RecursionError) as error:
@@ -68,7 +68,7 @@ def _parsed_line(text: bytes | bytearray) -> Line:
 
 
 def _envelope(text: bytes | bytearray) -> Line:
-    """The line without long numbers, and without anything below its second level."""
+    """Parses only the top two levels of a line, with null for deeper values and for very long numbers."""
     kept, position, depth = bytearray(), 0, 0
     for token in _TOKEN.finditer(text):
         first = token[0][:1]
@@ -119,10 +119,10 @@ def call_lines(stream: Stream) -> Iterator[Line]:
 
 
 class Restorer:
-    """Replaces the references in one result with bytes. What is not a valid reference stays the object that it is."""
+    """Replaces the references in one result with bytes. An invalid reference is left as it is."""
 
     def __init__(self, calls: Calls, buffers: Sequence[bytes] = (), *, is_aggregate: bool = False) -> None:
-        """An aggregate has the results of many shards, which may be equal."""
+        """With `is_aggregate`, a JSON file may be named repeatedly, because shards may have equal results."""
         self._calls, self._buffers, self._is_aggregate = calls, buffers, is_aggregate
         self._room = _MAX_FILE_BYTES
         #: Each file is downloaded and stored once, however often it is named.
@@ -134,7 +134,6 @@ class Restorer:
         return _MAX_FILE_BYTES - self._room
 
     def value(self, value: Any) -> Any:
-        """The restored value."""
         try:
             return self._value(value, is_from_file=False)
         except RecursionError as error:

@@ -1,4 +1,4 @@
-"""Where the server is and which key it wants: arguments, the environment, `cluster login`, or `cluster up`."""
+"""Discovery of the server's URL and API key: from arguments, the environment, `cluster login`, or `cluster up`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Account(NamedTuple):
 
 
 def account(url: str | None, key: str | None) -> Account:
-    """What is not given is looked for, in the order in which the command line does."""
+    """Fills in a missing URL or key from the same sources as the CLI, in the same order."""
     kept = local = None
     url = url or os.environ.get("CLUSTER_HOST")
     key = key or os.environ.get("CLIENT_API_KEY")
@@ -50,7 +50,7 @@ def account(url: str | None, key: str | None) -> Account:
 
 
 def checked_url(url: str) -> str:
-    """Without a trailing slash; fails for what is no address, and says what was probably meant."""
+    """Returns the URL without a trailing slash. Raises for an invalid one, with the likely correction."""
     scheme, separator, rest = url.partition("://")
     url = url.rstrip("/")
     if not separator:
@@ -68,7 +68,7 @@ def checked_url(url: str) -> str:
 
 
 def _likely_scheme(url: str) -> str:
-    """A name with a dot and without a port is a public server, which speaks https; all else is near."""
+    """Guesses https for a public host name (a dot, no port, not `.local`), and http for anything else."""
     authority = url.split("/")[0]
     has_letters = any(character.isalpha() for character in authority)
     is_public = "." in authority and ":" not in authority and has_letters
@@ -89,7 +89,7 @@ def _kept() -> Account | None:
 
 
 def _local() -> Account | None:
-    """The server of a running `cluster up`. One that was killed has left the file, but not its lock."""
+    """Returns the account of a running `cluster up`. A killed one leaves its file behind, but not its lock."""
     path = _local_data() / "cluster" / "local.json"
     with contextlib.suppress(OSError, ValueError, ClusterError):
         match json.loads(path.read_bytes()):
@@ -131,7 +131,7 @@ def _local_data() -> Path:
 
 
 def _user_directory(windows: tuple[str, str], linux: tuple[str, str]) -> Path:
-    """As the command line finds it. Each pair is a variable, and its default below the home directory."""
+    """Finds a per-user directory as the CLI does. Each pair is a variable and its default below the home directory."""
     if sys.platform == "darwin":
         return Path.home() / "Library" / "Application Support"
     variable, default = windows if sys.platform == "win32" else linux
