@@ -53,8 +53,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--cores", type=int, default=os.cpu_count() or 1)
-    asked = parser.parse_args()
-    _, expected = search(backend="loky", n_jobs=asked.cores)
+    options = parser.parse_args()
+    _, expected = search(backend="loky", n_jobs=options.cores)
 
     def checked(**backend: Any) -> float:
         seconds, scores = search(**backend)
@@ -67,12 +67,12 @@ def main() -> None:
             "cluster": lambda: checked(backend="cluster", executor=pool),
             # The mean is the time that perfectly balanced cores would take.
             "plain Pyodide": lambda: statistics.mean(
-                pool.map(plain_loop, range(asked.cores), [asked.cores] * asked.cores)
+                pool.map(plain_loop, range(options.cores), [options.cores] * options.cores)
             ),
-            "native joblib": lambda: checked(backend="loky", n_jobs=asked.cores),
+            "native joblib": lambda: checked(backend="loky", n_jobs=options.cores),
         }
         ways["cluster"]()
-        runs = [{name: way() for name, way in ways.items()} for _ in range(asked.runs)]
+        runs = [{name: way() for name, way in ways.items()} for _ in range(options.runs)]
     seconds = {name: statistics.median(run[name] for run in runs) for name in ways}
     lines = [f"{name:<16}{value:>8.2f} s" for name, value in seconds.items()]
     lines += [f"cluster / {name}: {seconds['cluster'] / seconds[name]:.2f}" for name in list(ways)[1:]]

@@ -38,7 +38,7 @@ def measured(run: Callable[[], list[float]], expected: list[float], runs: int) -
     return seconds[1:]
 
 
-def told(name: str, calls: int, seconds: list[float]) -> str:
+def table_row(name: str, calls: int, seconds: list[float]) -> str:
     """Formats a table row with the median, lowest and highest calls per second."""
     middle, least, most = statistics.median(seconds), min(seconds), max(seconds)
     return f"{name:<26}{calls / middle:>12,.0f}{calls / most:>12,.0f}{calls / least:>12,.0f}"
@@ -48,18 +48,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--calls", type=int, default=100_000)
     parser.add_argument("--runs", type=int, default=5)
-    asked = parser.parse_args()
-    rows: list[Row] = [{"number": number, "price": number / 4} for number in range(asked.calls)]
+    options = parser.parse_args()
+    rows: list[Row] = [{"number": number, "price": number / 4} for number in range(options.calls)]
     expected = list(map(score, rows))
-    processors = os.cpu_count() or 1
-    with ProcessPoolExecutor(processors) as pool, Cluster(progress=False) as cluster:
-        chunk = -(-asked.calls // (4 * processors))
-        here = measured(lambda: list(pool.map(score, rows, chunksize=chunk)), expected, asked.runs)
-        there = measured(lambda: list(cluster.map(score, rows)), expected, asked.runs)
+    cores = os.cpu_count() or 1
+    with ProcessPoolExecutor(cores) as pool, Cluster(progress=False) as cluster:
+        chunk = -(-options.calls // (4 * cores))
+        here = measured(lambda: list(pool.map(score, rows, chunksize=chunk)), expected, options.runs)
+        there = measured(lambda: list(cluster.map(score, rows)), expected, options.runs)
     lines = [
         f"{'calls a second':<26}{'median':>12}{'least':>12}{'most':>12}",
-        told(f"{processors} processes here", asked.calls, here),
-        told("Cluster().map", asked.calls, there),
+        table_row(f"{cores} processes here", options.calls, here),
+        table_row("Cluster().map", options.calls, there),
         f"ratio of the medians: {statistics.median(here) / statistics.median(there):.3f}",
     ]
     sys.stdout.write("\n".join(lines) + "\n")

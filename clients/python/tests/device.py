@@ -40,14 +40,14 @@ while True:
 class Device:
     """One interpreter, which the jobs of a session share. Its directory stands for `/data`."""
 
-    def __init__(self, folder):
-        self._folder = folder
+    def __init__(self, directory):
+        self._directory = directory
         # Devices share the data directory, and each deletes this file, so each gets a copy of its own.
         self._private = tempfile.TemporaryDirectory()
         self._sources = Path(self._private.name, SOURCES_FILE)
         self._sources.write_text(self._relocated(sources().decode()))
         command = [sys.executable, "-I", "-c", _LOOP, Path(__file__).with_name("runtime.py")]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=folder)
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=directory)
 
     def run(self, text, args, item):
         """Runs an item, and returns a result line with `value` or `error`."""
@@ -57,7 +57,7 @@ class Device:
         return json.loads(self._process.stdout.readline())
 
     def _relocated(self, text):
-        return text.replace('"/data/', f'"{self._folder.as_posix()}/')
+        return text.replace('"/data/', f'"{self._directory.as_posix()}/')
 
     def close(self):
         self._process.kill()
@@ -65,14 +65,14 @@ class Device:
         self._private.cleanup()
 
 
-def call(folder, function, *arguments, **named):
+def call(directory, function, *arguments, **named):
     """One call, as `Cluster.submit` makes it."""
     sent = packed(function, Mode.CLUSTER)
     args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
-    with closing(Device(folder)) as device:
+    with closing(Device(directory)) as device:
         line = device.run(program(frozenset(sent.needs.imports)), args, [0, None, [arguments, named]])
     assert "error" not in line, line
     [value], errors, _ = line["value"]
     if errors:
-        raise raised(errors["0"], sent.places)
+        raise raised(errors["0"], sent.source_paths)
     return value

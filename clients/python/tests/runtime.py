@@ -23,8 +23,8 @@ def module(name):
 class Host:
     """Each new `Job` with this host resumes from the last checkpoint."""
 
-    def __init__(self, folder):
-        self.file = Path(folder, "checkpoint")
+    def __init__(self, directory):
+        self.file = Path(directory, "checkpoint")
 
     def progress(self, fraction):
         assert 0 <= fraction <= 1

@@ -32,8 +32,8 @@ class Job:
 class State:
     """The server's data, and the faults that come next."""
 
-    def __init__(self, folder):
-        self.folder = folder
+    def __init__(self, directory):
+        self.directory = directory
         self.files = {}
         self.packages = []
         # None simulates a released server, which has no route for groups.
@@ -61,8 +61,8 @@ class State:
         self.supports_expect = True
         # Whether the server accepts `received`. Released servers do not.
         self.acknowledges = True
-        self.answers = {}
-        self.asked = []
+        self.responses = {}
+        self.requests = []
         self.connections = self.streams = 0
         # The accepted pairs of `Authorization` and `x-client-token`.
         self.accepted = {(f"Bearer {KEY}", None)}
@@ -113,10 +113,10 @@ class State:
             return base64.b64decode(content) if isinstance(content, str) else content
 
         for name, digest in fields.get("files", {}).items():
-            (self.folder / name).parent.mkdir(exist_ok=True)
-            (self.folder / name).write_bytes(self.files[digest])
+            (self.directory / name).parent.mkdir(exist_ok=True)
+            (self.directory / name).write_bytes(self.files[digest])
         if fields["session"] not in self.devices:
-            self.devices[fields["session"]] = Device(self.folder)
+            self.devices[fields["session"]] = Device(self.directory)
         item = json.loads(json.dumps(item), object_hook=revived)
         try:
             return self.devices[fields["session"]].run(self.files[fields["program"]].decode(), fields["args"], item)
@@ -137,14 +137,14 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
-        self._answer(b"")
+        self._respond(b"")
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.state.received.append(len(body))
         if self.headers.get("content-encoding") == "gzip":
             body = gzip.decompress(body)
-        self._answer(body)
+        self._respond(body)
 
     def do_PUT(self):
         if not self._rejects_upload():
@@ -160,9 +160,9 @@ class Handler(BaseHTTPRequestHandler):
         self.close_connection = True
         return True
 
-    def _answer(self, body):
+    def _respond(self, body):
         state = self.state
-        state.asked.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
+        state.requests.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
         if (self.headers["authorization"], self.headers["x-client-token"]) not in state.accepted:
             return self._json(401, {"error": "Unauthorized"})
         for number, (pattern, fault) in enumerate(state.faults):
@@ -175,10 +175,10 @@ class Handler(BaseHTTPRequestHandler):
                     return None
                 status, headers = fault
                 return self._json(status, {"error": f"status {status} of the tests"}, headers)
-        status, told = self._do(body)
+        status, content = self._do(body)
         if self.path.startswith("/api/calls") and status == 200:
-            return self._stream(told, json.loads(body).get("follow", {}))
-        return self._json(status, told)
+            return self._stream(content, json.loads(body).get("follow", {}))
+        return self._json(status, content)
 
     def _do(self, body):
         """Handles a request, once for each idempotency key."""
@@ -186,11 +186,11 @@ class Handler(BaseHTTPRequestHandler):
         with state.changed:
             state.changed.notify_all()
             state.changed.wait_for(lambda: not state.is_holding or b'"job"' not in body)
-            answer = state.answers.get(key) or self._done(body)
-            if key and answer[0] < 400:
-                state.answers[key] = answer
+            response = state.responses.get(key) or self._done(body)
+            if key and response[0] < 400:
+                state.responses[key] = response
             state.changed.notify_all()
-            return answer
+            return response
 
     def _done(self, body):
         state, path = self.state, self.path.partition("?")[0]
@@ -267,7 +267,7 @@ class Handler(BaseHTTPRequestHandler):
             yield {"jobId": accepted, "accepted": True, **({"acknowledge": True} if state.acknowledges else {})}
             followed[accepted] = 0
 
-        def news():
+        def updates():
             lines = []
             for name, seq in list(followed.items()):
                 job = state.jobs[int(name)]
@@ -284,11 +284,11 @@ class Handler(BaseHTTPRequestHandler):
 
         while followed and not state.is_stopped:
             with state.changed:
-                lines = state.changed.wait_for(lambda: news() or (state.is_stopped and [{}]))
+                lines = state.changed.wait_for(lambda: updates() or (state.is_stopped and [{}]))
             yield from lines
 
-    def _json(self, status, told, headers=None):
-        text = told if isinstance(told, bytes) else json.dumps(told).encode()
+    def _json(self, status, content, headers=None):
+        text = content if isinstance(content, bytes) else json.dumps(content).encode()
         self.send_response(status)
         for name, value in {"content-length": str(len(text)), **(headers or {})}.items():
             self.send_header(name, value)
@@ -304,10 +304,10 @@ class Server(ThreadingHTTPServer):
 
 
 @contextlib.contextmanager
-def running(folder):
+def running(directory):
     """Serves on a loopback port. The state has the address as `url`."""
     server = Server(("127.0.0.1", 0), Handler)
-    state = server.state = State(folder)
+    state = server.state = State(directory)
     state.url = f"http://127.0.0.1:{server.server_port}"
     threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     threading.Thread(target=state.work, daemon=True).start()

@@ -36,9 +36,9 @@ def cluster() -> Iterator[Cluster]:
 # Programs
 
 
-def program(folder: Path, text: str, name: str = "program.js") -> Path:
-    (folder / name).write_text(text, "utf-8")
-    return folder / name
+def program(directory: Path, text: str, name: str = "program.js") -> Path:
+    (directory / name).write_text(text, "utf-8")
+    return directory / name
 
 
 def test_a_program_runs_once_in_parts_and_for_each_item(cluster: Cluster, tmp_path: Path) -> None:
@@ -127,9 +127,9 @@ def test_what_was_heard_is_not_done_twice() -> None:
     """The server's half of the idempotent retries that `test_failures.py` checks in the client."""
     http = Http(os.environ["CLUSTER_HOST"], os.environ["CLIENT_API_KEY"])
     headers = {"content-type": "application/json", "idempotency-key": str(uuid.uuid4())}
-    answers = [http.ask("POST", "/api/jobs/run", b'{"code":"return 1"}', headers) for _ in range(2)]
-    assert answers[0].body == answers[1].body
-    assert http.ask("POST", "/api/jobs/run", b'{"code":"return 2"}', headers).status == 422
+    responses = [http.request("POST", "/api/jobs/run", b'{"code":"return 1"}', headers) for _ in range(2)]
+    assert responses[0].body == responses[1].body
+    assert http.request("POST", "/api/jobs/run", b'{"code":"return 2"}', headers).status == 422
     http.close()
 
 

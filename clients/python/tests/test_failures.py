@@ -60,7 +60,7 @@ def test_results_go_on_where_they_were_cut(state: server.State) -> None:
     futures = [cluster.submit(square, number) for number in range(5)]
     assert sorted(future.result() for future in as_completed(futures)) == [0, 1, 4, 9, 16]
     assert sum(len(job.items) for job in state.jobs) == 12
-    assert state.asked.count("POST /api/calls") > 5
+    assert state.requests.count("POST /api/calls") > 5
 
 
 def test_what_is_refused_is_not_asked_again(state: server.State) -> None:
@@ -70,14 +70,14 @@ def test_what_is_refused_is_not_asked_again(state: server.State) -> None:
     assert caught.value.status == 507
     with pytest.raises(KeyRefused, match="does not accept the key"):
         Cluster(key="another").map(square, [1])
-    assert len(state.asked) == 3
+    assert len(state.requests) == 3
 
 
 def test_who_never_answered_is_not_waited_for() -> None:
     begin = time.monotonic()
-    with socket.socket() as nobody, pytest.raises(Unreachable, match="Is the server running"):
-        nobody.bind(("127.0.0.1", 0))
-        Cluster(f"http://127.0.0.1:{nobody.getsockname()[1]}", "key").map(square, [1])
+    with socket.socket() as unused, pytest.raises(Unreachable, match="Is the server running"):
+        unused.bind(("127.0.0.1", 0))
+        Cluster(f"http://127.0.0.1:{unused.getsockname()[1]}", "key").map(square, [1])
     assert time.monotonic() - begin < 10
 
 
@@ -136,7 +136,7 @@ def test_remote_output_stays_out_of_standard_output(state: server.State, capsys:
 
 def test_much_data_goes_in_pieces_and_packed(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster()
-    monkeypatch.setattr(cluster._calls.http, "is_near", False)
+    monkeypatch.setattr(cluster._calls.http, "is_loopback", False)
     state.faults = [("PUT /api/files", None), ("PUT /api/files", (503, {}))]
     items = [{"number": number, "text": "x" * 1000} for number in range(20_000)]
     assert cluster.dataset(items).items == 20_000
@@ -208,8 +208,8 @@ def test_how_jobs_run_is_said_once_or_of_each(state: server.State) -> None:
     assert cluster.submit(square, 3).result() == 9
     assert list(cluster.map(square, [4], redundancy="adaptive", check_rate=0.1)) == [16]
     names = ("redundancy", "quorum", "checkRate", "timeoutMs")
-    said = [[job.fields.get(name) for name in names] for job in state.jobs]
-    assert said == [["quorum", 3, None, 5000], ["adaptive", None, 0.1, 5000]]
+    messages = [[job.fields.get(name) for name in names] for job in state.jobs]
+    assert messages == [["quorum", 3, None, 5000], ["adaptive", None, 0.1, 5000]]
 
 
 @pytest.mark.parametrize("supports_expect", [True, False])
@@ -243,7 +243,7 @@ def test_unreadable_result_fails_only_its_call(state: server.State, text: str, w
     state.set(permits=0, is_holding=True, forged={"value": f"RAW {text}"})
     with Cluster() as cluster:
         first = cluster.submit(square, 0)
-        state.wait_for(lambda: "POST /api/calls" in state.asked)
+        state.wait_for(lambda: "POST /api/calls" in state.requests)
         bad, *others = (cluster.submit(square, it) for it in range(4))
         state.set(permits=2, is_holding=False)
         errors = first.exception(60), bad.exception(60)
@@ -257,6 +257,6 @@ def test_file_that_a_result_repeats_is_downloaded_once(state: server.State) -> N
     state.files[digest] = b"[1]"
     state.forged = {"value": [[[{"$file": digest}] * 50], {}, []]}
     assert Cluster().submit(square, 1).result() == [b"[1]"] * 50
-    assert state.asked.count(f"GET /api/files/{digest}") == 1
+    assert state.requests.count(f"GET /api/files/{digest}") == 1
     state.forged = {"value": [[[{"$file": digest, "json": True}] * 50], {}, []]}
     assert "a file is repeated" in str(Cluster().submit(square, 1).exception())

@@ -222,8 +222,10 @@ def test_unchanged_files_are_uploaded_once_and_only_if_needed(state, root):
     for _ in range(2):
         with ClusterExecutor(share="data") as pool:
             list(pool.map(len, ["data/a"] * 3))
-    assert sum(it.startswith("PUT") for it in state.asked) == 4  # The program, its modules, the manifest and the file.
-    assert len(state.answers) == len(state.jobs)  # The server keeps no response for an upload.
+    assert (
+        sum(it.startswith("PUT") for it in state.requests) == 4
+    )  # The program, its modules, the manifest and the file.
+    assert len(state.responses) == len(state.jobs)  # The server keeps no response for an upload.
 
 
 def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, monkeypatch):

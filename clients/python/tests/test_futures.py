@@ -39,12 +39,12 @@ def until(condition):
 def test_a_call_is_one_request_and_the_program_stays_the_same(state):
     with ClusterExecutor() as pool:
         assert pool.submit(square, 2).result() == 4
-        state.asked.clear()
+        state.requests.clear()
         state.connections = 0
         for k in range(20):
             until(lambda: not pool._dispatcher._streams._followers)
             assert pool.submit(lambda n, k=k: n + k, 1).result() == k + 1
-        assert state.asked == ["POST /api/calls"] * 20
+        assert state.requests == ["POST /api/calls"] * 20
         assert state.connections == 0
     assert len({(job.fields["program"], job.fields["session"]) for job in state.jobs}) == 1
     assert len(state.files[state.jobs[0].fields["program"]]) < 2000  # The program is copied and hashed for every job.
@@ -104,9 +104,9 @@ def test_older_server_keeps_only_jobs_with_small_results(state):
 def test_calls_that_come_while_a_request_waits_form_one_job(state):
     with ClusterExecutor() as pool:
         pool.submit(square, 0).result()
-        state.set(is_holding=True, asked=[])
+        state.set(is_holding=True, requests=[])
         first = pool.submit(square, 1)
-        state.wait_for(lambda: state.asked)
+        state.wait_for(lambda: state.requests)
         others = [pool.submit(square if number % 2 else abs, number) for number in range(500)]
         state.set(is_holding=False)
         assert (first.result(), others[-1].result()) == (1, 499**2)
@@ -167,18 +167,18 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
     pool = ClusterExecutor()
     future = pool.submit(square, 1)
     until(lambda: future.is_accepted)
-    dispatcher, may_ask = pool._dispatcher, threading.Event()
-    ask, release = pool._calls.http.ask, dispatcher._releases._send
+    dispatcher, may_request = pool._dispatcher, threading.Event()
+    request, release = pool._calls.http.request, dispatcher._releases._send
 
     def overtaken():
         monkeypatch.setattr(dispatcher._releases, "_send", release)
         future.cancel()
         until(lambda: dispatcher._releases._requests)
         release()
-        threading.Timer(0.1, may_ask.set).start()
+        threading.Timer(0.1, may_request.set).start()
 
     monkeypatch.setattr("cluster_client._dispatch._releases.CLEANUP_SECONDS", 60)
-    monkeypatch.setattr(pool._calls.http, "ask", lambda *arguments: may_ask.wait(60) and ask(*arguments))
+    monkeypatch.setattr(pool._calls.http, "request", lambda *arguments: may_request.wait(60) and request(*arguments))
     monkeypatch.setattr(dispatcher._releases, "_send", overtaken)
     dispatcher.clean_up()
     assert state.cancelled == {0}

@@ -40,7 +40,7 @@ def test_nothing_is_sent_for_an_unknown_group_or_to_a_released_server(state, cli
     for restriction in (options, {"private": True}):
         with pytest.raises(ClusterError, match="Upgrade the server"):
             client(**restriction)
-    assert set(state.asked) == {"GET /api/groups"}
+    assert set(state.requests) == {"GET /api/groups"}
 
 
 def test_group_of_one_call_is_confirmed_before_its_uploads(state, tmp_path):
@@ -53,7 +53,7 @@ def test_group_of_one_call_is_confirmed_before_its_uploads(state, tmp_path):
         ):
             with pytest.raises(ClusterError, match="no group 'lab'"):
                 send()
-    assert {it.split()[0] for it in state.asked} == {"GET"}
+    assert {it.split()[0] for it in state.requests} == {"GET"}
 
 
 def test_options_of_a_call_do_not_lift_the_group_of_its_client(state):

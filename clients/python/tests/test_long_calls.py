@@ -85,7 +85,7 @@ def test_output_of_a_long_call_is_shown_while_it_runs_and_only_once(state, capsy
         until(future.running)
         log(state, "[log] step \x1b1", f"[log] {'x' * 273}…", "[warn] careful", "[log] one line", "[log] again")
         log(state, "[log] of another call", shard=1)
-        until(lambda: "GET /api/jobs/0/logs?after=6" in state.asked)
+        until(lambda: "GET /api/jobs/0/logs?after=6" in state.requests)
         early = capsys.readouterr()
         state.set(is_finishing=True)
     assert early == ("step 1\none line\nagain\n", "careful\n")
@@ -97,7 +97,7 @@ def test_output_after_a_gap_in_the_log_waits_for_the_result(state, capsys):
     with ClusterExecutor() as pool:
         until(pool.submit(talk).running)
         state.jobs[-1].logs = [{"seq": 3, "shard": 0, "line": "[log] one line"}]
-        until(lambda: any("/logs" in it for it in state.asked))
+        until(lambda: any("/logs" in it for it in state.requests))
         time.sleep(0.2)  # For the wrong order to show, the response must come before the result.
         state.set(is_finishing=True)
     assert capsys.readouterr().out == f"step 1\n{'x' * 300}\none line\nagain\nagain\nlast"
@@ -105,7 +105,7 @@ def test_output_after_a_gap_in_the_log_waits_for_the_result(state, capsys):
 
 @pytest.mark.parametrize(("kind", "fields"), [(Cluster, {}), (ClusterExecutor, {"redundancy": "quorum"})])
 def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 0.1)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0.1)
     state.is_finishing = False
     with kind(**fields) as pool:
         until(pool.submit(abs, 1).running)
@@ -114,11 +114,11 @@ def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, m
         until(lambda: caplog.messages)
         state.set(is_finishing=True)
     assert caplog.messages == [f"abs() is waiting for a device to connect ({state.url})"]
-    assert not any("logs" in it for it in state.asked)
+    assert not any("logs" in it for it in state.requests)
 
 
 def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 600)
     state.permits = 1
     with ClusterExecutor() as pool:
         mapped = pool._map(abs, [range(4)], None, None, None, None, None, False, {})
@@ -126,7 +126,7 @@ def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
         state.set(progress={"progress": 0.375, "loading": 2, "waiting": "2 devices to load the runtime"})
         try:
             until(lambda: mapped._state() == State(1, 0.5, None))
-            monkeypatch.setattr("cluster_client._dispatch._accepted._WORTH_TELLING_SECONDS", 0)
+            monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0)
             assert mapped._state().waiting == "loading on 2 devices"
         finally:
             state.set(permits=None)

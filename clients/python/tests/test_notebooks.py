@@ -11,12 +11,12 @@ nbformat = pytest.importorskip("nbformat")
 EXAMPLES = Path(__file__).parent.parent / "examples"
 
 
-def executed(book, account, folder, monkeypatch):
+def executed(book, account, directory, monkeypatch):
     from jupyter_client import AsyncKernelManager
 
     monkeypatch.setenv("CLUSTER_HOST", account["url"])
     monkeypatch.setenv("CLIENT_API_KEY", account["key"])
-    kernel = AsyncKernelManager(transport="ipc", ip=str(folder / "kernel"))
+    kernel = AsyncKernelManager(transport="ipc", ip=str(directory / "kernel"))
     return nbclient.NotebookClient(book, km=kernel, timeout=600).execute(cleanup_kc=True)
 
 

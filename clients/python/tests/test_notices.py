@@ -45,7 +45,7 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
         return os.environ.get(name)
 
     monkeypatch.setenv("UNSENT_NAME", "unsent value")
-    with ClusterExecutor(env=["SCALE"]) as pool, differences() as said:
+    with ClusterExecutor(env=["SCALE"]) as pool, differences() as messages:
         futures = []
         for value in "1", "2":
             monkeypatch.setenv("SCALE", value)
@@ -54,7 +54,7 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
         assert list(pool.map(read, ["LONG"], env={"LONG": (long := os.urandom(20_000).hex())})) == [long]
         monkeypatch.delenv("SCALE")
         assert list(pool.map(read, ["SCALE", "LONG"])) == [None, None]
-    assert said == []
+    assert messages == []
     states = [job.fields["args"]["calls"]["state"] for job in state.jobs]
     sent = [zlib.decompress(base64.b64decode(text) if text else state.files[key]) for key, text in states]
     sent += [*state.files.values(), *(json.dumps(job.fields).encode() for job in state.jobs)]
@@ -88,15 +88,15 @@ def test_each_unsent_variable_is_named_once(account, monkeypatch):
         pool.submit(abs, 1).result()  # A device on this machine must not inherit the variables.
         for name in *names, "ASSIGNED", "TEMP", "APP_A", "APP_B", "DIRECT":
             monkeypatch.setenv(name, "/tmp")
-        with differences() as said:
+        with differences() as messages:
             for _ in range(2):
                 pool.submit(read_by_all_routes).result()
-        assert [re.search(r'env=\["(\w+)"\]$', it)[1] for it in said] == names
-        with differences() as said:
+        assert [re.search(r'env=\["(\w+)"\]$', it)[1] for it in messages] == names
+        with differences() as messages:
             pool.submit(lambda: [name for name in os.environ if name.startswith("APP_")]).result()
             pool.submit(lambda: dict(os.environ).get("APP_B")).result()
             pool.submit(lambda: len(os.environ.copy())).result()
-        assert [it.partition("env=")[2] for it in said] == ['["APP_A", "APP_B"]', '["APP_B"]', '["NAME"]']
+        assert [it.partition("env=")[2] for it in messages] == ['["APP_A", "APP_B"]', '["APP_B"]', '["NAME"]']
         error = pool.submit(lambda: os.environ["APP_A"]).exception()
         assert type(error) is KeyError and 'env=["APP_A"]' in error.__notes__[0]
         with pytest.warns(DeviceDiffers, match="variable DIRECT") as caught:
@@ -126,20 +126,20 @@ def test_notices_of_checked_jobs_do_not_depend_on_earlier_calls(state, monkeypat
     with ClusterExecutor(**options) as pool, pytest.warns(Warning) as caught:
         assert list(pool.map(checked, range(3))) == ["1"] * 3
     assert len({json.dumps(it["value"]) for it in state.jobs[0].results}) == 1
-    said = " ".join(str(it.message) for it in caught)
-    assert "overflow encountered" in said and '["AT_START"]' in said and '["CACHED"]' in said
+    messages = " ".join(str(it.message) for it in caught)
+    assert "overflow encountered" in messages and '["AT_START"]' in messages and '["CACHED"]' in messages
 
 
 def test_hostile_notices_are_bounded_and_harmless():
     malformed = [None, (0, "unknown", ""), (1, "setting", ""), (-1, "setting", ""), (0, "sandbox", "x"), (0, [], 1)]
     notices = [*malformed, *((0, "setting", f"\x1b{it}{'x' * 5000}") for it in range(1000))]
     failed = [(None, ValueError())]
-    with differences() as said:
+    with differences() as messages:
         Notices().read(Origin.here("f()"), KINDS, notices, [(1, None)])
     with differences():
         Notices().read(Origin.here("f()"), KINDS, notices, failed)
-    assert (len(said), len(failed[0][1].__notes__)) == (50, 150)
-    assert all(len(it) < 1200 and "\x1b" not in it for it in said)
+    assert (len(messages), len(failed[0][1].__notes__)) == (50, 150)
+    assert all(len(it) < 1200 and "\x1b" not in it for it in messages)
 
 
 def shared_memory():
@@ -189,9 +189,9 @@ def test_impossible_functions_name_an_alternative(account, real_pool):
             urllib.request.urlopen(url)
         return hasattr(signal, "alarm")
 
-    with differences() as said:
+    with differences() as messages:
         assert real_pool.submit(swallow).result() is False
-    assert len(said) == 2 and "no network" in said[0] and "timeout_ms=" in said[1]
+    assert len(messages) == 2 and "no network" in messages[0] and "timeout_ms=" in messages[1]
 
 
 def test_variables_are_set_while_packages_are_imported(account, science):

@@ -24,8 +24,8 @@ class Calls:
         return {"packages": OFFERED}
 
 
-def wheel(folder, name, version="1", *headers):
-    path = folder / f"{name}-{version}-py3-none-any.whl"
+def wheel(directory, name, version="1", *headers):
+    path = directory / f"{name}-{version}-py3-none-any.whl"
     metadata = ["Metadata-Version: 2.1", f"Name: {name}", f"Version: {version}", *headers]
     with zipfile.ZipFile(path, "w") as file:
         file.writestr(f"{name}/__init__.py", "")

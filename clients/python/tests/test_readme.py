@@ -19,7 +19,7 @@ def check() -> None:
 
 
 def test_with_the_server_of_the_tests(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(state.folder)
+    monkeypatch.chdir(state.directory)
     check()
 
 

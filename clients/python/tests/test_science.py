@@ -162,11 +162,11 @@ def more(number):
     return number + 1
 
 
-def repacked_yaml(folder):
+def repacked_yaml(directory):
     """Dask needs PyYAML, which test servers lack. It also works without its compiled part."""
     import yaml
 
-    path = folder / f"pyyaml-{yaml.__version__}-py3-none-any.whl"
+    path = directory / f"pyyaml-{yaml.__version__}-py3-none-any.whl"
     with zipfile.ZipFile(path, "w") as wheel:
         for file in Path(yaml.__file__).parent.glob("*.py"):
             wheel.write(file, f"yaml/{file.name}")

@@ -50,14 +50,14 @@ def test_key_of_a_killed_local_cluster_is_never_sent(home: Path, lock: IO[bytes]
     with server.running(home) as state:
         keep(home, json.dumps({"host": state.url, "key": server.KEY}), "local.json")
         http = Cluster()._calls.http
-        assert http.ask("GET", "/api/workers").status == 200
+        assert http.request("GET", "/api/workers").status == 200
         http.close()
         lock.close()
         with pytest.raises(Unreachable, match="Run `cluster up` again"):
-            http.ask("GET", "/api/workers")
+            http.request("GET", "/api/workers")
         with pytest.raises(ClusterError, match="No key"):
             Cluster(state.url)
-        assert len(state.asked) == 1
+        assert len(state.requests) == 1
 
 
 def test_arguments_count_before_the_environment_and_that_before_the_login(

@@ -59,7 +59,7 @@ def test_equal_settings_share_a_job(state):
     state.is_holding = True
     with ClusterExecutor() as pool:
         pool.submit(abs, 0)
-        state.wait_for(lambda: "POST /api/calls" in state.asked)
+        state.wait_for(lambda: "POST /api/calls" in state.requests)
         for digits in 5, 5, 5, 6, 6:
             with decimal.localcontext(decimal.Context(digits)):
                 pool.submit(abs, digits)

@@ -167,13 +167,13 @@ def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly(
     ],
 )
 def test_statements_count_if_they_may_have_run_and_are_not_repeated(tmp_path, monkeypatch, task, rest, expected):
-    script, statements, said = tmp_path / "script.py", Statements(), []
+    script, statements, messages = tmp_path / "script.py", Statements(), []
     script.write_text(f"import csv\ndef work(name, more):\n  {task}\n{rest}\n")
     monkeypatch.delitem(sys.modules, "csv", raising=False)  # The script changes a copy of the module.
     monkeypatch.setattr("_csv.field_size_limit", lambda _: None)
-    space = {"__name__": "__main__", "check": lambda: said.append(statements.warning(packed(space["work"]), None))}
+    space = {"__name__": "__main__", "check": lambda: messages.append(statements.warning(packed(space["work"]), None))}
     exec(compile(script.read_text(), script, "exec"), space)
-    assert "".join(filter(None, said)).count("script.py, line") == expected, said
+    assert "".join(filter(None, messages)).count("script.py, line") == expected, messages
 
 
 _digits = 3

@@ -36,8 +36,8 @@ def test_the_error_of_a_device_steers_no_terminal() -> None:
     ],
 )
 def test_an_error_that_no_function_raises_is_an_error_like_others(name: str, message: str, args: Any) -> None:
-    told = {"type": name, "module": "builtins", "message": message, "args": args}
-    for error in raised(told, {}), reported(told, is_python=True):
+    described = {"type": name, "module": "builtins", "message": message, "args": args}
+    for error in raised(described, {}), reported(described, is_python=True):
         assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
 
 

@@ -63,13 +63,13 @@ def _read_offer(url: str | None, key: str | None) -> Offer:
         except ClusterError as error:
             raise ClusterError(f"{missing}. {error}") from None
         try:
-            return _ask(Http(process.announced.url, process.announced.key))
+            return _offer_from(Http(process.announced.url, process.announced.key))
         finally:
             process.stop()
-    return _ask(Http(found.url, found.key, connection_check(found, key)))
+    return _offer_from(Http(found.url, found.key, connection_check(found, key)))
 
 
-def _ask(http: Http) -> Offer:
+def _offer_from(http: Http) -> Offer:
     try:
         return offer_of(Calls(http))
     finally:

@@ -84,8 +84,8 @@ class Cluster(Session):
 
     def _tasks(self, sending: Sending) -> NewTask:
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            count, places = len(parts) - 1, definitions.places
-            read = partial(json_outcomes, count=count, places=places, name=name, warned=self._warned)
+            count, source_paths = len(parts) - 1, definitions.source_paths
+            read = partial(json_outcomes, count=count, source_paths=source_paths, name=name, warned=self._warned)
             return Task(sending, name, definitions, parts, read)
 
         return new_task

@@ -36,7 +36,7 @@ def compared(local: Any, remote: Any) -> Comparison:
     return Comparison(local, remote, _difference(local, remote, "result", {}))
 
 
-def _difference(here: Any, there: Any, place: str, seen: dict[tuple[int, int], object]) -> str | None:
+def _difference(here: Any, there: Any, path: str, seen: dict[tuple[int, int], object]) -> str | None:
     """Describes the first difference, or returns None. `seen` holds the container pairs already visited, for cycles."""
     if (id(here), id(there)) in seen:
         return None
@@ -44,8 +44,8 @@ def _difference(here: Any, there: Any, place: str, seen: dict[tuple[int, int], o
     if np and isinstance(here, np.generic) and isinstance(there, np.generic):
         here, there = here.item(), there.item()
     if type(here) is not type(there):
-        return f"{place} has the type {type(here).__name__} here and {type(there).__name__} on the device"
-    members = _members(here, there, place)
+        return f"{path} has the type {type(here).__name__} here and {type(there).__name__} on the device"
+    members = _members(here, there, path)
     if members is not None:
         seen[id(here), id(there)] = here, there
         return next(filter(None, (_difference(*it, seen) for it in members)), None)
@@ -53,26 +53,26 @@ def _difference(here: Any, there: Any, place: str, seen: dict[tuple[int, int], o
         return None
     if isinstance(here, float | complex) and cmath.isclose(here, there, rel_tol=_TOLERANCE):
         return None
-    return f"{place} is {reprlib.repr(here)} here and {reprlib.repr(there)} on the device"
+    return f"{path} is {reprlib.repr(here)} here and {reprlib.repr(there)} on the device"
 
 
-def _members(here: Any, there: Any, place: str) -> Iterable[tuple[Any, Any, str]] | None:
+def _members(here: Any, there: Any, path: str) -> Iterable[tuple[Any, Any, str]] | None:
     """The parts to compare, the most general first; None for a value without parts."""
     if isinstance(here, Mapping):
         if here.keys() != there.keys():
-            return [(set(here), set(there), f"{place}.keys()")]
-        return ((here[key], there[key], f"{place}[{key!r}]") for key in here)
+            return [(set(here), set(there), f"{path}.keys()")]
+        return ((here[key], there[key], f"{path}[{key!r}]") for key in here)
     if isinstance(here, list | tuple):
         if len(here) != len(there):
-            return [(len(here), len(there), f"len({place})")]
-        return ((*pair, f"{place}[{index}]") for index, pair in enumerate(zip(here, there)))
+            return [(len(here), len(there), f"len({path})")]
+        return ((*pair, f"{path}[{index}]") for index, pair in enumerate(zip(here, there)))
     if hasattr(here, "axes") and hasattr(here, "to_numpy"):
-        return [(here.axes, there.axes, f"{place}.axes"), (here.to_numpy(), there.to_numpy(), f"{place}.values")]
+        return [(here.axes, there.axes, f"{path}.axes"), (here.to_numpy(), there.to_numpy(), f"{path}.values")]
     if hasattr(here, "toarray"):
-        return [(here.toarray(), there.toarray(), place)]
+        return [(here.toarray(), there.toarray(), path)]
     if hasattr(here, "tolist"):
-        return [(here.tolist(), there.tolist(), place)]
+        return [(here.tolist(), there.tolist(), path)]
     has_identity = not any("__eq__" in vars(base) for base in type(here).__mro__[:-1])
     if dataclasses.is_dataclass(here) or (has_identity and (fields_of(here) or hasattr(here, "__dict__"))):
-        return [(fields_of(here), fields_of(there), f"vars({place})")]
+        return [(fields_of(here), fields_of(there), f"vars({path})")]
     return None

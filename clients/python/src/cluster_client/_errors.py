@@ -53,7 +53,7 @@ class JobFailed(ClusterError):
     """A job ended without a result."""
 
     def __str__(self) -> str:
-        return _harmless(super().__str__())
+        return _sanitized(super().__str__())
 
 
 class DeviceDiffers(UserWarning):
@@ -90,25 +90,25 @@ class RemoteTraceback(Exception):
         return f"\n{super().__str__()}"
 
 
-def raised(error: Mapping[str, Any], places: Mapping[str, str]) -> Exception:
-    """Rebuilds a call's exception from the description by `_runner`. The last argument is `Packed.places`."""
-    type_name, message = _harmless(error["type"]), _harmless(error["message"])
+def raised(error: Mapping[str, Any], source_paths: Mapping[str, str]) -> Exception:
+    """Rebuilds a call's exception from the description by `_runner`. See `Packed.source_paths`."""
+    type_name, message = _sanitized(error["type"]), _sanitized(error["message"])
     own = None
     if error.get("module") == "builtins":
         own = _builtin(type_name, error.get("args"))
-    return with_traceback(own or RemoteError(message, type_name), str(error.get("traceback", "")), places)
+    return with_traceback(own or RemoteError(message, type_name), str(error.get("traceback", "")), source_paths)
 
 
-def with_traceback(error: Exception, traceback: str, places: Mapping[str, str]) -> Exception:
+def with_traceback(error: Exception, traceback: str, source_paths: Mapping[str, str]) -> Exception:
     """Makes a device's traceback, with the caller's file names, the cause of `error`."""
-    for name, file in places.items():
+    for name, file in source_paths.items():
         traceback = traceback.replace(f'  File "{name}", line', f'  File "{file}", line')
     return _with_cause(error, traceback)
 
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
     """Builds the exception for an item, shard or run that the server reports as failed."""
-    type_name, message = _harmless(error.get("type", "Error")), _harmless(error.get("message", ""))
+    type_name, message = _sanitized(error.get("type", "Error")), _sanitized(error.get("message", ""))
     own: Exception | None = None
     if type_name == "Timeout":
         own = out_of_time(message)
@@ -135,7 +135,7 @@ def out_of_time(message: str) -> Exception:
     return TimeoutError(f"{message or 'The run took too long'}: raise timeout_ms, or give each run less to do")
 
 
-def _harmless(text: object) -> str:
+def _sanitized(text: object) -> str:
     """Replaces the terminal control characters in a device's text."""
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", str(text))
 
@@ -158,7 +158,7 @@ def _builtin(name: str, args: object) -> Exception | None:
     if any(isinstance(it, (list, dict)) for it in args) or (issubclass(found, SyntaxError) and len(args) > 1):
         return None
     try:
-        return found(*(_harmless(it) if isinstance(it, str) else it for it in args))
+        return found(*(_sanitized(it) if isinstance(it, str) else it for it in args))
     except (TypeError, ValueError, OverflowError):  # The class needs other arguments than those that were sent.
         return None
 
@@ -166,5 +166,5 @@ def _builtin(name: str, args: object) -> Exception | None:
 def _with_cause(error: Exception, traceback: object) -> Exception:
     if traceback:
         # Frozen dataclasses reject assignments.
-        BaseException.__setattr__(error, "__cause__", RemoteTraceback(_harmless(traceback)))
+        BaseException.__setattr__(error, "__cause__", RemoteTraceback(_sanitized(traceback)))
     return error

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 _T = TypeVar("_T")
 
 #: Arguments of the standard library's other pools, with their replacements.
-_OF_OTHER_POOLS = {
+_OTHER_POOL_ARGUMENTS = {
     "processes": "use max_workers",
     "maxtasksperchild": "use max_tasks_per_child",
     "context": "omit it",
@@ -160,9 +160,9 @@ class ClusterExecutor(Session):
 
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
             nonlocal checked
-            places, classes = definitions.places, definitions.classes
+            source_paths, classes = definitions.source_paths, definitions.classes
             if initializer := self._options.initializer:
-                places, classes = {**initializer.places, **places}, [*classes, *initializer.classes]
+                source_paths, classes = {**initializer.source_paths, **source_paths}, [*classes, *initializer.classes]
             if definitions is not checked:  # The tasks of a batch share their definitions.
                 checked = definitions
                 self._warn_of_differences(definitions, state, sending)
@@ -170,14 +170,14 @@ class ClusterExecutor(Session):
             explained = {**kinds, "global": lookups_of(definitions, initializer)}
 
             def read_logs(records: object, _: list[Outcome]) -> None:
-                if logger := logs.handle(records, places):
+                if logger := logs.handle(records, source_paths):
                     notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
 
             readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, explained)}
-            files = ItemFiles(submission, origin, parts, places.values())
+            files = ItemFiles(submission, origin, parts, source_paths.values())
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
-            read = partial(exact_outcomes, count=len(parts) - 1, places=places, name=name, classes=classes)
+            read = partial(exact_outcomes, count=len(parts) - 1, source_paths=source_paths, name=name, classes=classes)
             read = partial(read, unpickles=sending.options.unpickles)
             task = Task(
                 sending,
@@ -208,7 +208,7 @@ class ClusterExecutor(Session):
 def _check_fields(fields: Mapping[str, Any]) -> None:
     for name in fields.keys() & {"share", "outputs"}:
         raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
-    for name in fields.keys() & _OF_OTHER_POOLS.keys():
-        raise TypeError(f"ClusterExecutor has no argument {name}: {_OF_OTHER_POOLS[name]}")
+    for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():
+        raise TypeError(f"ClusterExecutor has no argument {name}: {_OTHER_POOL_ARGUMENTS[name]}")
     if fields.get("tolerance"):
         raise ValueError("ClusterExecutor compares the results of devices exactly: omit tolerance, or use Cluster")

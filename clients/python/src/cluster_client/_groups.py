@@ -79,7 +79,7 @@ class Guard:
                 "trust. verify_on= is not enough, because other devices then compute too"
             )
         http = self._calls.http
-        if not http.is_near and not http.url.lower().startswith("https://"):
+        if not http.is_loopback and not http.url.lower().startswith("https://"):
             raise ValueError(
                 f'results="pickle" would let anyone on the network to {http.url} run code on this machine. '
                 "Use HTTPS, or a tunnel to localhost"

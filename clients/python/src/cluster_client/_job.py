@@ -60,8 +60,8 @@ class Job:
         return self._details(None)
 
     def _details(self, until: float | None) -> dict[str, Any]:
-        told: dict[str, Any] = self._calls.get(f"/api/jobs/{self.id}?result=none", until)
-        return told
+        response: dict[str, Any] = self._calls.get(f"/api/jobs/{self.id}?result=none", until)
+        return response
 
     @property
     def checks(self) -> Checks | None:
@@ -88,13 +88,13 @@ class Job:
         seconds.
         """
         self.wait(timeout)
-        told = self._calls.get(f"/api/jobs/{self.id}")
-        is_python = told.get("task", {}).get("language") == "python"
-        if told["status"] == "failed":
-            if _status(told) == "cancelled":
+        response = self._calls.get(f"/api/jobs/{self.id}")
+        is_python = response.get("task", {}).get("language") == "python"
+        if response["status"] == "failed":
+            if _status(response) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
-            raise _failure(told.get("error"), is_python=is_python)
-        return self._value(Restorer(self._calls, is_aggregate=True).value(told["result"]), is_python=is_python)
+            raise _failure(response.get("error"), is_python=is_python)
+        return self._value(Restorer(self._calls, is_aggregate=True).value(response["result"]), is_python=is_python)
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
@@ -102,17 +102,17 @@ class Job:
             self._wait(None if timeout is None else time.monotonic() + timeout)
 
     def _wait(self, until: float | None) -> None:
-        pauses = self._calls.pauses(until)
+        backoff = self._calls.backoff(until)
         while self._details(until)["status"] not in _ENDED:
             try:
                 # The status stream ends with the job.
-                if stream := self._calls.stream(f"/api/jobs/{self.id}/stream", pauses, until):
+                if stream := self._calls.stream(f"/api/jobs/{self.id}/stream", backoff, until):
                     with closing(stream):
                         for _ in stream.blocks():
-                            pauses = self._calls.pauses(until)
+                            backoff = self._calls.backoff(until)
                     if self._details(until)["status"] in _ENDED:
                         return
-                    pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the status of job {self.id}"))
+                    backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the status of job {self.id}"))
             except OutOfTime:
                 raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it") from None
 
@@ -125,18 +125,18 @@ class Job:
 
     def logs(self, follow: bool = False) -> Iterator[LogLine]:
         """The lines that running and finished shards have printed. With `follow`, continues until the job has ended."""
-        seq, pauses = 0, self._calls.pauses()
+        seq, backoff = 0, self._calls.backoff()
         while follow and self.details["status"] not in _ENDED:
-            if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", pauses):
+            if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", backoff):
                 with closing(stream), reporting(self._calls.http, self.id):
                     for block in stream.blocks():
-                        pauses = self._calls.pauses()
+                        backoff = self._calls.backoff()
                         for line in _log_lines(block):
                             seq = line.seq
                             yield line
-                pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the log of job {self.id}"))
+                backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the log of job {self.id}"))
         # A stream may have been cut off just as the job ended.
-        yield from _log_lines(self._calls.insist("GET", f"/api/jobs/{self.id}/logs?after={seq}").body)
+        yield from _log_lines(self._calls.request("GET", f"/api/jobs/{self.id}/logs?after={seq}").body)
 
     def _result(self, line: dict[str, Any], *, is_python: bool) -> Result:
         if error := line.get("error"):
@@ -171,11 +171,11 @@ def _log_lines(block: bytes) -> list[LogLine]:
     return [LogLine(it["seq"], it["shard"], printable(it["line"])) for it in entries]
 
 
-def _status(told: dict[str, Any]) -> str:
+def _status(response: dict[str, Any]) -> str:
     """Combines the server's `status` and `controlState` into one word."""
-    control = told.get("controlState")
-    if told["status"] == "done" or control not in ("paused", "cancelled"):
-        return str(told["status"])
+    control = response.get("controlState")
+    if response["status"] == "done" or control not in ("paused", "cancelled"):
+        return str(response["status"])
     return str(control)
 
 

@@ -394,14 +394,14 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
                     before = mapped.packed_bytes
                     self._add(mapped.submit(map(_alone, chunk)), mapped.packed_bytes - before)
                 del chunk
-                if not self._has_room(chunksize, 0):
-                    wait_for(pool._changed, partial(self._has_room, chunksize, pool._processes))
+                if not self._has_capacity(chunksize, 0):
+                    wait_for(pool._changed, partial(self._has_capacity, chunksize, pool._processes))
         except BaseException as error:
             self._add([failed(error)], 0)
         finally:
             pool._post(self._end_input)
 
-    def _has_room(self, chunksize: int, slots: int) -> bool:
+    def _has_capacity(self, chunksize: int, slots: int) -> bool:
         ahead = self._submitted - self._ended
         is_within = ahead * chunksize < _AHEAD_CALLS and self._bytes_ahead < _AHEAD_BYTES
         return is_within or ahead <= slots or self._owner._state == _TERMINATE

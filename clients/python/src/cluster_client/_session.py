@@ -37,7 +37,7 @@ Reader = Callable[[Line], list[Outcome]]
 NewTask = Callable[[str, Packed, Sequence[Part]], Task]
 
 #: Fields that belong to one kind of redundancy, and do not carry over to another.
-_OF_REDUNDANCY = ("quorum", "checkRate")
+_REDUNDANCY_FIELDS = ("quorum", "checkRate")
 #: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
 _MIN_PARALLELISM = 4
 _SLOTS_SECONDS = 10.0
@@ -148,7 +148,7 @@ class Session(Executor, ABC):
         """Merges `fields` over the client's defaults, and checks the restrictions. Call this before any upload."""
         common = self._options.fields
         if "redundancy" in fields:
-            common = {name: value for name, value in common.items() if name not in _OF_REDUNDANCY}
+            common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
         combined = merged(common, _camel(fields))
         self._guard.check(combined)
         return combined

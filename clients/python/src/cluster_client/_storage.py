@@ -20,7 +20,7 @@ from ._values import to_json
 _T = TypeVar("_T")
 
 # Large input is uploaded in parts of this size, so that a broken connection repeats only one part.
-PIECE_BYTES = 8 << 20
+PART_BYTES = 8 << 20
 # The timeout for creating a dataset. The server parses all of it before it responds, at 80 MB/s or more.
 _READ_SECONDS = 3600
 _PARALLEL_UPLOADS = 6
@@ -181,7 +181,7 @@ def store(calls: Calls, content: bytes, digest: str | None = None) -> str:
 
 def store_items(calls: Calls, lines: Iterable[str]) -> DataSet:
     """Creates a dataset from items that are already JSON."""
-    return _store_data(calls, _pieces(f"{line}\n".encode() for line in lines), {"format": "ndjson"})
+    return _store_data(calls, _parts(f"{line}\n".encode() for line in lines), {"format": "ndjson"})
 
 
 def store_data(calls: Calls, source: str | Path | Iterable[Any], reading: Mapping[str, str]) -> DataSet:
@@ -190,40 +190,40 @@ def store_data(calls: Calls, source: str | Path | Iterable[Any], reading: Mappin
         return store_items(calls, (to_json(item, f"item {number}") for number, item in enumerate(source)))
     try:
         with Path(source).open("rb") as file:
-            return _store_data(calls, iter(lambda: file.read(PIECE_BYTES), b""), reading)
+            return _store_data(calls, iter(lambda: file.read(PART_BYTES), b""), reading)
     except OSError as error:
         if isinstance(error, ClusterError):
             raise
         raise ClusterError(f"Cannot read {source}: {error.strerror}") from None
 
 
-def _store_data(calls: Calls, pieces: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
-    first = list(islice(pieces, 2))
+def _store_data(calls: Calls, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
+    first = list(islice(parts, 2))
     path = f"/api/datasets?{urlencode(reading)}"
     if len(first) < 2:
-        told = calls.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
+        response = calls.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
     else:
-        hashes = [store(calls, piece) for piece in chain(first, pieces)]
+        hashes = [store(calls, part) for part in chain(first, parts)]
         body = json.dumps({"files": hashes}).encode()
-        told = calls.send("POST", path, body, "application/vnd.cluster.files+json", _READ_SECONDS)
+        response = calls.send("POST", path, body, "application/vnd.cluster.files+json", _READ_SECONDS)
     return DataSet(
-        told["dataset"],
-        told["items"],
-        told.get("columns") or (),
-        told.get("sample") or (),
-        told.get("notes") or (),
-        told,
+        response["dataset"],
+        response["items"],
+        response.get("columns") or (),
+        response.get("sample") or (),
+        response.get("notes") or (),
+        response,
     )
 
 
-def _pieces(lines: Iterable[bytes]) -> Iterator[bytes]:
-    piece: list[bytes] = []
+def _parts(lines: Iterable[bytes]) -> Iterator[bytes]:
+    part: list[bytes] = []
     size = 0
     for line in lines:
-        piece.append(line)
+        part.append(line)
         size += len(line)
-        if size >= PIECE_BYTES:
-            yield b"".join(piece)
-            piece, size = [], 0
-    if piece:
-        yield b"".join(piece)
+        if size >= PART_BYTES:
+            yield b"".join(part)
+            part, size = [], 0
+    if part:
+        yield b"".join(part)

@@ -93,62 +93,62 @@ class Converter:
         texts = [self.json(it, f"argument {number} of {function}") for number, it in enumerate(arguments, 1)]
         return f"[[{','.join(texts)}],{self.json(named, f'a named argument of {function}') if named else '{}'}]"
 
-    def _changed(self, value: Any, place: str) -> Any:
-        """Converts `value` to plain JSON data. The last argument names it in messages."""
+    def _changed(self, value: Any, path: str) -> Any:
+        """Converts `value` to plain JSON data. `path` names it in messages."""
         if value is None or (isinstance(value, str | bool | int) and not isinstance(value, enum.Enum)):
             return value
         if isinstance(value, float):
             if math.isfinite(value):
                 return float(value)
-            return self._noted(None, place, "NaN", f"{value} arrives as None")
+            return self._noted(None, path, "NaN", f"{value} arrives as None")
         if isinstance(value, bytes | bytearray | memoryview):
-            return self._retyped(bytes(value), value, place, "bytes")
+            return self._retyped(bytes(value), value, path, "bytes")
         if isinstance(value, Mapping):
-            return self._retyped(self._changed_mapping(value, place), value, place, "a dict")
+            return self._retyped(self._changed_mapping(value, path), value, path, "a dict")
         if isinstance(value, set | frozenset):
-            return self._retyped([self._changed(it, place) for it in _sorted(value)], value, place, "a sorted list")
+            return self._retyped([self._changed(it, path) for it in _sorted(value)], value, path, "a sorted list")
         if isinstance(value, enum.Enum):
-            return self._noted(self._changed(value.value, place), place, "enum", f"{value} arrives as its value")
+            return self._noted(self._changed(value.value, path), path, "enum", f"{value} arrives as its value")
         name = type(value).__name__
         if isinstance(value, datetime.date | datetime.time):
             if value != value:  # NaT of pandas
-                return self._retyped(None, value, place, "None")
-            return self._noted(value.isoformat(), place, name, f"a {name} arrives as ISO text")
+                return self._retyped(None, value, path, "None")
+            return self._noted(value.isoformat(), path, name, f"a {name} arrives as ISO text")
         if isinstance(value, decimal.Decimal | fractions.Fraction | uuid.UUID | os.PathLike):
             text = value.as_posix() if isinstance(value, Path) else str(value)
-            return self._noted(text, place, name, f"a {name} arrives as text")
+            return self._noted(text, path, name, f"a {name} arrives as text")
         if isinstance(value, complex):
-            return self._retyped([value.real, value.imag], value, place, "a list")
+            return self._retyped([value.real, value.imag], value, path, "a list")
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             members = {it.name: getattr(value, it.name) for it in dataclasses.fields(value)}
-            return self._noted(self._changed_mapping(members, place), place, name, f"a {name} arrives as a dict")
+            return self._noted(self._changed_mapping(members, path), path, name, f"a {name} arrives as a dict")
         if callable(getattr(value, "tolist", None)):  # numpy's arrays and scalars, pandas' columns
-            plain = self._changed(value.tolist(), place)
-            return self._retyped(plain, value, place, _kind(plain))
+            plain = self._changed(value.tolist(), path)
+            return self._retyped(plain, value, path, _kind(plain))
         if isinstance(value, Collection) and not hasattr(value, "columns"):
-            listed = [self._changed(member, f"{place}[{index}]") for index, member in enumerate(value)]
-            return self._retyped(listed, value, place, "a list")
+            listed = [self._changed(member, f"{path}[{index}]") for index, member in enumerate(value)]
+            return self._retyped(listed, value, path, "a list")
         advice = _advice(value) + ("" if self._warned is None or hasattr(value, "read") else ", or use ClusterExecutor")
-        raise CannotTravel(f"{place} is {_kind(value)}, which cannot travel: {advice}")
+        raise CannotTravel(f"{path} is {_kind(value)}, which cannot travel: {advice}")
 
-    def _changed_mapping(self, value: Mapping[Any, Any], place: str) -> dict[str, Any]:
+    def _changed_mapping(self, value: Mapping[Any, Any], path: str) -> dict[str, Any]:
         changed = {}
         for name, member in value.items():
             if not isinstance(name, str):
                 if not isinstance(name, int | float):
-                    raise CannotTravel(f"{place} has a {type(name).__name__} as a key, but JSON keys must be strings")
-                self._noted(None, place, "key", f"the key {name!r} of a dict arrives as the text {str(name)!r}")
-            changed[str(name)] = self._changed(member, f"{place}[{name!r}]")
+                    raise CannotTravel(f"{path} has a {type(name).__name__} as a key, but JSON keys must be strings")
+                self._noted(None, path, "key", f"the key {name!r} of a dict arrives as the text {str(name)!r}")
+            changed[str(name)] = self._changed(member, f"{path}[{name!r}]")
         return changed
 
-    def _retyped(self, changed: Any, value: object, place: str, form: str) -> Any:
+    def _retyped(self, changed: Any, value: object, path: str, form: str) -> Any:
         """Warns of a changed type, but only for a Python function's arguments. A dataset is JSON in any language."""
         if self._warned is None or type(changed) is type(value):
             return changed
-        return self._noted(changed, place, type(value).__name__, f"{_kind(value)} arrives as {form}")
+        return self._noted(changed, path, type(value).__name__, f"{_kind(value)} arrives as {form}")
 
-    def _noted(self, changed: Any, place: str, kind: str, text: str) -> Any:
-        text = f"{place.partition('[')[0]}: {text}"
+    def _noted(self, changed: Any, path: str, kind: str, text: str) -> Any:
+        text = f"{path.partition('[')[0]}: {text}"
         if self._warned is None:
             warn(ValueChanged(text))
         else:

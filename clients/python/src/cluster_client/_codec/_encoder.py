@@ -37,12 +37,12 @@ def dumps(value: object, classes: Sequence[type] | None = None) -> bytes:
     return encoder.message(encoder.attempt(value))
 
 
-class _Place:
+class _Occurrence:
     """The first occurrence of an object that has an identity."""
 
     __slots__ = ("depth", "end", "has_references", "is_open", "node", "parent", "reference", "start", "value")
 
-    def __init__(self, value: object, parent: _Place | None, depth: int) -> None:
+    def __init__(self, value: object, parent: _Occurrence | None, depth: int) -> None:
         self.value, self.parent, self.depth = value, parent, depth
         # None until the object is encoded. Its buffers are `Encoder._buffers[start:end]`.
         self.node: Any = None
@@ -59,49 +59,51 @@ class _Scope:
 
     def __init__(self, value: object) -> None:
         #: The innermost object that is being written.
-        self.current = _Place(value, None, 0)
+        self.current = _Occurrence(value, None, 0)
         #: By `id`, each after its parent. Holding an object keeps its `id` from being reused.
-        self.places = {id(value): self.current}
+        self.occurrences = {id(value): self.current}
         #: The objects that were too deep to be written where they were found.
-        self.postponed: list[_Place] = []
+        self.postponed: list[_Occurrence] = []
         self.is_graph = False
         #: Tuples by `id`, each with the number of values in it and whether one of them has an identity.
         self.tuples: dict[int, tuple[object, int, bool]] = {}
 
-    def refer_to(self, place: _Place) -> list[Any]:
+    def refer_to(self, occurrence: _Occurrence) -> list[Any]:
         """Returns the `ref` node for an object that is encoded elsewhere."""
         self.is_graph = self.current.has_references = True
-        self.current.is_open |= place.is_open or place.node is None
-        place.reference = place.reference or ["ref", None]
-        return place.reference
+        self.current.is_open |= occurrence.is_open or occurrence.node is None
+        occurrence.reference = occurrence.reference or ["ref", None]
+        return occurrence.reference
 
-    def entries(self, classes: Sequence[type]) -> list[_Place]:
+    def entries(self, classes: Sequence[type]) -> list[_Occurrence]:
         """The objects that become entries of the graph. All others stay where they are, which is faster and smaller."""
         from ._graph import hides_attributes, is_fillable
 
-        repeated: set[_Place] = set()
-        for place in self.places.values():
-            if place.reference or place.parent in repeated:
-                repeated.add(place)
+        repeated: set[_Occurrence] = set()
+        for occurrence in self.occurrences.values():
+            if occurrence.reference or occurrence.parent in repeated:
+                repeated.add(occurrence)
         entries = []
-        for place in reversed(self.places.values()):
-            if (parent := place.parent) is None:
-                entries.append(place)
+        for occurrence in reversed(self.occurrences.values()):
+            if (parent := occurrence.parent) is None:
+                entries.append(occurrence)
             elif (
-                place.reference
-                or place.is_open
-                or place.depth // _MAX_ENTRY_DEPTH != parent.depth // _MAX_ENTRY_DEPTH
+                occurrence.reference
+                or occurrence.is_open
+                or occurrence.depth // _MAX_ENTRY_DEPTH != parent.depth // _MAX_ENTRY_DEPTH
                 # Only as an entry does a container end a chain of values that are built from their parts.
-                or (place.has_references and is_fillable(place.node) and not is_fillable(parent.node))
+                or (occurrence.has_references and is_fillable(occurrence.node) and not is_fillable(parent.node))
                 # A container within an entry would hide that a cycle of instances has no guard for `repr`.
-                or (place.has_references and parent.is_open and parent.node[0] in ("object", "counter"))
+                or (occurrence.has_references and parent.is_open and parent.node[0] in ("object", "counter"))
                 # Only in an entry are the attributes that are never printed left out of the cost.
-                or ((place.has_references or place in repeated) and hides_attributes(place.node, classes))
+                or (
+                    (occurrence.has_references or occurrence in repeated) and hides_attributes(occurrence.node, classes)
+                )
             ):
-                entries.append(place)
+                entries.append(occurrence)
                 parent.has_references = True
             else:
-                parent.has_references |= place.has_references
+                parent.has_references |= occurrence.has_references
         return entries[::-1]
 
 
@@ -156,25 +158,25 @@ class Encoder:
             return value if -(2**63) <= value < 2**63 else ["int", f"{value:x}"]
         if kind is float:
             return value if math.isfinite(value) else ["float", repr(value)]
-        scope, depth, place = self._scope, self._depth, None
+        scope, depth, occurrence = self._scope, self._depth, None
         try:
             if scope and not is_part and self._has_identity(value, scope):
-                if id(value) in scope.places:
-                    return scope.refer_to(scope.places[id(value)])
+                if id(value) in scope.occurrences:
+                    return scope.refer_to(scope.occurrences[id(value)])
                 parent = scope.current
-                place = scope.places[id(value)] = _Place(value, parent, depth)
+                occurrence = scope.occurrences[id(value)] = _Occurrence(value, parent, depth)
                 if depth >= _MAX_TREE_DEPTH:
-                    scope.postponed.append(place)
-                    return scope.refer_to(place)
-                scope.current, place.start = place, len(self._buffers)
+                    scope.postponed.append(occurrence)
+                    return scope.refer_to(occurrence)
+                scope.current, occurrence.start = occurrence, len(self._buffers)
             if depth >= _format.MAX_DEPTH:
                 raise Unsupported(_format.TOO_DEEP)
             self._depth += 1
             encode = _BY_TYPE.get(kind) or _BY_NAME.get((kind.__module__.partition(".")[0], kind.__name__))
             node = encode(self, value) if encode else self._other(value)
-            if scope and place:
-                scope.current, place.node, place.end = parent, node, len(self._buffers)
-                parent.is_open |= place.is_open
+            if scope and occurrence:
+                scope.current, occurrence.node, occurrence.end = parent, node, len(self._buffers)
+                parent.is_open |= occurrence.is_open
             return node
         except Unsupported as error:
             error.prepend(step)
@@ -225,21 +227,23 @@ class Encoder:
 
         try:
             while scope.postponed:
-                place = scope.current = scope.postponed.pop()
-                place.start = len(self._buffers)
-                place.node = self.part(place.value)
-                place.end = len(self._buffers)
+                occurrence = scope.current = scope.postponed.pop()
+                occurrence.start = len(self._buffers)
+                occurrence.node = self.part(occurrence.value)
+                occurrence.end = len(self._buffers)
         except Unsupported as error:
             error.prepend("…")
             raise
         entries = scope.entries(self._sent)
         nodes = [it.node.copy() for it in entries]
         owners = [0] * len(self._buffers[first_buffer:])
-        for number, place in enumerate(entries):
-            place.node[:] = "ref", number
-            if place.reference:
-                place.reference[1] = number
-            owners[place.start - first_buffer : place.end - first_buffer] = [number] * (place.end - place.start)
+        for number, occurrence in enumerate(entries):
+            occurrence.node[:] = "ref", number
+            if occurrence.reference:
+                occurrence.reference[1] = number
+            owners[occurrence.start - first_buffer : occurrence.end - first_buffer] = [number] * (
+                occurrence.end - occurrence.start
+            )
         buffers = [self._buffers[first_buffer + it] for it in sorted(range(len(owners)), key=owners.__getitem__)]
         del self._buffers[first_buffer:]
         try:

@@ -314,7 +314,7 @@ class _Printing:
         """`direct` entries print their references with no guard at all. A cycle of those ends in `RecursionError`."""
         self._parts, self._guards, self._direct, self._limit = parts, guards, direct, limit
         #: Up to this work, an estimate is as good as the exact figure.
-        self._harmless = _format.FREE_WORK + _format.WORK_PER_BYTE * size
+        self._sanitized = _format.FREE_WORK + _format.WORK_PER_BYTE * size
         self._bounds = {number: it.size for number, it in enumerate(parts) if not it.references}
         self._steps = 0
 
@@ -378,7 +378,7 @@ class _Printing:
             for number, count in visit.escapes.items():
                 is_counted = number == visit.parent and (self._guards[visit.number] or self._is_mutual(visit))
                 work += count * (bounds[number] - (visit.work if is_counted else 0))
-            is_estimate = work > max(visit.work, self._harmless)
+            is_estimate = work > max(visit.work, self._sanitized)
             bounds[visit.number] = self._walk(visit.number, None) if is_estimate else max(work, visit.work)
         self._bounds |= bounds
 

@@ -83,12 +83,12 @@ class Logs(Concern):
 
     def __init__(self) -> None:
         self._records: list[str] = []
-        self._room = 0
+        self._remaining = 0
         self._latest: logging.LogRecord | None = None
         self._is_checked = False
 
     def begin_item(self, item: Item) -> None:
-        self._records, self._room, self._is_checked = [], MAX_CHARACTERS, item.is_checked
+        self._records, self._remaining, self._is_checked = [], MAX_CHARACTERS, item.is_checked
 
     def end_item(self, item: Item) -> None:
         self._latest = None
@@ -97,7 +97,7 @@ class Logs(Concern):
 
     def add(self, record: logging.LogRecord) -> None:
         """Keeps a record once, however many forwarders it passes."""
-        if record is self._latest or self._room < 0:
+        if record is self._latest or self._remaining < 0:
             return
         self._latest = record
         if self._is_checked:  # Messages may differ from run to run.
@@ -105,11 +105,11 @@ class Logs(Concern):
             return
         exception = _formatter.formatException(record.exc_info) if record.exc_info else record.exc_text
         extra = {name: _plain(it) for name, it in vars(record).items() if name not in _STANDARD_FIELDS}
-        place = [record.pathname, record.lineno, record.funcName]
+        location = [record.pathname, record.lineno, record.funcName]
         texts = [record.getMessage(), exception, record.stack_info]
-        text = json.dumps([record.name, record.levelno, record.created, place, texts, extra], ensure_ascii=False)
-        self._room -= len(text)
-        if self._room < 0:
+        text = json.dumps([record.name, record.levelno, record.created, location, texts, extra], ensure_ascii=False)
+        self._remaining -= len(text)
+        if self._remaining < 0:
             _notices.add("logs")
         else:
             self._records.append(text)

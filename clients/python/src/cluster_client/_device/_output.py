@@ -73,10 +73,10 @@ class Output(Concern):
         """Adds bytes of standard output (1) or error (2)."""
         if self._size > _MAX_OUTPUT_BYTES:
             return
-        room = _MAX_OUTPUT_BYTES - self._size
+        remaining = _MAX_OUTPUT_BYTES - self._size
         self._size += len(content)
-        if len(content) > room:
-            content = content[:room] + b"\n[output beyond 1 MiB is omitted]\n"
+        if len(content) > remaining:
+            content = content[:remaining] + b"\n[output beyond 1 MiB is omitted]\n"
         if not self._output or self._output[-1][0] != number:
             self._output.append((number, bytearray()))
         self._output[-1][1].extend(content)

@@ -27,7 +27,7 @@ Values = dict[Any, Any]
 _MIN_RECURSION_LIMIT = 1000
 _DECIMAL_FIELDS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
 #: Options of Matplotlib that describe the caller's screen and programs.
-_OF_THE_MACHINE = re.compile(
+_MACHINE_OPTIONS = re.compile(
     r"backend|interactive|toolbar|webagg\.|tk\.|macosx\.|keymap\.|savefig\.directory|figure\.hooks|animation\.\w+_path"
 )
 _REMOVED = object()
@@ -160,7 +160,7 @@ def _read_matplotlib(matplotlib: Any) -> Values:
     # The methods of `RcParams` are slow, and choose a backend.
     defaults = dict(dict.items(matplotlib.rcParamsDefault))
     changed = (it for it in dict.items(matplotlib.rcParams) if _is_changed(it[1], defaults.get(it[0])))
-    return {name: value for name, value in changed if not _OF_THE_MACHINE.match(name)}
+    return {name: value for name, value in changed if not _MACHINE_OPTIONS.match(name)}
 
 
 def _write_matplotlib(matplotlib: Any, values: Values, before: Values) -> None:

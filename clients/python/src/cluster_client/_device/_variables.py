@@ -13,7 +13,7 @@ from typing import Any
 _MAX_MEMBERS = 5_000
 _MAX_LENGTH = 500
 # Attributes that Python itself adds to modules and classes.
-_OF_PYTHON = frozenset(("__builtins__", "__warningregistry__", "__slotnames__"))
+_INTERPRETER_ATTRIBUTES = frozenset(("__builtins__", "__warningregistry__", "__slotnames__"))
 _ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 
 
@@ -25,20 +25,20 @@ class Variables:
         self._copies: list[tuple[Any, Sequence[Any]]] = []
         self._lengths: list[tuple[Any, int]] = []
         self._caches: list[tuple[Any, int]] = []
-        room, seen = _MAX_MEMBERS, set()
+        remaining, seen = _MAX_MEMBERS, set()
         pending = [*map(vars, modules), *definitions]
         for value in pending:
             if type(value) in _ATOMS or id(value) in seen:
                 continue
             seen.add(id(value))
-            if isinstance(value, list | dict | set | deque) and len(value) > min(room, _MAX_LENGTH):
+            if isinstance(value, list | dict | set | deque) and len(value) > min(remaining, _MAX_LENGTH):
                 self._lengths.append((value, len(value)))
             elif isinstance(value, list | dict | set | deque | CellType) or self._is_own_class(value):
                 members = _members(value)
                 self._copies.append((value, members))
-                room -= len(members)
+                remaining -= len(members)
                 pending += members
-            elif room > 0:
+            elif remaining > 0:
                 pending += self._parts(value)
 
     def _is_own_class(self, value: object) -> bool:
@@ -72,7 +72,7 @@ class Variables:
                 value.cell_contents = members[0]
                 continue
             if isinstance(value, dict):
-                for key in value.keys() - _OF_PYTHON:
+                for key in value.keys() - _INTERPRETER_ATTRIBUTES:
                     del value[key]
                 for key, member in zip(members[::2], members[1::2]):
                     value[key] = member
@@ -90,7 +90,7 @@ def _members(value: Any) -> Sequence[Any]:
         return []
     if isinstance(value, dict | type):
         items = (vars(value) if isinstance(value, type) else value).items()
-        return [it for pair in items if pair[0] not in _OF_PYTHON for it in pair]
+        return [it for pair in items if pair[0] not in _INTERPRETER_ATTRIBUTES for it in pair]
     return list(value)
 
 

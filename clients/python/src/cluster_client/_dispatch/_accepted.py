@@ -14,7 +14,7 @@ _KEPT_SECONDS = 5.0
 # If the server cannot free acknowledged results, a job with more result bytes than this is deleted anyway.
 _MAX_KEPT_BYTES = 1 << 20
 # Shorter waits are not reported: a job may lack devices briefly, as while a server starts or devices load it.
-_WORTH_TELLING_SECONDS = 3.0
+_REPORT_AFTER_SECONDS = 3.0
 #: The log is only read for a call that has run this long.
 _LONG_CALL_SECONDS = 1.0
 
@@ -57,7 +57,7 @@ class AcceptedJob:
 
     def lasting_wait(self) -> str | None:
         """Returns the reason why nothing runs, once the wait is long enough to report."""
-        return self.waiting if time.monotonic() >= self.waiting_since + _WORTH_TELLING_SECONDS else None
+        return self.waiting if time.monotonic() >= self.waiting_since + _REPORT_AFTER_SECONDS else None
 
     def has_long_call(self) -> bool:
         """Whether a call has run for `_LONG_CALL_SECONDS`."""
@@ -87,12 +87,12 @@ class AcceptedJob:
         self.running |= dict.fromkeys(started, now)
         self.started = max(self.started, progress["started"])
         self.progress = progress.get("progress")
-        if self.is_news(progress):
+        if self.is_update(progress):
             self._last_progress, self.checked = progress, now
             self.wait_for(reason_in(progress))
         return list(started.values())
 
-    def is_news(self, progress: dict[str, Any]) -> bool:
+    def is_update(self, progress: dict[str, Any]) -> bool:
         """Whether a progress line differs from the previous one. Each response repeats the latest."""
         return progress != self._last_progress
 
@@ -105,4 +105,4 @@ class AcceptedJob:
     def may_be_paused(self) -> bool:
         """Whether to poll the job's status, because progress lines do not mention a pause."""
         is_idle = not self.running and self.waiting in (None, PAUSED)
-        return is_idle and time.monotonic() >= self.checked + _WORTH_TELLING_SECONDS
+        return is_idle and time.monotonic() >= self.checked + _REPORT_AFTER_SECONDS

@@ -16,7 +16,7 @@ from .._pickling._program import Packed
 from .._transport._http import TOO_LATE
 from ._dispatcher import Dispatcher
 from ._outcomes import Outcome
-from ._packing import LONGEST_ITEM, Packer, Part
+from ._packing import MAX_ITEM_CHARACTERS, Packer, Part
 from ._progress import Progress, State
 from ._sending import Sending, Task
 
@@ -29,7 +29,7 @@ _GATHER_SECONDS = 0.5
 # Up to this many calls get an item each. More are grouped into this many items.
 _USUAL_ITEMS = 1_000
 #: Errors that concern a whole job, so that repeating single calls would not help.
-_OF_JOBS = (JobFailed, Refused, Unreachable, futures.CancelledError)
+_JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
 
 
 @dataclass(frozen=True)
@@ -119,8 +119,8 @@ class Mapped:
 
     def _refill(self) -> None:
         if self._plan.buffersize:
-            while self._arguments and (room := self._plan.buffersize - len(self._chunks)) > 0:
-                self._submit_batch(room * (self._plan.chunksize or 1))
+            while self._arguments and (remaining := self._plan.buffersize - len(self._chunks)) > 0:
+                self._submit_batch(remaining * (self._plan.chunksize or 1))
         elif self._arguments and len(self._chunks) <= self._low_water:
             self._low_water = self._submit_batch(self._size)
 
@@ -142,12 +142,12 @@ class Mapped:
 
     def _gathered(self, size: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
         calls: list[tuple[tuple[Any, ...], Part | CannotTravel]] = []
-        room, patience = _MAX_BYTES, _GATHER_SECONDS
+        remaining, seconds_left = _MAX_BYTES, _GATHER_SECONDS
         counted: set[str] = set()
-        while self._arguments and len(calls) < size and room > 0 and patience > 0:
+        while self._arguments and len(calls) < size and remaining > 0 and seconds_left > 0:
             begin = time.monotonic()
             arguments = next(self._arguments, None)
-            patience -= time.monotonic() - begin
+            seconds_left -= time.monotonic() - begin
             if arguments is None:
                 self._arguments = None
                 break
@@ -157,12 +157,12 @@ class Mapped:
                 calls.append((arguments, self._numbered(error, self._packed)))
             else:
                 calls.append((arguments, part))
-                room -= len(part.text)
+                remaining -= len(part.text)
                 self.packed_bytes += len(part.text)
                 for blob in part.blobs:
                     self.packed_bytes += blob.size
                     # The first call's files do not count, because all calls may share its large arguments.
-                    room -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
+                    remaining -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
                     counted.add(blob.hash)
             self._packed += 1
         return calls
@@ -196,7 +196,7 @@ class Mapped:
             # The files of a chunk are in a device's memory together.
             weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
             weight += self._plan.sending.shared_bytes(call) // 128 if call.paths else 0
-            if not group or len(group) > length or size + weight > LONGEST_ITEM:
+            if not group or len(group) > length or size + weight > MAX_ITEM_CHARACTERS:
                 group, size = [packer.callee], 0
                 groups.append(group)
             group.append(call)
@@ -240,7 +240,7 @@ class Mapped:
             and again
             and (task.may_run_again or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs))
         )
-        if error is not None and again and (is_of_argument or not isinstance(error, _OF_JOBS)):
+        if error is not None and again and (is_of_argument or not isinstance(error, _JOB_ERRORS)):
             # One call has failed the whole item, so repeat its calls one by one to save the others.
             definitions, (callee, *calls) = again
             chunks = [self._chunk(definitions, (callee, call)) for call in calls]

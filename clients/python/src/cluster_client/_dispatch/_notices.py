@@ -66,8 +66,8 @@ class Notices:
 
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
         """Issues a warning, once for each origin and sentence."""
-        given, turn = self._given.setdefault((origin, kind), {}), object()
-        if len(given) >= MAX_NOTICES or given.setdefault(sentence, turn) is not turn:
+        given, token = self._given.setdefault((origin, kind), {}), object()
+        if len(given) >= MAX_NOTICES or given.setdefault(sentence, token) is not token:
             return
         try:
             warnings.warn_explicit(f"{origin.name} {sentence}", DeviceDiffers, origin.file, origin.line, origin.module)

@@ -40,14 +40,16 @@ def _value_of(line: Line) -> Any:
     return line.get("value")
 
 
-def json_outcomes(line: Line, count: int, places: Mapping[str, str], name: str, warned: set[str]) -> list[Outcome]:
+def json_outcomes(
+    line: Line, count: int, source_paths: Mapping[str, str], name: str, warned: set[str]
+) -> list[Outcome]:
     """The outcomes of `count` calls of a `Cluster`. Raises the error of an item that failed as a whole."""
     value = _value_of(line)
     try:
         values, errors, changed = value
         outcomes: list[Outcome] = [(it, None) for it in values]
         for position, error in errors.items():
-            outcomes[int(position)] = None, raised(error, places)
+            outcomes[int(position)] = None, raised(error, source_paths)
         kinds = [printable(kind)[:60] for kind in changed[:_MAX_KINDS_OF_CHANGE]]
     except (AttributeError, LookupError, TypeError, ValueError):
         raise _malformed() from None
@@ -61,7 +63,7 @@ def json_outcomes(line: Line, count: int, places: Mapping[str, str], name: str, 
 def exact_outcomes(
     line: Line,
     count: int,
-    places: Mapping[str, str],
+    source_paths: Mapping[str, str],
     name: str,
     classes: Sequence[type],
     shown: dict[Any, Any],
@@ -91,25 +93,25 @@ def exact_outcomes(
     for position, failure in failures.items():
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
-        outcomes[position] = None, _failure(failure, places, name)
+        outcomes[position] = None, _failure(failure, source_paths, name)
     _output.show(filter(_is_piece, output), line.get("shown"))
     for warning in warned[:_MAX_WARNINGS]:
-        _warn(warning, places, shown)
+        _warn(warning, source_paths, shown)
     for section, read in (readers or {}).items():
         if section in sections:
             read(sections[section], outcomes)
     return outcomes
 
 
-def _failure(failure: object, places: Mapping[str, str], name: str) -> Exception:
+def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exception:
     match failure:
         case ("call", Exception() as error, str(traceback)):
             if isinstance(error, FileNotFoundError):
                 _explain_missing_file(error)
-            return with_traceback(error, traceback, places)
+            return with_traceback(error, traceback, source_paths)
         case ("initializer", Exception() as error, str(traceback)):
             broken = BrokenProcessPool(f"The initializer failed on a device: {_last_line(traceback)}")
-            broken.__cause__ = with_traceback(error, traceback, places)
+            broken.__cause__ = with_traceback(error, traceback, source_paths)
             return broken
         case ("result", None, str(problem)):
             return CannotTravel(
@@ -142,18 +144,20 @@ def _is_piece(piece: object) -> bool:
     return False
 
 
-def _warn(warning: object, places: Mapping[str, str], shown: dict[Any, Any]) -> None:
+def _warn(warning: object, source_paths: Mapping[str, str], shown: dict[Any, Any]) -> None:
     match warning:
         case (Exception() as message, str(text), str(file), int(line), *rest):
             # Python quotes the line from the file, so a device may only name the files that were sent.
-            place = places.get(file) or f"<{printable(file).rpartition('site-packages/')[2][-200:]} on a device>"
+            location = (
+                source_paths.get(file) or f"<{printable(file).rpartition('site-packages/')[2][-200:]} on a device>"
+            )
             instance = _with_text(message, printable(text))
             line = min(max(line, 0), 10**9)
-            module = rest[0][:200] if rest and isinstance(rest[0], str) else place.removesuffix(".py")
+            module = rest[0][:200] if rest and isinstance(rest[0], str) else location.removesuffix(".py")
             try:
-                warnings.warn_explicit(instance, type(instance), place, line, module, shown)
+                warnings.warn_explicit(instance, type(instance), location, line, module, shown)
             except Warning:  # The filters that held for the call have not made it an error.
-                warnings.showwarning(instance, type(instance), place, line)
+                warnings.showwarning(instance, type(instance), location, line)
 
 
 def _with_text(message: Exception, text: str) -> Any:

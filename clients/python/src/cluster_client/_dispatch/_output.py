@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from .._codec._exceptions import printable
 from .._errors import ClusterError
 from .._transport._calls import Calls
-from ._progress import make_room
+from ._progress import erase_bar
 from ._sending import Task
 
 #: 1 for standard output or 2 for standard error, and text.
@@ -38,8 +38,10 @@ class LiveOutput:
         if self._has_gap:
             return
         try:
-            answer = calls.http.ask("GET", f"/api/jobs/{self._job}/logs?after={self._seq}", seconds=_REQUEST_SECONDS)
-            entries = [json.loads(it) for it in answer.body.split(b"\n") if it and answer.status == 200]
+            response = calls.http.request(
+                "GET", f"/api/jobs/{self._job}/logs?after={self._seq}", seconds=_REQUEST_SECONDS
+            )
+            entries = [json.loads(it) for it in response.body.split(b"\n") if it and response.status == 200]
         except (ClusterError, ValueError):
             return
         for entry in entries:
@@ -68,7 +70,7 @@ def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
         if shown and shown[number, text]:
             shown[number, text] -= 1
         elif stream := sys.stdout if number == 1 else sys.stderr:
-            make_room()
+            erase_bar()
             encoding = getattr(stream, "encoding", None) or "utf-8"
             stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
             stream.flush()

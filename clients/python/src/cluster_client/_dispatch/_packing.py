@@ -20,7 +20,7 @@ from .._storage import Blob, Uploads
 from .._values import Converter, as_base64
 
 # In characters. An item may have a million bytes, and a character takes up to four.
-LONGEST_ITEM = 240 << 10
+MAX_ITEM_CHARACTERS = 240 << 10
 #: Larger buffers travel as files.
 _INLINE_BYTES = 16 << 10
 # The inline limit for the callable is lower, because every item repeats it.
@@ -69,7 +69,7 @@ class JsonPacker:
     def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:
         self._blobs = []
         text = self._converter.call(arguments, named, self.name)
-        if len(text) <= LONGEST_ITEM:
+        if len(text) <= MAX_ITEM_CHARACTERS:
             return Part(text, self._blobs)
         if self._blobs:  # A file cannot name further files.
             text = Converter(self._warned).call(arguments, named, self.name)
@@ -130,8 +130,8 @@ class ExactPacker:
             return self._part(self._pickler.pickled((arguments, named)), _INLINE_BYTES, (*arguments, *named.values()))
         except FAILURES as error:
             given: list[tuple[object, Any]] = [*enumerate(arguments, 1), *named.items()]
-            refused = ((which, it) for which, it in given if not can_travel(it, Mode.ARGUMENT))
-            which, value = next(refused, ("list", arguments))
+            rejected = ((which, it) for which, it in given if not can_travel(it, Mode.ARGUMENT))
+            which, value = next(rejected, ("list", arguments))
             reason = blamed(value, error, Mode.ARGUMENT)
             raise CannotTravel(f"argument {which} of {self.name} cannot travel: {reason}") from None
 

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 # A map that ends sooner gets no bar.
-_FIRST_LOOK_SECONDS = 0.7
-_LOOK_SECONDS = 1.0
+_FIRST_DRAW_SECONDS = 0.7
+_REDRAW_SECONDS = 1.0
 _WIDTH = 24
 
 
@@ -39,8 +39,8 @@ class Progress:
         # Whether a bar is wanted, and there is a terminal or notebook for it.
         self.is_visible = self._bar is not None
         if self._bar:
-            look = contextvars.copy_context().run
-            threading.Thread(target=look, args=(self._look,), name="cluster-progress", daemon=True).start()
+            run = contextvars.copy_context().run
+            threading.Thread(target=run, args=(self._redraw,), name="cluster-progress", daemon=True).start()
 
     def close(self) -> None:
         """Stops the thread, and draws the final state if the bar was ever shown."""
@@ -50,10 +50,10 @@ class Progress:
             self._bar.draw(self._text(State(done)), 1.0 if done == self._total else None)
             self._bar.end()
 
-    def _look(self) -> None:
-        pause = _FIRST_LOOK_SECONDS
+    def _redraw(self) -> None:
+        pause = _FIRST_DRAW_SECONDS
         while not self._closed.wait(pause):
-            pause = _LOOK_SECONDS
+            pause = _REDRAW_SECONDS
             state = self._state()
             self._is_drawn = True
             self._bar.draw(self._text(state), (state.done + state.reported) / self._total if self._total else None)
@@ -95,7 +95,7 @@ def _bar() -> Any:
     return _TerminalBar() if sys.stderr and sys.stderr.isatty() else None
 
 
-def make_room() -> None:
+def erase_bar() -> None:
     """Erases a terminal's bar, so that output does not continue its line. It comes back when it is next drawn."""
     if width := _TerminalBar.width:
         _TerminalBar.width = 0
@@ -104,7 +104,7 @@ def make_room() -> None:
 
 
 def _erase_before_logging(_: logging.LogRecord) -> bool:
-    make_room()
+    erase_bar()
     return True
 
 
@@ -115,10 +115,10 @@ class _TerminalBar:
     #: The length of the drawn line. Spaces erase it, because Windows consoles may print escape sequences literally.
     width = 0
 
-    def draw(self, text: str, share: float | None) -> None:
+    def draw(self, text: str, fraction: float | None) -> None:
         bar = ""
-        if share is not None:
-            full = round(min(share, 1) * _WIDTH)
+        if fraction is not None:
+            full = round(min(fraction, 1) * _WIDTH)
             bar = "█" * full + "░" * (_WIDTH - full) + " "
         line = f"{bar}{text}".ljust(_TerminalBar.width)
         sys.stderr.write(f"\r{line}")
@@ -132,17 +132,17 @@ class _TerminalBar:
 
 class _NotebookBar:
     def __init__(self) -> None:
-        self._place: Any = None
+        self._handle: Any = None
 
-    def draw(self, text: str, share: float | None) -> None:
+    def draw(self, text: str, fraction: float | None) -> None:
         from IPython.display import display
 
-        value = "" if share is None else f" value='{min(share, 1):.4f}'"
+        value = "" if fraction is None else f" value='{min(fraction, 1):.4f}'"
         drawn = {"text/html": f"<progress{value}></progress> {html.escape(text)}", "text/plain": text}
-        if self._place is None:
-            self._place = display(drawn, raw=True, display_id=True)
+        if self._handle is None:
+            self._handle = display(drawn, raw=True, display_id=True)
         else:
-            self._place.update(drawn, raw=True)
+            self._handle.update(drawn, raw=True)
 
     def end(self) -> None:
         pass

@@ -127,7 +127,7 @@ class Releases:
     def _post(self, path: str, fields: dict[str, Any]) -> bool:
         """Returns False if the request should be repeated later."""
         with contextlib.suppress(ClusterError):
-            response = self._http.ask("POST", path, json.dumps(fields).encode(), JSON, CLEANUP_SECONDS)
+            response = self._http.request("POST", path, json.dumps(fields).encode(), JSON, CLEANUP_SECONDS)
             if not is_transient(response.status, response.headers):
                 return True
         with self._changed:

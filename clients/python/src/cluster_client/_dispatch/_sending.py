@@ -175,8 +175,8 @@ class Batch:
         self._in_files: list[Packed | Snapshot] = []
         self._needs = Needs()
         self._latest: Packed | None = None
-        self._room = max_args_bytes - _ARGS_RESERVE
-        self._inline_bytes = self._room // 4
+        self._remaining = max_args_bytes - _ARGS_RESERVE
+        self._inline_bytes = self._remaining // 4
         initializer = sending.options.initializer
         self._initializer = initializer and self._entry(initializer)
         self._state: tuple[str, str | None] | None = None
@@ -200,7 +200,7 @@ class Batch:
             or self._bytes + size > _MAX_BYTES
             or (unsent and (self._upload_bytes >= _MAX_UPLOAD_BYTES or self._uploads >= _MAX_UPLOADS))
             or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
-            or (is_new and self._room < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
+            or (is_new and self._remaining < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
         ):
             return False
@@ -226,12 +226,12 @@ class Batch:
     def _entry(self, content: Packed | Snapshot) -> tuple[str, str | None]:
         if not isinstance(content, Snapshot):
             self._needs.update(content.needs)
-        self._room -= _ENTRY_BYTES
-        if len(content.payload) > min(self._inline_bytes, self._room * 3 // 4):
+        self._remaining -= _ENTRY_BYTES
+        if len(content.payload) > min(self._inline_bytes, self._remaining * 3 // 4):
             self._in_files.append(content)
             return content.key, None
         text = base64.b64encode(content.payload).decode()
-        self._room -= len(text)
+        self._remaining -= len(text)
         return content.key, text
 
     def users_of(self, digest: str) -> list[Task]:

@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Callable
 
 from .._errors import Refused, Unreachable
-from .._transport._calls import Calls, Pauses
+from .._transport._calls import Backoff, Calls
 from .._transport._http import Stream
 from .._transport._results import Line, call_lines
 from ._accepted import AcceptedJob
@@ -59,51 +59,51 @@ class Streams:
 
     def submit(self, follower: Follower, job: str, receive: Callable[[Follower, Line], None]) -> None:
         """Submits the follower's batch as the JSON `job`, and reads the response that accepts it."""
-        key, pauses = str(uuid.uuid4()), self._calls.pauses()
+        key, backoff = str(uuid.uuid4()), self._calls.backoff()
         while follower.batch:
-            self._request(follower, job, key, pauses, receive)
+            self._request(follower, job, key, backoff, receive)
 
     def follow(self, follower: Follower, receive: Callable[[Follower, Line], None]) -> None:
         """Returns when the follower's jobs have ended, or another request has taken them over."""
-        pauses = self._calls.pauses()
+        backoff = self._calls.backoff()
         while follower.jobs:
-            if self._request(follower, None, "", pauses, receive):
-                pauses = self._calls.pauses()
+            if self._request(follower, None, "", backoff, receive):
+                backoff = self._calls.backoff()
 
     def _request(
-        self, follower: Follower, job: str | None, key: str, pauses: Pauses, receive: Callable[[Follower, Line], None]
+        self, follower: Follower, job: str | None, key: str, backoff: Backoff, receive: Callable[[Follower, Line], None]
     ) -> bool:
         """Makes one request, and reads its response. Returns whether it brought anything new."""
         with self._lock:
             is_full = job and len(self._followers) >= _MAX_STREAMS
             previous = min(self._followers, key=lambda it: len(it.jobs)) if is_full else follower
             followed = {it.id: it.seq for it in previous.jobs.values()}
-        stream = follower.stream = self._open(followed, job, key, pauses)
+        stream = follower.stream = self._open(followed, job, key, backoff)
         if stream is None:
             return False
-        has_news = False
+        has_update = False
         with contextlib.closing(stream):
             for line in call_lines(stream):
                 known = follower.jobs.get(line.get("jobId", ""))
                 # A response that always breaks off after the same progress line must not be repeated for ever.
-                has_news |= not (known and "progress" in line) or known.is_news(line["progress"])
+                has_update |= not (known and "progress" in line) or known.is_update(line["progress"])
                 if line.get("accepted") and follower.batch:
                     self._take_over(follower, previous)
                 receive(follower, line)
-        if follower.batch or (follower.jobs and not has_news):
-            pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the results of calls"))
+        if follower.batch or (follower.jobs and not has_update):
+            backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the results of calls"))
         elif follower.jobs:
             time.sleep(0.05)
-        return has_news
+        return has_update
 
-    def _open(self, followed: dict[str, int], job: str | None, key: str, pauses: Pauses) -> Stream | None:
+    def _open(self, followed: dict[str, int], job: str | None, key: str, backoff: Backoff) -> Stream | None:
         taken = self._releases.take()
         body = json.dumps({"follow": followed, **taken}, separators=(",", ":"))
         headers = {**JSON, "idempotency-key": key} if job else JSON
         stream = None
         try:
             content = (f'{body[:-1]},"job":{job}}}' if job else body).encode()
-            stream = self._calls.stream("/api/calls?acknowledge=1", pauses, None, content, headers)
+            stream = self._calls.stream("/api/calls?acknowledge=1", backoff, None, content, headers)
         except Refused as error:
             if error.status in (404, 405) and "missing" not in error.body:
                 text = f"{self._calls.http.url} has no route /api/calls: upgrade the server, or check the base path"

@@ -48,11 +48,11 @@ class Attachments:
         if len(used) < _LOOP_FILES:
             return
         # Doubling keeps the number of attempts logarithmic. Without a listing, wrong guesses end the guessing.
-        room = max(sum(snapshot.files[it].size for it in used), _MIN_GUESSED_BYTES)
+        remaining = max(sum(snapshot.files[it].size for it in used), _MIN_GUESSED_BYTES)
         following = (it for it in self._following(shortage, snapshot) if it in snapshot.files and it not in self._paths)
         for path in islice(following, len(used) if shortage.has_listed else max(len(used) - unused, 0)):
-            room -= snapshot.files[path].size
-            if room < 0:
+            remaining -= snapshot.files[path].size
+            if remaining < 0:
                 break
             self._paths[path] = None
 
@@ -82,16 +82,16 @@ class Attachments:
             )
         separate: dict[str, Blob] = {}
         groups: list[dict[str, bytes]] = []
-        room = 0
+        remaining = 0
         for path, file in files.items():
             if len(separate) < _MAX_SEPARATE or file.size > _SMALL_BYTES:
                 separate[path] = file.blob()
                 continue
-            if file.size > room:
+            if file.size > remaining:
                 groups.append({})
-                room = _BUNDLE_BYTES
+                remaining = _BUNDLE_BYTES
             groups[-1][path] = file.blob().read()
-            room -= file.size
+            remaining -= file.size
         bundles = [uploads.of_bytes(_bundle(it)) for it in groups]
         fields = {
             "files": {path: {"$file": it.hash} for path, it in separate.items()},

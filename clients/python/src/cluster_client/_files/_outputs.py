@@ -43,7 +43,7 @@ _CODE = frozenset(
 _JOBLIB_CACHE = re.compile(r"/(func_code\.py|[0-9a-f]{32}/output\.pkl)$", re.I)
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u200b-\u200f\u202a-\u202e\u2066-\u206f\ufeff\ud800-\udfff\\]")
 #: Streams, drives, devices, short names, and endings that Windows drops.
-_OF_WINDOWS = re.compile(
+_INVALID_ON_WINDOWS = re.compile(
     r'[<>:"|?*]|[. ]$|~\d|^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)|\.js$', re.I
 )
 
@@ -107,10 +107,10 @@ def name_problem(name: str, *, is_windows: bool = sys.platform == "win32") -> st
     stem, _, ending = name.casefold().rstrip(". ").rpartition(".")
     if (stem and ending in _CODE) or ending == "__pycache__":
         return "could be imported or run"
-    return "is not a valid name on Windows" if is_windows and _OF_WINDOWS.search(name) else None
+    return "is not a valid name on Windows" if is_windows and _INVALID_ON_WINDOWS.search(name) else None
 
 
-class _Refusal(Exception):
+class _OutputError(Exception):
     """The reason why an output is not written."""
 
 
@@ -140,7 +140,7 @@ class Outputs:
 
     def locate(self, path: str) -> tuple[Path, os.stat_result | None] | None:
         """The local path and its `lstat`, or None for one that no call could write."""
-        with contextlib.suppress(_Refusal, OSError):
+        with contextlib.suppress(_OutputError, OSError):
             return self._locate(path)
         return None
 
@@ -148,16 +148,16 @@ class Outputs:
         found = ((it.real, names_below(path, on_device(it.real))) for it in self.roots)
         local, names = next(((root, names) for root, names in found if names is not None), (None, None))
         if local is None or names is None:
-            raise _Refusal("it is outside of outputs=")
+            raise _OutputError("it is outside of outputs=")
         if len(names) > _MAX_DEPTH:
-            raise _Refusal(f"it is more than {_MAX_DEPTH} directories deep. Use fewer")
+            raise _OutputError(f"it is more than {_MAX_DEPTH} directories deep. Use fewer")
         for name in names:
             if problem := name_problem(name):
-                raise _Refusal(f"{shown(name)} {problem}, which devices may not create. Choose another name")
+                raise _OutputError(f"{shown(name)} {problem}, which devices may not create. Choose another name")
         status = _status(local)
         for name in names:
             if status and not stat.S_ISDIR(status.st_mode):
-                raise _Refusal(f"{local} is not a directory")
+                raise _OutputError(f"{local} is not a directory")
             local /= name
             status = _status(local)
         return local, status
@@ -185,7 +185,7 @@ class Outputs:
                         sizes.update(dict.fromkeys(self._missing_parents(local, sizes), 0))
                         sizes[local] += len(output.content or b"")
                     if len(sizes) > limit:
-                        raise _Refusal(
+                        raise _OutputError(
                             f"with their directories, the outputs exceed the limit of {MAX_FILES:,}. "
                             "Divide the work among more calls"
                         )
@@ -193,7 +193,7 @@ class Outputs:
                 for output, local, status in accepted:
                     path = output.path
                     self._store(output, local, status)
-        except (_Refusal, OSError) as error:
+        except (_OutputError, OSError) as error:
             reason = error.strerror if isinstance(error, OSError) and error.strerror else error
             raise ClusterError(f"Cannot write {shown(path)}, an output of {name}: {reason}") from None
         return len(sizes)
@@ -207,26 +207,26 @@ class Outputs:
 
     def _is_new(self, output: Output, local: Path, status: os.stat_result | None, snapshot: Snapshot | None) -> bool:
         if any(it.real == local for it in self.roots) and output.content is not None:
-            raise _Refusal("outputs= names directories, not files. Name the directory around it")
+            raise _OutputError("outputs= names directories, not files. Name the directory around it")
         if status is None:
             return True
         if output.content is None and stat.S_ISDIR(status.st_mode):
             return False
         if output.content is None or not stat.S_ISREG(status.st_mode):
-            raise _Refusal(f"{'a file' if output.content is None else 'a directory or special file'} has that name")
+            raise _OutputError(f"{'a file' if output.content is None else 'a directory or special file'} has that name")
         is_of_call = _identity(status) in self._written
         if output.origin == "shared":
             if snapshot and output.path in snapshot.files and snapshot.change_of(output.path) is None:
                 return True
             who = "another call" if is_of_call else "something else"
-            raise _Refusal(
+            raise _OutputError(
                 f"the call has changed it, but so has {who} since the submission. Use one file for each call"
             )
         if output.origin == "appended" and (status.st_size or is_of_call):
             remedy = "Use one file for each call" if is_of_call else "Add it to share=, or remove it"
-            raise _Refusal(f"the call appends to it or updates it, but did not have the existing file. {remedy}")
+            raise _OutputError(f"the call appends to it or updates it, but did not have the existing file. {remedy}")
         if is_of_call and (status.st_size != len(output.content) or local.read_bytes() != output.content):
-            raise _Refusal("two calls have written different content to this path. Use one file for each call")
+            raise _OutputError("two calls have written different content to this path. Use one file for each call")
         return not is_of_call
 
     def _check_space(self, sizes: Mapping[Path, int]) -> None:
@@ -234,7 +234,7 @@ class Outputs:
             size = sum(it + _BLOCK_BYTES for path, it in sizes.items() if path.is_relative_to(root.real))
             existing = next(it for it in (root.real, *root.real.parents) if it.exists())
             if size and size > (free := shutil.disk_usage(existing).free) - _RESERVED_BYTES:
-                raise _Refusal(
+                raise _OutputError(
                     f"{size:,} bytes are needed and {free:,} are free, of which {_RESERVED_BYTES:,} must stay"
                 )
 
@@ -260,7 +260,7 @@ def _status(path: Path) -> os.stat_result | None:
     except FileNotFoundError:
         return None
     if is_link(status):
-        raise _Refusal(f"{path} is a link, which outputs do not follow. Add its target to outputs=")
+        raise _OutputError(f"{path} is a link, which outputs do not follow. Add its target to outputs=")
     return status
 
 

@@ -98,18 +98,18 @@ def named_in(values: Iterable[Any], *, has_share: bool) -> tuple[str, ...]:
     for value in pending:
         if type(value) in _NUMBERS or value is None:
             continue
-        room = max(limit - len(pending), 0)
+        remaining = max(limit - len(pending), 0)
         if isinstance(value, str | PurePath):
             text = str.__str__(value) if isinstance(value, str) else str(value)
             if 0 < len(text) <= _MAX_PATH and "\0" not in text and "\n" not in text:
                 found[text] = None
         elif isinstance(value, functools.partial):
-            pending += [value.args, value.keywords][:room]
+            pending += [value.args, value.keywords][:remaining]
         elif isinstance(value, list | tuple | set | frozenset | dict):
             members = value.values() if isinstance(value, dict) else value
             if len(members) < 16 or type(next(iter(members))) not in _NUMBERS:
-                pending += (it for _, it in zip(range(room), members))
-        elif room and not callable(value) and type(value).__module__ != "builtins":
+                pending += (it for _, it in zip(range(remaining), members))
+        elif remaining and not callable(value) and type(value).__module__ != "builtins":
             attributes = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
             pending += [attributes] if type(attributes) is dict else []
     return tuple(found)

@@ -276,12 +276,12 @@ class ItemFiles:
         for position, events in report.events.items():
             # The calls of an item whose initializer has failed share one error.
             self._explain(events, anchors, outcomes, max(position, 0))
-        snapshot, room = self._state and self._state.snapshot, MAX_FILES
+        snapshot, remaining = self._state and self._state.snapshot, MAX_FILES
         for position, outputs in report.outputs.items():
             if position != SETUP and outcomes[position][1] is not None:
                 continue
             try:
-                room -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, room)
+                remaining -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, remaining)
             except ClusterError as error:
                 for failed in range(len(outcomes)) if position == SETUP else [position]:
                     outcomes[failed] = None, error

@@ -63,7 +63,7 @@ class LocalView:
         if not self._process.is_running:
             return {"text/plain": _STOPPED, "text/html": f"<p>{_STOPPED}</p>"}
         with contextlib.suppress(Unreachable):
-            response = self._http.ask("GET", "/api/workers", seconds=5)
+            response = self._http.request("GET", "/api/workers", seconds=5)
             if response.status == 200:
                 self._workers = json.loads(response.body)["workers"]
         announced = self._process.announced

@@ -24,7 +24,7 @@ from ._wheels import normalized, write_wheel
 _LIBRARY = re.compile(r"\.(so(\.\d+)*|pyd|dll|dylib)$")
 _EXTENSION_MODULE = re.compile(r"\.((cpython-|abi3|pypy)[\w-]*\.so|pyd)$")
 # Files of a `.dist-info` directory that describe this installation, or that are generated for each wheel.
-_OF_INSTALLATION = re.compile(r"(direct_url\.json|uv_\w+\.json|INSTALLER|REQUESTED|RECORD(\.\w+)?|METADATA|WHEEL)$")
+_INSTALLER_FILES = re.compile(r"(direct_url\.json|uv_\w+\.json|INSTALLER|REQUESTED|RECORD(\.\w+)?|METADATA|WHEEL)$")
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: cluster-client\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 _UNCONDITIONAL_IMPORT = re.compile(rb"^(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
 _ANY_IMPORT = re.compile(rb"^[ \t]*(?:try: *)?(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
@@ -114,7 +114,7 @@ class Installed:
         root, directories = self.info.parent, set()
         for name in self.record:
             if name.startswith(f"{self.info.name}/"):
-                if not _OF_INSTALLATION.match(inner := name.partition("/")[2]):
+                if not _INSTALLER_FILES.match(inner := name.partition("/")[2]):
                     yield f"{self._stem}.dist-info/{inner}", root / name
             elif ".." in name.split("/") or Path(name).is_absolute():
                 if data := _data_name(path := Path(os.path.normpath(root / name))):
@@ -154,11 +154,11 @@ class Installed:
 
     @property
     def is_from_index(self) -> bool:
-        """Whether the metadata says that it came from a package index. Unlike `peculiarity`, this reads no modules."""
+        """Whether the metadata says that it came from a package index. Unlike `deviation`, this reads no modules."""
         return self._other_origin is None
 
     @cached_property
-    def peculiarity(self) -> str | None:
+    def deviation(self) -> str | None:
         """The reason why the package may differ from the index's release of the same version, or None."""
         if self._other_origin or self.is_of_system or not self.record:
             return self._other_origin

@@ -54,10 +54,10 @@ class Messages:
                 text += f"To use the same version: {remedy}pip install {name}=={there}"
             elif not is_thorough or (isinstance(source, Wheel) and source.is_given):
                 continue
-            elif here and here.peculiarity:
+            elif here and here.deviation:
                 origin = "the server's" if isinstance(source, str) else "the package index's"
                 text = (
-                    f"{here.name} {here.peculiarity}, but is compiled for this machine, so devices get {origin} "
+                    f"{here.name} {here.deviation}, but is compiled for this machine, so devices get {origin} "
                     f"{name} {there} instead. To use yours, give the path of a wheel for Pyodide in packages=[…]"
                 )
             elif not here and isinstance(source, Wheel) and _PRERELEASE.search(there):
@@ -73,10 +73,10 @@ class Messages:
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
         """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""
         for it in sources.values():
-            if isinstance(it, Installed) and (it.name, it.version) not in self._announced and it.peculiarity:
+            if isinstance(it, Installed) and (it.name, it.version) not in self._announced and it.deviation:
                 has_data = it.info and not it.is_editable
                 content = "its modules and data files" if has_data else "its modules, without data files,"
-                warn(PackageUpload(f"The package {it.name} {it.peculiarity}: {content} are sent to the devices"))
+                warn(PackageUpload(f"The package {it.name} {it.deviation}: {content} are sent to the devices"))
                 self._announced.add((it.name, it.version))
 
 

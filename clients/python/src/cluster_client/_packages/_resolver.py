@@ -159,7 +159,7 @@ class Resolver:
         offered = self._offered.get(name)
         here = self._installed(name) if self._sends_installed and name not in self._replaced else None
         if here and not here.is_compiled and demand.tolerates(here.version):
-            is_equal = offered == here.version and not here.peculiarity
+            is_equal = offered == here.version and not here.deviation
             return offered if offered and (is_equal or (here.is_of_system and demand.allows(offered))) else here
         if offered and demand.allows(offered):
             return offered
@@ -184,7 +184,7 @@ class Resolver:
         if not (offered := self._fallback(name)):
             return False
         users = (user for it, user in self._demands[name].specifiers if user and not _contains(it, offered))
-        replaceable = {it.name for it in users if self._fallback(it.name) and not it.peculiarity} - self._replaced
+        replaceable = {it.name for it in users if self._fallback(it.name) and not it.deviation} - self._replaced
         self._replaced |= replaceable
         return bool(replaceable)
 

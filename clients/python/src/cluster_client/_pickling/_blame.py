@@ -14,7 +14,7 @@ from ._definitions import FAILURES
 from ._libraries import Mode
 from ._pickler import Pickler
 
-_DEEPEST = 20
+_MAX_DEPTH = 20
 
 
 def blamed(function: object, error: Exception, mode: Mode) -> str:
@@ -22,7 +22,7 @@ def blamed(function: object, error: Exception, mode: Mode) -> str:
     way: list[str] = []
     culprit: Any = function
     seen = []
-    for _ in range(_DEEPEST):
+    for _ in range(_MAX_DEPTH):
         if explanation := _shared.explanation(culprit):
             return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
         seen.append(culprit)

@@ -14,7 +14,7 @@ from . import _modules
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
 #: Modules whose classes are values, with pickles that do not depend on the version.
-_OF_VALUES = ("datetime", "decimal", "fractions", "pathlib", "uuid", "zoneinfo")
+_VALUE_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid", "zoneinfo")
 _MAX_DEPTH = 6
 
 
@@ -80,6 +80,6 @@ def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
     if module == "numpy":
         return kind is type or (hasattr(value, "dtype") and not value.dtype.hasobject)
     is_value = (
-        module.partition(".")[0] in _OF_VALUES or issubclass(kind, enum.Enum) or any(value is it for it in _ATOMS)
+        module.partition(".")[0] in _VALUE_MODULES or issubclass(kind, enum.Enum) or any(value is it for it in _ATOMS)
     )
     return is_value or _modules.is_own(module)

@@ -67,15 +67,15 @@ def is_submodule(package: str, name: str) -> bool:
 
 
 @lru_cache(maxsize=1)
-def _package_folders() -> tuple[Path, ...]:
+def _package_directories() -> tuple[Path, ...]:
     paths = sysconfig.get_paths()
-    folders = [paths["purelib"], paths["platlib"], *site.getsitepackages(), site.getusersitepackages()]
-    return tuple(Path(folder).resolve() for folder in folders)
+    directories = [paths["purelib"], paths["platlib"], *site.getsitepackages(), site.getusersitepackages()]
+    return tuple(Path(directory).resolve() for directory in directories)
 
 
 def _is_installed(file: str) -> bool:
     path = Path(file).resolve()
-    if any(folder in path.parents or folder == path for folder in _package_folders()):
+    if any(directory in path.parents or directory == path for directory in _package_directories()):
         return True
     # `pip install --target` and `uv run --with` put packages into other directories of `sys.path`.
     roots = (Path(it).resolve() for it in sys.path)

@@ -42,7 +42,7 @@ class Payload:
         pickler = self.pickler
         if not pickler.searched or pickler.file.tell() > _MAX_CACHED_BYTES:
             return None
-        return hashlib.sha256(pickler.file.getvalue()).digest(), *pickler.searched, *pickler.places.values()
+        return hashlib.sha256(pickler.file.getvalue()).digest(), *pickler.searched, *pickler.source_paths.values()
 
     def stamp(self) -> Stamp:
         """Records all the definitions and globals that `finish()` has depended on."""

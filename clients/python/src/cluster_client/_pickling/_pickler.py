@@ -63,7 +63,7 @@ class Pickler(pickle.Pickler):
         #: The classes whose instances may come back.
         self.classes: list[type] = []
         # The local paths of the source files, by their names on devices.
-        self.places: dict[str, str] = {}
+        self.source_paths: dict[str, str] = {}
         self.needs = Needs()
         #: The definitions so far, with their globals and the modules in their closures.
         self.code: list[tuple[Definition, Mapping[str, Any]]] = []
@@ -127,7 +127,7 @@ class Pickler(pickle.Pickler):
         value, imports = namespace[name], set()
         if isinstance(value, ModuleType) and node:
             if _definitions.is_own_module(value):
-                value = self._lessened(value, node, name, name)
+                value = self._trimmed(value, node, name, name)
             else:
                 imports = _submodules(value, node, name)
         return Call(_remote.bind, self.home(namespace), name, _Optional(value, imports, is_wanted=is_wanted))
@@ -196,7 +196,7 @@ class Pickler(pickle.Pickler):
         free = _definitions.free_of(function)
         self.code.append((definition, ChainMap(_modules_in(free), namespace)))
         for name, module in _modules_in(free).items():
-            self._lessened(module, definition.node, name, user)
+            self._trimmed(module, definition.node, name, user)
         made = self._define(definition, self.home(namespace), function, self._known(definition, function, namespace))
         if function.__closure__ and not is_decorated:
             cells = dict(zip(function.__code__.co_freevars, function.__closure__, strict=True))
@@ -278,7 +278,7 @@ class Pickler(pickle.Pickler):
         previous = {name: enclosed.pop(name) for name in {kind.__name__} & enclosed.keys()}  # `class Model(Model)`
         enclosed = {name: it if name in before else _Optional(it) for name, it in enclosed.items()}
         self._check_code([it for it in enclosed.values() if not isinstance(it, _Optional)], definition)
-        state["free"] = {name: self._lessened(it, definition.node, name, user) for name, it in free.items()}
+        state["free"] = {name: self._trimmed(it, definition.node, name, user) for name, it in free.items()}
         enclosed = {name: it if name in before else None for name, it in state["free"].items()} | enclosed
         uses = self._used(before - enclosed.keys(), namespace, definition, user) | previous
         bindings = self._annotations(definition, namespace, has_hooks=has_hooks) + self._required(namespace, uses)
@@ -291,7 +291,7 @@ class Pickler(pickle.Pickler):
     def _source(self, definition: Definition) -> _remote.Source:
         """Returns a definition's `Source`. Devices get only the file's base name, made unique with apostrophes."""
         name = re.split(r"[/\\]", definition.file)[-1]
-        while self.places.setdefault(name, definition.file) != definition.file:
+        while self.source_paths.setdefault(name, definition.file) != definition.file:
             name = f"{name}'"
         return name, definition.line, definition.text, definition.is_future
 
@@ -363,7 +363,7 @@ class Pickler(pickle.Pickler):
         """The values of globals; of the caller's modules only the parts that `node` uses."""
         found: dict[str, Any] = {}
         for name in sorted((names - _MAINTAINED) & namespace.keys()):
-            found[name] = self._lessened(_portable(name, namespace[name]), node, name, user)
+            found[name] = self._trimmed(_portable(name, namespace[name]), node, name, user)
             source = None if self.is_code_only else _libraries.exporter(name, found[name])
             if source and (reduced := self._libraries.imported(found[name], source, name)):
                 self.needs.note(source, user)
@@ -402,11 +402,11 @@ class Pickler(pickle.Pickler):
         """Returns the part of a caller's module that an `import` statement in a function needs."""
         module = importlib.import_module(name)
         if not names:
-            return self._lessened(module, node, _names.alias_of(node, name), user)
+            return self._trimmed(module, node, _names.alias_of(node, name), user)
         members = self._members(module, None if "*" in names else set(names))
-        return self._part(module, {k: self._lessened(it, node, names.get(k, k), user) for k, it in members.items()})
+        return self._part(module, {k: self._trimmed(it, node, names.get(k, k), user) for k, it in members.items()})
 
-    def _lessened(self, value: Any, node: ast.AST | None, name: str, user: str) -> Any:
+    def _trimmed(self, value: Any, node: ast.AST | None, name: str, user: str) -> Any:
         """Trims a caller's module to the attributes that `node` uses, or all without a `node`. Other values are
         unchanged.
         """
@@ -418,7 +418,7 @@ class Pickler(pickle.Pickler):
             return value
         members = self._members(value, _names.attributes_of(node, name) if node else None)
         inner = node or ast.Pass()
-        return self._part(value, {k: self._lessened(it, inner, f"{name}.{k}", user) for k, it in members.items()})
+        return self._part(value, {k: self._trimmed(it, inner, f"{name}.{k}", user) for k, it in members.items()})
 
     def _part(self, module: ModuleType, members: dict[str, Any]) -> Call:
         """Returns the call that rebuilds a caller's module with only these variables."""

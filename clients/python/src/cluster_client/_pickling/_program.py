@@ -85,7 +85,7 @@ class Packed(NamedTuple):
     key: str
     needs: Needs
     #: The caller's files, by the names that tracebacks of devices have for them.
-    places: Mapping[str, str]
+    source_paths: Mapping[str, str]
     #: The classes whose instances may come back.
     classes: Sequence[type]
     #: The definitions with their globals.
@@ -125,7 +125,9 @@ def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR) -> Pac
                 packed_all([definition], mode)
         raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error, mode)}") from None
     pickler, key = payload.pickler, hashlib.sha256(content).hexdigest()
-    result = Packed(content, key, pickler.needs, pickler.places, pickler.classes, payload.code, pickler.namespaces)
+    result = Packed(
+        content, key, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces
+    )
     if search:
         if len(_searches) >= _MAX_SEARCHES:
             _searches.clear()

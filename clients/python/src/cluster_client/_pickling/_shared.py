@@ -19,7 +19,7 @@ _SIGNALS = "Coordinate calls here instead, with their futures, add_done_callback
 _MEMMAP = "Open it with mode='r', and return the changes as the call's result"
 _LOCK = "Pass it in initargs=, which gives each interpreter a lock of its own"
 #: A description and the alternative, by the module and the name of a base class.
-_REFUSED = {
+_UNSHAREABLE = {
     ("multiprocessing.queues", "Queue"): ("a queue", _MESSAGES),
     ("multiprocessing.queues", "SimpleQueue"): ("a queue", _MESSAGES),
     ("queue", "Queue"): ("a queue", _MESSAGES),
@@ -45,7 +45,7 @@ _LOCKS = {
     ("multiprocessing.synchronize", "Lock"): False,
     ("multiprocessing.synchronize", "RLock"): True,
 }
-# A class's entries in `_LOCKS` and `_REFUSED`.
+# A class's entries in `_LOCKS` and `_UNSHAREABLE`.
 _Kind = tuple[bool | None, tuple[str, str] | None]
 
 _is_in_initargs = contextvars.ContextVar("is_in_initargs", default=False)
@@ -118,4 +118,4 @@ def _kind(value: object) -> _Kind:
 @functools.lru_cache(maxsize=1024)
 def _of_class(kind: type) -> _Kind:
     names = [(str(it.__module__), it.__name__) for it in kind.__mro__]
-    return _LOCKS.get(names[0]), next((_REFUSED[it] for it in names if it in _REFUSED), None)
+    return _LOCKS.get(names[0]), next((_UNSHAREABLE[it] for it in names if it in _UNSHAREABLE), None)

@@ -89,7 +89,7 @@ def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Funct
         lambdas = [it for it in found if isinstance(it, ast.Lambda)]
         if is_certain and len(lambdas) == 1:
             return lambdas[0]
-        return next((it for it in lambdas if _essence(_compiled(it, code.co_freevars)) == _essence(code)), None)
+        return next((it for it in lambdas if _normalized(_compiled(it, code.co_freevars)) == _normalized(code)), None)
     node = next((it for it in found if not isinstance(it, ast.Lambda) and it.name == code.co_name), None)
     return node if node and (is_certain or _compiles_to(lines, code)) else None
 
@@ -101,7 +101,7 @@ def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
         codes += [it for it in outer.co_consts if isinstance(it, CodeType)]
     same = (it for it in codes if (it.co_name, it.co_firstlineno) == (code.co_name, code.co_firstlineno))
     # pytest rewrites assertions when it imports a file.
-    return any(_essence(it) == _essence(code) or "@pytest_ar" in _names.globals_of(code) for it in same)
+    return any(_normalized(it) == _normalized(code) or "@pytest_ar" in _names.globals_of(code) for it in same)
 
 
 def _of_node(code: CodeType, lines: Sequence[str], node: _Function, is_decorated: bool) -> Definition:
@@ -304,7 +304,7 @@ def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
     return next(it for it in scope.co_consts if isinstance(it, CodeType) and it.co_name == "<lambda>")
 
 
-def _essence(code: CodeType) -> list[object]:
+def _normalized(code: CodeType) -> list[object]:
     """Normalizes bytecode for comparison, without the instructions that depend on the surrounding module."""
     found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
     for it in dis.get_instructions(code):
@@ -312,7 +312,7 @@ def _essence(code: CodeType) -> list[object]:
             value = None if it.opcode in dis.hasjrel or it.opcode in dis.hasjabs else it.argval
             name = "LOAD_ATTR" if it.opname == "LOAD_METHOD" else it.opname
             shown = sorted(map(repr, value)) if isinstance(value, frozenset) else repr(value)
-            found.append((name, _essence(value) if isinstance(value, CodeType) else shown))
+            found.append((name, _normalized(value) if isinstance(value, CodeType) else shown))
     return found
 
 

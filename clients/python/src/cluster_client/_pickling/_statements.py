@@ -89,7 +89,7 @@ class Statements:
             sent = _Sent([definitions, initializer] if initializer else [definitions])
             found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
         self._reported.update((it.target, it.text) for it in found)
-        return _worded(found) if found else None
+        return _message(found) if found else None
 
     def _executed(self, frames: Sequence[FrameType]) -> Iterator[_Statement]:
         unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
@@ -132,7 +132,7 @@ def _own_frames() -> list[FrameType]:
     return list(dict.fromkeys(own))[::-1]
 
 
-def _worded(found: Sequence[_Statement]) -> str:
+def _message(found: Sequence[_Statement]) -> str:
     libraries = ", ".join(dict.fromkeys(it.target.partition(".")[0] for it in found))
     lines = [f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found[:_MAX_LISTED]]
     more = f"\n  and {len(found) - _MAX_LISTED} more" if len(found) > _MAX_LISTED else ""

@@ -23,13 +23,13 @@ class Logs:
         self._configuration = configuration
         self._submitted = time.time()
 
-    def handle(self, texts: object, places: Mapping[str, str]) -> str | None:
+    def handle(self, texts: object, source_paths: Mapping[str, str]) -> str | None:
         """Handles the valid records. Returns the name of a logger whose level has rejected one."""
-        room, rejecting = MAX_CHARACTERS, None
+        remaining, rejecting = MAX_CHARACTERS, None
         for text in texts if isinstance(texts, list) else ():
-            if not isinstance(text, str) or (room := room - len(text)) < 0:
+            if not isinstance(text, str) or (remaining := remaining - len(text)) < 0:
                 continue
-            if record := self._record(text, places):
+            if record := self._record(text, source_paths):
                 if self._is_enabled(record):
                     _nearest_logger(record.name).handle(record)
                 else:
@@ -41,7 +41,7 @@ class Logs:
         level = next(filter(None, levels), logging.NOTSET)
         return bool(record.levelno >= level and record.levelno > self._configuration[DISABLED])
 
-    def _record(self, text: str, places: Mapping[str, str]) -> logging.LogRecord | None:
+    def _record(self, text: str, source_paths: Mapping[str, str]) -> logging.LogRecord | None:
         try:
             fields = json.loads(text)
         except (ValueError, RecursionError):
@@ -58,10 +58,10 @@ class Logs:
                 pass
             case _:
                 return None
-        path, function = places.get(file) or _name(file), function and _name(function)
+        path, function = source_paths.get(file) or _name(file), function and _name(function)
         # Without arguments, `%` in the message is not interpreted.
         record = logging.root.makeRecord(_name(name), level, path, line, _text(message), (), None, function)
-        record.exc_text, record.stack_info = _traceback(exception, places), _traceback(stack, places)
+        record.exc_text, record.stack_info = _traceback(exception, source_paths), _traceback(stack, source_paths)
         if self._submitted <= created <= record.created:  # The clock of a device may be wrong.
             record.relativeCreated -= (record.created - created) * 1000
             record.created, record.msecs = created, float(int(created % 1 * 1000))
@@ -80,8 +80,8 @@ def _name(text: str) -> str:
     return _text(text[:_MAX_NAME_CHARACTERS]).replace("\n", " ")
 
 
-def _traceback(text: str | None, places: Mapping[str, str]) -> str | None:
-    for name, file in places.items():
+def _traceback(text: str | None, source_paths: Mapping[str, str]) -> str | None:
+    for name, file in source_paths.items():
         text = text and text.replace(f'  File "{name}", line', f'  File "{file}", line')
     return text and _text(text)
 

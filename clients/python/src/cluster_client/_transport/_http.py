@@ -32,10 +32,10 @@ _CONTINUE_SECONDS = 1.0
 TOO_LATE = "Not all results arrived within `timeout`: increase it, or submit less work at a time"
 
 # The exceptions of a failed connection.
-_BROKEN = (OSError, http.client.HTTPException)
+_CONNECTION_ERRORS = (OSError, http.client.HTTPException)
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     """A response whose body has been read completely."""
 
     status: int
@@ -43,7 +43,7 @@ class Answer(NamedTuple):
     body: bytes
 
 
-def _shown(name: str | None, password: str | None, key: str) -> dict[str, str]:
+def _auth_headers(name: str | None, password: str | None, key: str) -> dict[str, str]:
     """Returns the authentication headers. If the URL has a login for a proxy, the key moves to `X-Client-Token`."""
     if name is None:
         return {"authorization": f"Bearer {key}"}
@@ -130,43 +130,43 @@ class Http:
         self._check = check
         parts = urlsplit(url)
         self.url = url.replace(f"{parts.netloc.rpartition('@')[0]}@", "", 1) if "@" in parts.netloc else url
-        self.is_near = parts.hostname in ("localhost", "127.0.0.1", "::1")
-        self._is_safe = parts.scheme.lower() == "https"
+        self.is_loopback = parts.hostname in ("localhost", "127.0.0.1", "::1")
+        self._is_https = parts.scheme.lower() == "https"
         self._host = parts.hostname or ""
-        self._port = parts.port or (443 if self._is_safe else 80)
+        self._port = parts.port or (443 if self._is_https else 80)
         self._base = parts.path
-        self._headers = {"accept-encoding": "identity", **_shown(parts.username, parts.password, key)}
-        self._tls = _tls_context() if self._is_safe else None
-        self._proxy = None if self.is_near else _proxy_for(parts.scheme.lower(), self._host)
+        self._headers = {"accept-encoding": "identity", **_auth_headers(parts.username, parts.password, key)}
+        self._tls = _tls_context() if self._is_https else None
+        self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
         weakref.finalize(self, _close_all, self._idle).atexit = False
 
-    def ask(
+    def request(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = 60
-    ) -> Answer:
+    ) -> Response:
         """Sends one request. Raises `Unreachable` unless the whole response arrives."""
-        connection, is_used = self._connection(seconds)
+        connection, is_reused = self._connection(seconds)
         try:
-            answer = self._ask(connection, method, path, body, headers or {})
-        except _BROKEN as error:
+            response = self._request(connection, method, path, body, headers or {})
+        except _CONNECTION_ERRORS as error:
             connection.close()
-            if is_used and not isinstance(error, TimeoutError):
+            if is_reused and not isinstance(error, TimeoutError):
                 # The server closes idle connections, which shows only when one is reused.
                 self.close()
-                return self.ask(method, path, body, headers, seconds)
+                return self.request(method, path, body, headers, seconds)
             raise self._unreachable(error) from error
         except BaseException:
             connection.close()
             raise
         self._keep(connection)
-        return answer
+        return response
 
-    def _ask(
+    def _request(
         self, connection: http.client.HTTPConnection, method: str, path: str, body: bytes, headers: Mapping[str, str]
-    ) -> Answer:
+    ) -> Response:
         with closing(_exchange(connection, method, self._target(path), body, {**self._headers, **headers})) as response:
-            return Answer(response.status, response.headers, response.read())
+            return Response(response.status, response.headers, response.read())
 
     def stream(
         self,
@@ -180,20 +180,20 @@ class Http:
 
         `until`, of the monotonic clock, ends it with TimeoutError.
         """
-        connection, is_used = self._connection(silence)
+        connection, is_reused = self._connection(silence)
         try:
-            line, method = connection.sock, "POST" if body else "GET"
+            sock, method = connection.sock, "POST" if body else "GET"
             response = _exchange(connection, method, self._target(path), body, {**self._headers, **(headers or {})})
-        except _BROKEN as error:
+        except _CONNECTION_ERRORS as error:
             connection.close()
-            if is_used and not isinstance(error, TimeoutError):
+            if is_reused and not isinstance(error, TimeoutError):
                 self.close()
                 return self.stream(path, silence, until, body, headers)
             raise self._unreachable(error) from error
         except BaseException:
             connection.close()
             raise
-        return Stream(connection, line, response, silence, until, self._keep)
+        return Stream(connection, sock, response, silence, until, self._keep)
 
     def _keep(self, connection: http.client.HTTPConnection) -> None:
         with self._lock:
@@ -225,7 +225,7 @@ class Http:
             connection = http.client.HTTPConnection(host, port, timeout=_CONNECT_SECONDS)
         try:
             connection.connect()
-        except _BROKEN as error:
+        except _CONNECTION_ERRORS as error:
             connection.close()
             raise self._unreachable(error) from error
         connection.sock.settimeout(seconds)
@@ -253,7 +253,7 @@ class Stream:
     def __init__(
         self,
         connection: http.client.HTTPConnection,
-        line: socket.socket,
+        sock: socket.socket,
         response: http.client.HTTPResponse,
         silence: float,
         until: float | None,
@@ -262,7 +262,7 @@ class Stream:
         self._keep = keep
         self._lock = threading.Lock()
         self._is_broken = self._is_closed = False
-        self._connection, self._line, self._response = connection, line, response
+        self._connection, self._sock, self._response = connection, sock, response
         self._silence, self._until = silence, until
         self.status = response.status
         self.headers = response.headers
@@ -284,10 +284,10 @@ class Stream:
             left = self._until - time.monotonic()
             if left <= 0:
                 raise OutOfTime(TOO_LATE)
-            self._line.settimeout(min(left, self._silence))
+            self._sock.settimeout(min(left, self._silence))
         try:
             return self._response.read1(_CHUNK_BYTES)
-        except _BROKEN as error:
+        except _CONNECTION_ERRORS as error:
             self._is_broken = True
             if isinstance(error, TimeoutError) and self._until is not None and time.monotonic() >= self._until:
                 raise OutOfTime(TOO_LATE) from None
@@ -297,7 +297,7 @@ class Stream:
         """Reads the rest of the body, up to `limit` bytes. Returns b"" if the connection fails."""
         try:
             return self._response.read(limit)
-        except _BROKEN:
+        except _CONNECTION_ERRORS:
             self._is_broken = True
             return b""
 
@@ -306,7 +306,7 @@ class Stream:
         with self._lock, contextlib.suppress(OSError):
             if not self._is_closed:
                 self._is_broken = True
-                socket.socket.shutdown(self._line, socket.SHUT_RDWR)
+                socket.socket.shutdown(self._sock, socket.SHUT_RDWR)
 
     def close(self) -> None:
         """Closes the response. The connection is reused if the body was read to its end."""
@@ -322,7 +322,7 @@ class Stream:
             self._connection.close()
 
 
-def packed(body: bytes) -> tuple[bytes, dict[str, str]]:
+def compressed(body: bytes) -> tuple[bytes, dict[str, str]]:
     """Returns the gzipped body and its header, or the plain body if compression saves less than 10 %."""
     smaller = gzip.compress(body, compresslevel=1, mtime=0)
     if len(smaller) < 0.9 * len(body):

@@ -36,7 +36,7 @@ def reason_in(status: Mapping[str, Any]) -> str | None:
 def polled_reason(http: Http, job: str) -> str | None:
     """Asks the server why a job waits. An outage gives None, because the request for the results reports it."""
     with contextlib.suppress(ClusterError, ValueError):
-        response = http.ask("GET", f"/api/jobs/{job}?result=none", seconds=_REQUEST_SECONDS)
+        response = http.request("GET", f"/api/jobs/{job}?result=none", seconds=_REQUEST_SECONDS)
         return reason_in(json.loads(response.body)) if response.status == 200 else None
     return None
 

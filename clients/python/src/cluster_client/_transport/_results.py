@@ -28,10 +28,10 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
 
     Without `in_order` they come as they are ready.
     """
-    place = "from=0" if in_order else "order=done&after=0"
-    pauses = calls.pauses()
+    cursor = "from=0" if in_order else "order=done&after=0"
+    backoff = calls.backoff()
     while True:
-        stream = calls.stream(f"/api/jobs/{job}/results?follow=1&{place}", pauses)
+        stream = calls.stream(f"/api/jobs/{job}/results?follow=1&{cursor}", backoff)
         if stream is None:
             continue
         with contextlib.closing(stream):
@@ -39,15 +39,15 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
                 lines = _parsed_lines([*filter(None, block.split(b"\n"))])  # Empty lines keep the connection alive.
                 if lines:
                     yield lines
-                pauses = calls.pauses()
+                backoff = calls.backoff()
                 if not lines:
                     continue
                 last = lines[-1]
                 if "end" in last:
                     return
                 is_in_order = in_order or "seq" not in last  # Servers without `order=done` send no `seq`.
-                place = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
-        pauses.rest(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
+                cursor = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
+        backoff.wait(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
 
 
 def _parsed_lines(texts: Sequence[bytes]) -> list[Line]:
@@ -124,14 +124,14 @@ class Restorer:
     def __init__(self, calls: Calls, buffers: Sequence[bytes] = (), *, is_aggregate: bool = False) -> None:
         """With `is_aggregate`, a JSON file may be named repeatedly, because shards may have equal results."""
         self._calls, self._buffers, self._is_aggregate = calls, buffers, is_aggregate
-        self._room = _MAX_FILE_BYTES
+        self._remaining = _MAX_FILE_BYTES
         #: Each file is downloaded and stored once, however often it is named.
         self._files: dict[str, bytes | None] = {}
 
     @property
     def downloaded(self) -> int:
         """The bytes of all files so far."""
-        return _MAX_FILE_BYTES - self._room
+        return _MAX_FILE_BYTES - self._remaining
 
     def value(self, value: Any) -> Any:
         try:
@@ -159,8 +159,8 @@ class Restorer:
 
     def _parsed(self, digest: object) -> Any:
         if isinstance(digest, str) and (earlier := self._files.get(digest)):  # Each use is parsed into new objects.
-            self._room -= len(earlier)
-            if not self._is_aggregate or self._room < 0:
+            self._remaining -= len(earlier)
+            if not self._is_aggregate or self._remaining < 0:
                 raise ClusterError("A device returned a malformed result (a file is repeated): try with redundancy")
         text = self._download(digest)
         if text is None:
@@ -178,10 +178,10 @@ class Restorer:
         return self._files[digest]
 
     def _fetch(self, digest: str) -> bytes | None:
-        pauses = self._calls.pauses()
+        backoff = self._calls.backoff()
         while True:
             try:
-                stream = self._calls.stream(f"/api/files/{digest}", pauses)
+                stream = self._calls.stream(f"/api/files/{digest}", backoff)
             except Refused as error:
                 if error.status in (403, 404):
                     return None
@@ -190,12 +190,12 @@ class Restorer:
                 continue
             with contextlib.closing(stream):
                 size = int(stream.headers.get("content-length", 0))
-                content = b"" if size > self._room else stream.read(size or self._room + 1)
-            if max(size, len(content)) > self._room:
+                content = b"" if size > self._remaining else stream.read(size or self._remaining + 1)
+            if max(size, len(content)) > self._remaining:
                 raise ClusterError(f"The files of a result have more than {_MAX_FILE_BYTES:,} bytes: return less")
             if hashlib.sha256(content).hexdigest() == digest:
-                self._room -= len(content)
+                self._remaining -= len(content)
                 return content
             if size and len(content) == size:
                 raise ClusterError(f"The file {digest} of a result does not match its hash: run it again")
-            pauses.rest(Unreachable(f"{self._calls.http.url} stopped sending the file {digest}"))
+            backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the file {digest}"))

@@ -18,7 +18,7 @@ if sys.platform == "win32":
 else:
     import fcntl
 
-USUAL_URL = "http://127.0.0.1:8080"
+DEFAULT_URL = "http://127.0.0.1:8080"
 
 
 class Account(NamedTuple):
@@ -30,15 +30,15 @@ class Account(NamedTuple):
 
 def account(url: str | None, key: str | None) -> Account:
     """Fills in a missing URL or key from the same sources as the CLI, in the same order."""
-    kept = local = None
+    saved = local = None
     url = url or os.environ.get("CLUSTER_HOST")
     key = key or os.environ.get("CLIENT_API_KEY")
     if not url or not key:
-        kept, local = _kept(), _local()
+        saved, local = _saved_login(), _local()
     # Another server's key is not meant for the local one.
-    default = kept or (local if local and key in (None, "", local.key) else None)
-    checked = checked_url(url or (default.url if default else USUAL_URL))
-    key = key or next((it.key for it in (kept, local) if it and it.url == checked), None)
+    default = saved or (local if local and key in (None, "", local.key) else None)
+    checked = checked_url(url or (default.url if default else DEFAULT_URL))
+    key = key or next((it.key for it in (saved, local) if it and it.url == checked), None)
     if not key:
         raise ClusterError(
             f"No key for {checked}: pass key=…, set CLIENT_API_KEY, or run `cluster login` once. "
@@ -63,7 +63,7 @@ def checked_url(url: str) -> str:
     except ValueError:
         is_address = False
     if not is_address:
-        raise ClusterError(f"{url!r} is not a valid server address; write it like {USUAL_URL}")
+        raise ClusterError(f"{url!r} is not a valid server address; write it like {DEFAULT_URL}")
     return url
 
 
@@ -75,15 +75,15 @@ def _likely_scheme(url: str) -> str:
     return "https" if is_public and not authority.endswith(".local") else "http"
 
 
-def _kept() -> Account | None:
+def _saved_login() -> Account | None:
     path = _configuration() / "cluster" / "login.json"
     try:
         text = path.read_text("utf-8")
     except OSError:
         return None
     try:
-        kept = json.loads(text)
-        return Account(str(kept["host"]), str(kept["key"]))
+        saved = json.loads(text)
+        return Account(str(saved["host"]), str(saved["key"]))
     except (ValueError, KeyError, TypeError) as error:
         raise ClusterError(f"Cannot read {path}: {error}. Run `cluster login` again, or remove the file") from None
 
