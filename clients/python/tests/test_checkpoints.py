@@ -27,7 +27,7 @@ def resumed(host, value, classes=()):
     return second.restored
 
 
-def test_values_are_exact(host):
+def test_checkpoint_keeps_values_exact(host):
     assert host.job().restored is None
     for seed in range(200):
         value = values.generated(random.Random(seed))
@@ -41,7 +41,7 @@ def test_arrays_and_frames_are_exact(host):
         arrays.assert_same(back, value)
 
 
-def test_an_object_with_two_names_stays_one_object(host):
+def test_checkpoint_keeps_shared_references(host):
     rng, best = random.Random(1), [1]
     back = resumed(host, {"rng": rng, "best": best, "all": [best, [1], (rng, best)]})
     assert back["all"][0] is back["best"] is back["all"][2][1] is not back["all"][1]
@@ -68,7 +68,7 @@ def test_stored_checkpoint_with_shared_objects_is_read(host):
     assert grid.tolist() == matrix.data.tolist() == [0.5]
 
 
-def test_generator_objects_continue(host):
+def test_random_generators_resume_from_a_checkpoint(host):
     np = pytest.importorskip("numpy")
     plain, legacy = random.Random(1), np.random.RandomState(1)
     kinds = ("MT19937", "PCG64", "PCG64DXSM", "Philox", "SFC64")
@@ -83,7 +83,7 @@ def test_generator_objects_continue(host):
     assert draw(*resumed(host, (plain, legacy, modern))) == draw(plain, legacy, modern)
 
 
-def test_global_generators_continue_at_the_first_read(host):
+def test_global_generators_are_restored_when_the_checkpoint_is_first_read(host):
     np = pytest.importorskip("numpy")
 
     def draw():
@@ -145,7 +145,7 @@ def test_classes_of_the_program_are_found_by_name(host, monkeypatch):
         _ = host.job().restored
 
 
-def test_what_cannot_be_saved_is_named(host):
+def test_unsupported_checkpoint_value_is_named_in_the_error(host):
     with pytest.raises(TypeError, match=r"value\['rows'\]\[0\] has the type list_iterator"):
         host.job().checkpoint({"rows": [iter([])]})
     with pytest.raises(TypeError, match="a number from 0 to 1, not str"):

@@ -41,7 +41,7 @@ def program(directory: Path, text: str, name: str = "program.js") -> Path:
     return directory / name
 
 
-def test_a_program_runs_once_in_parts_and_for_each_item(cluster: Cluster, tmp_path: Path) -> None:
+def test_program_runs_once_by_units_and_by_items(cluster: Cluster, tmp_path: Path) -> None:
     once = cluster.run(program(tmp_path, "return {twice: args.n * 2, name: files['a.txt'].text()}"), args={"n": 21},
                        files={"a.txt": b"x"})  # fmt: skip
     assert once.result(60) == {"twice": 42, "name": "x"}
@@ -55,7 +55,7 @@ def test_a_program_runs_once_in_parts_and_for_each_item(cluster: Cluster, tmp_pa
     assert cluster.job(squares.id).status == "done"
 
 
-def test_devices_confirm_each_other(cluster: Cluster, tmp_path: Path) -> None:
+def test_quorum_job_reports_its_checks(cluster: Cluster, tmp_path: Path) -> None:
     job = cluster.run(program(tmp_path, "return item ** 2"), items=range(20), redundancy="quorum")
     assert job.result(60) == [n * n for n in range(20)]
     checks = job.checks
@@ -65,7 +65,7 @@ def test_devices_confirm_each_other(cluster: Cluster, tmp_path: Path) -> None:
     assert list(cluster.map(math.sqrt, range(20), redundancy="adaptive")) == [math.sqrt(n) for n in range(20)]
 
 
-def test_errors_of_items_are_told_apart_from_values(cluster: Cluster, tmp_path: Path) -> None:
+def test_item_errors_are_separate_from_values(cluster: Cluster, tmp_path: Path) -> None:
     strict = program(tmp_path, "if (item === 2) throw new RangeError('no two'); return new Uint8Array([item])")
     job = cluster.run(strict, items=[1, 2, 3])
     first, second, third = sorted(job.results(in_order=False), key=lambda it: it.index)
@@ -75,7 +75,7 @@ def test_errors_of_items_are_told_apart_from_values(cluster: Cluster, tmp_path: 
         job.result()
 
 
-def test_data_is_read_as_the_server_reads_it(cluster: Cluster, tmp_path: Path) -> None:
+def test_csv_dataset_is_parsed_by_the_server(cluster: Cluster, tmp_path: Path) -> None:
     table = program(tmp_path, "zip;price\n01234;9,5\n99999;1,5\n", "prices.csv")
     data = cluster.dataset(table)
     assert (data.items, data.sample[0]) == (2, {"zip": "01234", "price": 9.5})
@@ -84,7 +84,7 @@ def test_data_is_read_as_the_server_reads_it(cluster: Cluster, tmp_path: Path) -
     assert cluster.run(price, items=data).result(60) == cluster.run(price, items=table).result(60) == [9.5, 1.5]
 
 
-def test_a_job_is_cancelled_and_waited_for(cluster: Cluster, tmp_path: Path) -> None:
+def test_job_result_times_out_and_raises_after_cancel(cluster: Cluster, tmp_path: Path) -> None:
     job: Job = cluster.run(program(tmp_path, "while (true);"))
     with pytest.raises(TimeoutError):
         job.result(0.5)
@@ -94,7 +94,7 @@ def test_a_job_is_cancelled_and_waited_for(cluster: Cluster, tmp_path: Path) -> 
     assert job.status == "cancelled"
 
 
-def test_reducers_may_be_written_short(cluster: Cluster, tmp_path: Path) -> None:
+def test_reducer_shorthand_is_parsed(cluster: Cluster, tmp_path: Path) -> None:
     pieces = program(tmp_path, "return { low: __BRAIN__.offset, count: __BRAIN__.units }")
 
     def reduced(reducer: str) -> Any:
@@ -115,7 +115,7 @@ def test_large_results_and_rows(cluster: Cluster, tmp_path: Path) -> None:
     assert [(it.rows, it.value) for it in results] == [(list(range(n)),) * 2 for n in (0, 2, 300_000)]
 
 
-def test_what_the_server_refuses_is_told_in_its_words(cluster: Cluster, tmp_path: Path) -> None:
+def test_rejected_submission_raises_the_servers_message(cluster: Cluster, tmp_path: Path) -> None:
     with pytest.raises(Refused, match="unitsPerShard") as caught:
         cluster.run(program(tmp_path, "return 1"), units=10, units_per_shrd=1)  # type: ignore[call-arg]
     assert caught.value.status == 400
@@ -123,7 +123,7 @@ def test_what_the_server_refuses_is_told_in_its_words(cluster: Cluster, tmp_path
         Cluster(key="none of its keys").run(program(tmp_path, "return 1"))
 
 
-def test_what_was_heard_is_not_done_twice() -> None:
+def test_idempotency_key_replays_the_response() -> None:
     """The server's half of the idempotent retries that `test_failures.py` checks in the client."""
     http = Http(os.environ["CLUSTER_HOST"], os.environ["CLIENT_API_KEY"])
     headers = {"content-type": "application/json", "idempotency-key": str(uuid.uuid4())}
@@ -142,14 +142,14 @@ def price(row: Any) -> Any:
     return round(row["net"] * RATE, 2) + math.floor(row["extra"])
 
 
-def test_map_gives_what_pythons_own_gives(cluster: Cluster) -> None:
+def test_map_equals_the_builtin_map(cluster: Cluster) -> None:
     rows = [{"net": number / 7, "extra": number % 5 + 0.5, "name": f"№ {number}"} for number in range(5000)]
     assert list(cluster.map(price, rows)) == list(map(price, rows))
     assert list(cluster.map(pow, range(20), itertools.repeat(3))) == [number**3 for number in range(20)]
     assert list(cluster.map(price, [])) == []
 
 
-def test_endless_arguments(cluster: Cluster) -> None:
+def test_map_accepts_an_endless_iterable(cluster: Cluster) -> None:
     squares = cluster.map(lambda number: number * number, itertools.count())
     assert list(itertools.islice(squares, 3000)) == [number * number for number in range(3000)]
 
@@ -158,7 +158,7 @@ def power(base: int, *, exponent: int = 2) -> Any:
     return base**exponent
 
 
-def test_submitted_calls_travel_together(cluster: Cluster) -> None:
+def test_submitted_futures_work_with_as_completed(cluster: Cluster) -> None:
     futures = [cluster.submit(power, number, exponent=3) for number in range(10)]
     assert sorted(future.result(60) for future in as_completed(futures)) == [number**3 for number in range(10)]
     assert not wait(futures).not_done
@@ -179,7 +179,7 @@ def test_exceptions_keep_their_class(cluster: Cluster) -> None:
         list(cluster.map(fail, ["own"]))
 
 
-def test_a_call_that_takes_its_device_along_spares_the_others(cluster: Cluster) -> None:
+def test_unserializable_result_spares_the_rest_of_its_chunk(cluster: Cluster) -> None:
     def returned(number: int) -> Any:
         return object() if number == 3 else number
 
@@ -189,7 +189,7 @@ def test_a_call_that_takes_its_device_along_spares_the_others(cluster: Cluster) 
         next(results)
 
 
-def test_values_in_both_directions(cluster: Cluster) -> None:
+def test_json_values_and_bytes_round_trip(cluster: Cluster) -> None:
     value = {"bytes": b"\x00\xff", "long": 2**70, "list": [None, True, 0.1, "é\u2028"], "deep": {"a": {}}}
     assert cluster.submit(lambda it: [it, type(it["bytes"]).__name__], value).result(60) == [value, "bytes"]
 
@@ -213,7 +213,7 @@ def test_files_and_packages(cluster: Cluster) -> None:
     assert list(cluster.map(found, ["c"], files=roads)) == [["a", "b", "c"]]
 
 
-def test_a_map_that_nobody_reads_any_more_is_cancelled(cluster: Cluster) -> None:
+def test_closed_or_timed_out_map_leaves_no_threads(cluster: Cluster) -> None:
     def slow(_: int) -> None:
         time.sleep(0.2)
 
@@ -228,7 +228,7 @@ def test_a_map_that_nobody_reads_any_more_is_cancelled(cluster: Cluster) -> None
 # Long shards
 
 
-def test_a_program_gets_job_unless_it_has_another_use_for_the_name(cluster: Cluster, tmp_path: Path) -> None:
+def test_job_object_is_injected_unless_the_program_uses_the_name(cluster: Cluster, tmp_path: Path) -> None:
     saves = "job.progress(0.5), job.checkpoint({1: 2**70}), job.restored"
     for code, args, expected in [
         (f"def run(item, job): return job.restored, {saves}", {}, [None] * 4),

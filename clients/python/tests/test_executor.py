@@ -41,7 +41,7 @@ def test_random_nested_values_come_back_as_they_were_sent(pool):
 
 @pytest.mark.interpreters
 @pytest.mark.parametrize("version", ["3.10", "3.14"])
-def test_the_same_from_the_oldest_and_the_newest_python(account, python):
+def test_values_round_trip_from_python_3_10_and_3_14(account, python):
     tests = Path(__file__).parent
     environment = {
         **os.environ,
@@ -53,7 +53,7 @@ def test_the_same_from_the_oldest_and_the_newest_python(account, python):
     subprocess.run([python, "-c", code], env=environment, check=True)
 
 
-def test_equal_definitions_stay_loaded_and_others_do_not_see_their_variables(state, monkeypatch):
+def test_globals_persist_only_between_calls_with_equal_definitions(state, monkeypatch):
     def count():
         STARTS.append(0)
         return len(STARTS)
@@ -97,14 +97,14 @@ def test_each_call_gets_its_own_copy(pool):
     assert future.result() == []
 
 
-def test_a_result_without_a_form_is_named_and_fails_alone(pool):
+def test_unsupported_result_fails_only_its_call(pool):
     results = pool.map(lambda n: {"rows": [n, iter([]) if n == 2 else None]}, range(4), chunksize=4)
     assert [next(results), next(results)] == [{"rows": [0, None]}, {"rows": [1, None]}]
     with pytest.raises(CannotTravel, match=r"result\['rows'\]\[1\] has the type list_iterator"):
         next(results)
 
 
-def test_a_call_that_cannot_be_sent_fails_alone(pool):
+def test_unpicklable_call_fails_only_itself(pool):
     lock = threading.Lock()
     futures = [pool.submit(echo, 1), pool.submit(echo, {"a": lock}), pool.submit(lambda: lock), pool.submit(echo, 2)]
     assert [futures[0].result(), futures[3].result()] == [1, 2]
@@ -146,7 +146,7 @@ def report():
     return Settings.current(), Settings().describe(), Settings().double, RATE
 
 
-def test_functions_and_classes_are_as_they_are_at_the_call(pool, monkeypatch):
+def test_definitions_are_captured_at_submission(pool, monkeypatch):
     before = report()
     first = pool.submit(report)
     monkeypatch.setitem(globals(), "RATE", 5)
@@ -182,14 +182,14 @@ class Row(typing.NamedTuple):
     size: int = 0
 
 
-def test_kinds_of_classes(pool):
+def test_generic_enum_and_dynamic_classes_are_sent(pool):
     made_by_call = type("Made", (Plain,), {"size": 3, "twice": lambda self: self.size * 2})
     colour = enum.Enum("Colour", "RED GREEN")
     assert pool.submit(lambda: (Box(1), Planet.EARTH, Row("a"))).result() == (Box(1), Planet.EARTH, Row("a"))
     assert pool.submit(lambda: (made_by_call().twice(), colour.GREEN)).result() == (6, colour.GREEN)
 
 
-def test_functions_of_all_kinds(pool):
+def test_lambdas_cached_functions_and_bound_methods_are_sent(pool):
     steps = [lambda n: math.sqrt(n), lambda n: n + 1]
     assert [pool.submit(step, 9).result() for step in steps] == [3, 10]
     assert list(pool.map(lambda step: step(16), steps)) == [4, 17]
@@ -260,7 +260,7 @@ def test_a_local_file_that_a_device_lacks_is_explained(pool):
     assert "Devices cannot read your files" in error.__notes__[0]
 
 
-def test_exceptions_that_do_not_exist_here(pool):
+def test_unknown_exception_class_falls_back_to_a_base(pool):
     def unknown(base):
         raise type("Trouble", (base,), {})("own")
 
@@ -332,7 +332,7 @@ def test_a_failing_initializer_fails_the_calls(state):
     assert len(state.jobs) == 1
 
 
-def test_a_call_is_compared_here_and_there(pool):
+def test_compare_reports_the_first_difference_from_a_local_run(pool):
     assert pool.compare(lambda n: {"root": [math.sqrt(n), math.nan]}, 2)
     comparison = pool.compare(lambda: [1, sys.flags.isolated or sys.platform])
     assert not comparison and comparison.difference.startswith("result[1] ")

@@ -25,13 +25,13 @@ def square(number: int) -> int:
     return number * number
 
 
-def test_what_was_done_and_not_heard_is_not_done_again(state: server.State) -> None:
+def test_lost_response_is_retried_without_a_second_job(state: server.State) -> None:
     state.faults = [("PUT /api/files", None), ("POST /api/calls", None), ("POST /api/calls", None)]
     assert list(Cluster().map(square, range(5))) == [0, 1, 4, 9, 16]
     assert (state.faults, len(state.jobs)) == ([], 1)
 
 
-def test_busy_servers_are_asked_again_when_they_say(state: server.State) -> None:
+def test_transient_errors_are_retried_after_retry_after(state: server.State) -> None:
     state.faults = [
         ("PUT /api/files", (503, {})),
         ("POST /api/calls", (429, {"retry-after": "1"})),
@@ -44,7 +44,7 @@ def test_busy_servers_are_asked_again_when_they_say(state: server.State) -> None
     assert state.faults == []
 
 
-def test_a_proxy_gets_its_login_and_the_server_its_key(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_url_login_is_sent_as_basic_auth_beside_the_key(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
     host = os.environ["CLUSTER_HOST"]
     monkeypatch.setenv("CLUSTER_HOST", host.replace("://", "://class:four%20words@"))
     state.accepted = {("Basic " + base64.b64encode(b"class:four words").decode(), server.KEY)}
@@ -53,7 +53,7 @@ def test_a_proxy_gets_its_login_and_the_server_its_key(state: server.State, monk
     assert cluster.url == host
 
 
-def test_results_go_on_where_they_were_cut(state: server.State) -> None:
+def test_result_stream_resumes_after_a_cut(state: server.State) -> None:
     state.cut_after = 2
     assert list(Cluster().map(square, range(7), chunksize=1)) == [number * number for number in range(7)]
     cluster = Cluster()
@@ -63,7 +63,7 @@ def test_results_go_on_where_they_were_cut(state: server.State) -> None:
     assert state.requests.count("POST /api/calls") > 5
 
 
-def test_what_is_refused_is_not_asked_again(state: server.State) -> None:
+def test_permanent_errors_are_not_retried(state: server.State) -> None:
     state.faults = [("POST /api/calls", (507, {}))]
     with pytest.raises(Refused, match="status 507 of the tests") as caught:
         Cluster().map(square, [1])
@@ -73,7 +73,7 @@ def test_what_is_refused_is_not_asked_again(state: server.State) -> None:
     assert len(state.requests) == 3
 
 
-def test_who_never_answered_is_not_waited_for() -> None:
+def test_server_that_never_responded_is_soon_unreachable() -> None:
     begin = time.monotonic()
     with socket.socket() as unused, pytest.raises(Unreachable, match="Is the server running"):
         unused.bind(("127.0.0.1", 0))
@@ -94,7 +94,7 @@ def test_endless_arguments_are_sent_in_growing_jobs_and_the_rest_is_cancelled(
     state.wait_for(lambda: state.cancelled == {1, 2})
 
 
-def test_what_nobody_has_asked_for_ends_with_the_map_or_the_program(state: server.State, tmp_path: Path) -> None:
+def test_unread_map_is_cancelled_when_freed_or_at_exit(state: server.State, tmp_path: Path) -> None:
     state.permits = 0
     results = Cluster().map(square, [1])
     assert (len(state.jobs), state.cancelled) == (1, set())
@@ -134,7 +134,7 @@ def test_remote_output_stays_out_of_standard_output(state: server.State, capsys:
     assert capsys.readouterr().out == ""
 
 
-def test_much_data_goes_in_pieces_and_packed(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_dataset_is_uploaded_in_compressed_parts(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster()
     monkeypatch.setattr(cluster._calls.http, "is_loopback", False)
     state.faults = [("PUT /api/files", None), ("PUT /api/files", (503, {}))]
@@ -166,7 +166,7 @@ class Shelf:
         return book <= self.width
 
 
-def test_each_call_is_as_it_was_when_it_was_submitted(state: server.State) -> None:
+def test_call_state_is_captured_at_submission(state: server.State) -> None:
     with Cluster() as cluster:
         shelf = Shelf(3)
         futures = [cluster.submit(shelf.holds, book) for book in range(200)]
@@ -181,7 +181,7 @@ def test_each_call_is_as_it_was_when_it_was_submitted(state: server.State) -> No
     assert sum(len(job.items) for job in state.jobs) == 209
 
 
-def test_who_runs_out_of_time_reads_which_limit_it_was(state: server.State) -> None:
+def test_timeout_error_names_the_limit(state: server.State) -> None:
     state.permits = 0
     with pytest.raises(TimeoutError, match="within `timeout`: increase it"):
         list(Cluster().map(square, [1], timeout=0))
@@ -191,7 +191,7 @@ def test_who_runs_out_of_time_reads_which_limit_it_was(state: server.State) -> N
     assert str(late) == "Execution timeout exceeded: raise timeout_ms, or give each run less to do"
 
 
-def test_what_takes_an_executor_takes_a_cluster(state: server.State) -> None:
+def test_cluster_works_with_run_in_executor(state: server.State) -> None:
     async def squares() -> list[int]:
         loop = asyncio.get_running_loop()
         return await asyncio.gather(*(loop.run_in_executor(cluster, square, number) for number in range(4)))
@@ -203,7 +203,7 @@ def test_what_takes_an_executor_takes_a_cluster(state: server.State) -> None:
     assert sum(len(job.items) for job in state.jobs) == 4
 
 
-def test_how_jobs_run_is_said_once_or_of_each(state: server.State) -> None:
+def test_call_options_override_the_clients_defaults(state: server.State) -> None:
     cluster = Cluster(redundancy="quorum", quorum=3, timeout_ms=5000)
     assert cluster.submit(square, 3).result() == 9
     assert list(cluster.map(square, [4], redundancy="adaptive", check_rate=0.1)) == [16]

@@ -149,7 +149,7 @@ def test_device_gets_only_shared_files(state, root):
     assert [it for it in (b"content of secret", b"content of data/.env", b'".env"', b"secret/key") if it in sent] == []
 
 
-def test_call_cannot_raise_the_request_to_run_again(state, root):
+def test_forged_run_again_exception_causes_no_rerun(state, root):
     failures = {0: ("call", RunAgain("change"), "")}
     state.forged = {"value": {"$bytes": b64encode(dumps(([None], failures, [], [], {}))).decode()}}
     with ClusterExecutor(share="data") as pool, pytest.raises(ClusterError, match="RunAgain"):
@@ -208,7 +208,7 @@ def test_dangerous_outputs_are_refused(state, root, monkeypatch):
         ClusterExecutor(share=True)
 
 
-def test_names_on_windows():
+def test_invalid_windows_names_are_rejected_and_paths_converted():
     refused = ["a:stream", "NUL", "com1.txt", "a.", "a ", "PROGRA~1", "a.js", "a?"]
     assert [it for it in [*refused, "null.txt", "a b.json"] if name_problem(it, is_windows=True)] == refused
     assert name_problem("12:30.txt", is_windows=False) is None
@@ -297,7 +297,7 @@ def test_change_after_submission_is_never_used_silently(
     assert ["after submitting" in str(it.message) for it in caught] == [True] * is_reported
 
 
-def test_file_without_a_copy_must_not_change(state, root, monkeypatch):
+def test_shared_file_changed_without_a_copy_fails_the_call(state, root, monkeypatch):
     monkeypatch.setattr(_contents, "_MAX_COPIED_BYTES", 0)
     state.permits, state.forged = 0, needing(on_device(root / "data/a"))
     with ClusterExecutor(share="data") as pool:

@@ -93,7 +93,7 @@ def survey(root):
 
 
 @pytest.mark.skipif(os.name == "nt", reason="needs links")
-def test_shared_files_look_as_they_do_here(sharing, tmp_path):
+def test_shared_files_match_the_callers_file_system(sharing, tmp_path):
     write({"data/a.txt": "a", "data/empty.txt": "", "data/deep/ä b.txt": "b", "elsewhere/c.txt": "c", "single": "s"})
     write({"data/.named": "named", "data/.secret": "secret", "private": "private"})
     os.symlink("../a.txt", "data/deep/link")
@@ -174,7 +174,7 @@ def test_each_call_gets_only_its_files(sharing, items):
 
 
 @pytest.mark.slow
-def test_content_is_that_of_the_submission(sharing, monkeypatch):
+def test_shared_files_are_captured_at_submission(sharing, monkeypatch):
     monkeypatch.setattr(_sharing, "_SCAN_PAUSE", 10**6)
     write({"data/a": "1"})
     pool, futures = sharing(share="data"), []
@@ -260,7 +260,7 @@ def quiet():
     return os.path.exists("nowhere"), glob.glob("nowhere/*")
 
 
-def test_misses_without_the_options_are_explained(sharing, tmp_path):
+def test_missing_file_warnings_suggest_share_or_outputs(sharing, tmp_path):
     write({"data/a.csv": "", "photos/a.png": "", "app.ini": "", "shop.db": "", "config.py": ""})
     pool = sharing(session="test-files-plain")
     for call, path, option in [
@@ -367,7 +367,7 @@ def test_paths_of_a_windows_caller(sharing, tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_files_takes_directories(sharing):
+def test_files_option_accepts_directories(sharing):
     write({"model/a.txt": "a", "model/deep/b.txt": "b", "model/.secret": ""})
     pool = sharing(files={"m": "model"}, session="test-files-plain")
     with warned() as texts:

@@ -100,7 +100,7 @@ def test_arrays_frames_and_matrices_survive():
     assert caught.value.at("result") == "result['a']['b'][1] has the type builtin_function_or_method"
 
 
-def test_classes_that_were_not_sent_or_extend_a_library_have_no_form():
+def test_unsent_classes_and_library_subclasses_are_unsupported():
     class Extended(random.Random):
         pass
 
@@ -155,7 +155,7 @@ def mutated(rng, node, donors):
 
 
 @pytest.mark.filterwarnings("ignore")
-def test_fuzzed_messages_give_a_value_or_one_kind_of_error():
+def test_fuzzed_messages_give_a_value_or_a_cluster_error():
     """A value is also shown and encoded again, which reads all of its memory."""
     errors = [OSError(2, "a", "b"), SyntaxError("a", ("f", 1, 1, "t")), UnicodeDecodeError("a", b"b", 0, 1, "c")]
     seeds = [values.generated(random.Random(seed)) for seed in range(100)] + errors * 10

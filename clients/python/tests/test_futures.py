@@ -101,7 +101,7 @@ def test_older_server_keeps_only_jobs_with_small_results(state):
     assert [job.is_released for job in state.jobs] == [False, True]
 
 
-def test_calls_that_come_while_a_request_waits_form_one_job(state):
+def test_calls_queued_during_a_request_form_one_job(state):
     with ClusterExecutor() as pool:
         pool.submit(square, 0).result()
         state.set(is_holding=True, requests=[])
@@ -146,7 +146,7 @@ def test_a_future_runs_once_a_device_has_it_and_can_be_cancelled_until_then(stat
     assert all(job.status for job in state.jobs)
 
 
-def test_shutdown_cancels_what_has_not_started(state):
+def test_shutdown_cancels_pending_futures(state):
     pool = ClusterExecutor()
     state.permits = 0
     futures = [pool.submit(square, number) for number in range(5)]
@@ -275,7 +275,7 @@ def test_a_job_that_someone_else_cancels_fails_its_calls(state):
             future.result()
 
 
-def test_an_older_server_is_named(state):
+def test_missing_calls_route_suggests_a_server_upgrade(state):
     state.faults = [("POST /api/calls", (404, {}))]
     with pytest.raises(Refused, match="upgrade the server"):
         ClusterExecutor().submit(square, 1).result()
@@ -310,7 +310,7 @@ def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
     assert state.jobs[0].status == "done"
 
 
-def test_a_call_after_the_end_of_the_program_is_refused(state, tmp_path):
+def test_submit_in_an_exit_handler_raises(state, tmp_path):
     python = script(tmp_path, "import atexit\natexit.register(ClusterExecutor().submit, abs, 1)")
     assert "RuntimeError: cannot schedule new futures after interpreter" in python.communicate(timeout=60)[1]
 

@@ -175,7 +175,7 @@ class Step:
         return f"Step({self.parent!r}, {self.child!r}, {self.notes})"
 
 
-def test_links_that_repr_does_not_follow_for_long_need_no_padding():
+def test_references_with_a_bounded_repr_need_no_padding():
     pydantic = pytest.importorskip("pydantic")
 
     class Model(pydantic.BaseModel, extra="allow"):
@@ -193,7 +193,7 @@ def test_links_that_repr_does_not_follow_for_long_need_no_padding():
     assert parse(dumps(steps[0], [Step]))[0][:2] == ["graph", 0]
 
 
-def test_many_repetitions_are_paid_with_padding():
+def test_many_repeated_references_add_padding():
     rows = [[0.5] * 10_000] * 1000
     assert 1 << 20 < len(dumps(rows)) < 4 << 20
     back = returned(rows)
@@ -225,7 +225,7 @@ def test_fuzzed_graphs_print_within_their_cost():
         assert max(len(repr(it)) for it in objects) <= 2 * cost, seed
 
 
-def test_identity_of_immutable_values_does_not_show():
+def test_identity_of_immutable_values_does_not_affect_the_encoding():
     def immutables():
         numbers = int("7" * 30), float("1.5"), decimal.Decimal("1.5"), range(int("3"))
         return (*numbers, "".join("ab"), bytes(2), datetime.date(2026, 1, 1), frozenset([1]), tuple([(1,), 2]))  # noqa: C409
@@ -236,7 +236,7 @@ def test_identity_of_immutable_values_does_not_show():
     assert dumps([sys.intern("ab"), values.Mood.CALM] * 2, CLASSES).count(b"ref") == 0
 
 
-def test_failure_in_a_graph_names_its_place_and_leaves_nothing_behind():
+def test_encoding_failure_names_its_path_and_leaves_no_buffers():
     encoder, shared = Encoder(), [b"a"]
     with pytest.raises(Unsupported) as caught:
         encoder.attempt({"a": shared, "b": [shared, print]})
@@ -247,7 +247,7 @@ def test_failure_in_a_graph_names_its_place_and_leaves_nothing_behind():
 SEEN = []
 
 
-def test_results_of_devices_keep_their_links(pool):
+def test_results_keep_shared_references_and_cycles(pool):
     def population():
         members = [Plain(), Plain()]
         members[0].members = members

@@ -92,7 +92,7 @@ def test_pickled_results_have_the_classes_and_functions_of_the_caller(state):
         assert pool.apply(fit, [3]).scale is double
 
 
-def test_failures_of_pickled_calls_affect_only_their_own(state):
+def test_pickled_result_failure_affects_only_its_call(state):
     def result(kind):
         return {"plain": lambda: (1, {2}), "lock": threading.Lock, "error": lambda: 1 / 0}[kind]()
 

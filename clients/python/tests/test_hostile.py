@@ -89,7 +89,7 @@ def test_fuzzed_hostile_messages_take_bounded_work():
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="needs exception groups")
-def test_group_needs_a_list_of_exceptions():
+def test_exception_group_needs_a_list_of_exceptions():
     assert repr(decoded(exception("builtins", "ExceptionGroup", ["m", RANGE]))) == "ValueError('ExceptionGroup: m')"
     group = loads(dumps(ExceptionGroup("m", [KeyError(1)])))  # noqa: F821
     assert repr(group.exceptions) == "(KeyError(1),)"
@@ -343,7 +343,7 @@ def test_implied_members_do_not_reach_the_methods_of_records(lazy):
 
 
 @needs_science
-def test_symbol_that_is_printed_for_each_coefficient_is_short():
+def test_long_polynomial_symbol_is_rejected():
     for symbol in "x" * 1000, ["list", "x"]:
         assert is_rejected([*polynomial(["list", 1])[:-1], symbol])
 

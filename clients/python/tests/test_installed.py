@@ -166,7 +166,7 @@ def test_undeclared_import_is_sent_if_this_machine_has_run_it(site):
     assert list(Session().find("acme")[1]) == ["acme", "acme_graph"]
 
 
-def test_optional_import_follows_this_machine(site):
+def test_optional_import_is_sent_only_if_installed_locally(site):
     site.install("acme_here", {"acme_here.py": ""})
     names, wheels = Session(acme_there="1").find(optional=["acme_here", "acme_there", "json"])
     assert (names, list(wheels)) == ([], ["acme_here"])
@@ -225,7 +225,7 @@ def test_installed_packages_need_neither_pip_nor_packaging(site, monkeypatch, se
     assert (list(Session().find("acme")[1]), searches) == (["acme", "acme_base", "acme_more"], [])
 
 
-def test_notice_as_an_error_prevents_the_upload(site, state):
+def test_package_upload_warning_as_an_error_prevents_the_upload(site, state):
     site.install("acme", {"acme.py": "def f(): pass"}, url=FORK)
     with ClusterExecutor() as pool, warnings.catch_warnings():
         warnings.simplefilter("error", PackageUpload)
@@ -450,7 +450,7 @@ def test_install_command_prints_the_servers_versions(state, capsys):
 
 
 @pytest.mark.slow
-def test_install_command_installs_what_it_can(state, site, tmp_path):
+def test_install_command_continues_after_a_failed_package(state, site, tmp_path):
     state.packages = [{"name": "acme", "version": "1"}, {"name": "acme-new", "version": "1"}]
     site.install("acme", {"acme.py": ""})
     session = Session()

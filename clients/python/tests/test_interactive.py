@@ -44,7 +44,7 @@ def read_all(line: int, shown: list[bytes]) -> None:
 
 
 @pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
-def test_cells_of_a_notebook(tmp_path: Path) -> None:
+def test_functions_from_notebook_cells_are_sent(tmp_path: Path) -> None:
     cells = [f"import pathlib; folder = pathlib.Path({str(tmp_path)!r})", *TYPED[:-1]]
     command = [sys.executable, "-c", SHELL]
     subprocess.run(command, input=json.dumps(cells), text=True, env=environment(), check=True)
@@ -52,7 +52,7 @@ def test_cells_of_a_notebook(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
-def test_magics_and_cells_that_were_edited(state: object) -> None:
+def test_functions_from_magics_and_edited_cells_are_sent(state: object) -> None:
     cells = [
         "import dataclasses, math\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
         "%time print(list(pool.map(lambda n: n + 1, [1, 2])), pool.submit(lambda n: math.sqrt(n), 9).result())",
@@ -70,7 +70,7 @@ def test_magics_and_cells_that_were_edited(state: object) -> None:
     assert printed == ["[2, 3] 3.0", "[3, 4] 8", "[400]", "[7]", "[Point(x=1), Point(x=2, y=5)]"], done
 
 
-def test_code_on_the_command_line(state: object) -> None:
+def test_functions_from_python_dash_c_are_sent(state: object) -> None:
     code = "import cluster_client\nprint(cluster_client.ClusterExecutor().submit(lambda n: n + 1, 1).result())"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "2\n"
 
@@ -78,7 +78,7 @@ def test_code_on_the_command_line(state: object) -> None:
 @pytest.mark.interpreters
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudo-terminal")
 @pytest.mark.parametrize("version", ["3.14"])
-def test_lines_of_the_interpreter(tmp_path: Path, python: str) -> None:
+def test_functions_from_the_repl_are_sent(tmp_path: Path, python: str) -> None:
     """The REPL keeps sources from Python 3.13 on."""
     import pty
 

@@ -166,7 +166,7 @@ def test_a_failing_constructor_leaves_no_process():
 
 
 @pytest.mark.usefixtures("program")
-def test_a_collected_cluster_stops_after_its_calls():
+def test_garbage_collected_cluster_stops_after_its_calls():
     future = LocalCluster(worker=False).submit(abs, 1)
     with pytest.raises(concurrent.futures.TimeoutError):
         future.result(0.5)
@@ -190,7 +190,7 @@ def test_calls_fail_when_the_cluster_dies(name):
 
 
 @pytest.mark.usefixtures("program")
-def test_without_a_browser_the_link_is_shown(tmp_path, monkeypatch, caplog):
+def test_invite_link_is_logged_without_a_browser(tmp_path, monkeypatch, caplog):
     monkeypatch.setenv("CHROMIUM", str(tmp_path / "missing"))
     with LocalCluster() as local:
         assert "No worker was started" in caplog.text
@@ -251,7 +251,7 @@ def test_the_installed_wheel_is_found_without_the_path(program, tmp_path, monkey
     LocalCluster(worker=False).shutdown()
 
 
-def test_another_program_of_that_name_is_not_taken(tmp_path, monkeypatch):
+def test_unrelated_cluster_program_on_the_path_is_ignored(tmp_path, monkeypatch):
     (tmp_path / "cluster").symlink_to("/bin/true")
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr("sys.path", [])
@@ -311,7 +311,7 @@ def test_a_notebook_shows_the_current_devices_and_frees_a_replaced_cluster(tmp_p
     wait_until(lambda: not processes())
 
 
-def test_the_view_has_the_code_and_escapes_what_it_shows():
+def test_notebook_view_has_the_qr_code_and_escapes_html():
     announced = _managed.Announcement("u", "k", "d", 'http://a/"', "data:image/png;base64,AA", "l", None)
     html = rendered(announced, [{"workerId": f"<script>{n}", "maxSlots": 2} for n in range(32)])
     for part in ('src="data:image/png;base64,AA"', 'href="http://a/&quot;"', "32 devices with 64 slots", "and 2 more"):

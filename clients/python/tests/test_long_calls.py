@@ -117,7 +117,7 @@ def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, m
     assert not any("logs" in it for it in state.requests)
 
 
-def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
+def test_progress_bar_gets_reported_progress_and_wait_reasons(state, monkeypatch):
     monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 600)
     state.permits = 1
     with ClusterExecutor() as pool:
@@ -141,7 +141,7 @@ def test_the_bar_gets_reported_progress_and_lasting_reasons(state, monkeypatch):
         (State(0, 0, "loading on 1 device"), "f() 0 of 4 · loading on 1 device"),
     ],
 )
-def test_the_text_of_the_bar_after_a_minute(state, text, monkeypatch):
+def test_progress_bar_shows_rate_and_time_left(state, text, monkeypatch):
     progress = Progress("f()", 4, lambda: state, is_shown=False)
     monkeypatch.setattr("time.monotonic", lambda: progress._begin + 60)
     assert progress._text(state) == text

@@ -13,7 +13,7 @@ from cluster_client._packages._wheels import _MARKERS
 ROOT = Path(__file__).parents[3]
 
 
-def test_cli_and_server_have_the_clients_values(monkeypatch):
+def test_cli_and_server_have_the_clients_marker_values(monkeypatch):
     lock = json.loads((ROOT / "worker-wasm/languages/python/pyodide-lock.json").read_text("utf-8"))["info"]
     monkeypatch.setattr(sys, "argv", ["", json.dumps({"python": lock["python"].split(".")})])
     cli = runpy.run_path(str(ROOT / "crates/cli/src/job/program/python/pip_wheels.py"))["DEVICES"]
@@ -38,5 +38,5 @@ def reported():
     }
 
 
-def test_devices_report_the_clients_values(real_pool):
+def test_devices_report_the_clients_marker_values(real_pool):
     assert real_pool.submit(reported).result() == _MARKERS

@@ -104,7 +104,7 @@ class Shape:
         return side**2
 
 
-def test_annotations_are_values(pool):
+def test_annotations_are_evaluated_on_devices(pool):
     class Inner:
         pass
 
@@ -329,7 +329,7 @@ def test_namespaces_stay_separate(pool):
     assert pool.submit(lambda: __file__).result() == Path(__file__).as_posix()
 
 
-def test_modules_that_code_made_are_sent(tmp_path, monkeypatch):
+def test_dynamically_created_modules_are_sent(tmp_path, monkeypatch):
     made = types.ModuleType("made_by_code")
     exec("RATE = 4\ndef rated(n):\n    return n * RATE", vars(made))
     monkeypatch.setitem(sys.modules, made.__name__, made)
@@ -373,7 +373,7 @@ class Sized(abc.ABC):  # noqa: B024
 Sized.register(tuple)
 
 
-def test_own_registries_have_their_members_once(pool):
+def test_registration_side_effects_are_not_repeated(pool):
     made = dataclasses.make_dataclass("Made", [("x", int), ("y", list, dataclasses.field(default_factory=list))])
     same_there(
         pool,

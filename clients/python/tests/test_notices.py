@@ -148,7 +148,7 @@ def shared_memory():
     SharedMemory(create=True, size=1)
 
 
-def test_impossible_functions_name_an_alternative(account, real_pool):
+def test_unavailable_system_functions_name_an_alternative(account, real_pool):
     url = account["url"]
     port = int(url.rstrip("/").rpartition(":")[2])
     attempts = [

@@ -58,7 +58,7 @@ def test_imports_select_the_servers_packages_and_the_set_only_grows(find):
     assert find([]) == (["scikit-learn", "tzdata"], [])
 
 
-def test_own_wheels_are_taken_with_what_they_need(find, tmp_path):
+def test_given_wheels_are_sent_with_their_dependencies(find, tmp_path):
     own = wheel(tmp_path, "own", "1", "Requires-Dist: numpy>=2", "Requires-Dist: unobtainable")
     assert find([own, "zope_interface>=1.2"], "own") == (["numpy", "zope-interface"], ["own-1"])
 
@@ -77,7 +77,7 @@ def test_dependencies_follow_the_markers_of_devices_and_leave_out_the_servers(fi
 
 
 @pytest.mark.slow
-def test_a_version_is_honoured_or_refused(find, tmp_path):
+def test_pinned_version_is_used_or_rejected(find, tmp_path):
     wheel(tmp_path, "zope_interface", "1.10")
     assert find(["zope.interface==1.10"]) == ([], ["zope_interface-1.10"])
     with pytest.raises(CannotTravel, match=r"no wheel of numpy==1\.0 .* the server offers only 2\.4\.3"):
@@ -99,7 +99,7 @@ def test_a_version_is_honoured_or_refused(find, tmp_path):
         (["--pre"], [], "not a valid requirement"),
     ],
 )
-def test_what_devices_will_lack_is_named(find, wanted, modules, words):
+def test_unavailable_package_is_named_in_the_error(find, wanted, modules, words):
     with pytest.raises(CannotTravel, match=words):
         find(wanted, *modules)
     assert find([], "numpy") == (["numpy"], [])

@@ -114,7 +114,7 @@ def test_imap_submits_each_item_as_it_is_read(shared):
     assert seen == [4, 16, 256]
 
 
-def test_imap_reads_an_endless_input_only_so_far(state, monkeypatch):
+def test_imap_limits_its_read_ahead(state, monkeypatch):
     monkeypatch.setattr(_pool, "_AHEAD_CALLS", 10)
     state.permits, numbers = 3, itertools.count()
     with Pool() as pool:
@@ -144,7 +144,7 @@ def test_close_and_join_wait_for_tasks_and_callbacks(state):
     assert (seen, result.get(0), results.next(0)) == ([(9, False)], 9, 16)
 
 
-def test_terminate_cancels_and_explains_a_wait(state):
+def test_terminate_cancels_tasks_and_waiting_raises(state):
     state.permits, seen = 0, []
     with Pool() as pool:
         result = pool.map_async(power, [1, 2], error_callback=seen.append)

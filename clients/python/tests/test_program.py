@@ -41,7 +41,7 @@ def checked(number: float, factor: int = LIMIT) -> list[Any]:
     return [above(number), factor, math.floor(number)]
 
 
-def test_helpers_constants_imports_and_defaults_come_along(tmp_path: Path) -> None:
+def test_helpers_constants_imports_and_defaults_are_sent(tmp_path: Path) -> None:
     assert call(tmp_path, checked, 3.5) == [True, 3, 3]
     assert call(tmp_path, checked, 2, factor=8) == [False, 8, 2]
 
@@ -51,11 +51,11 @@ def from_table() -> list[Any]:
     return [TABLE["a"], first, sorted(second), TABLE["pattern"].match("xxy")[0], Point(1)]
 
 
-def test_values_arrive_as_they_are_here(tmp_path: Path) -> None:
+def test_global_values_arrive_unchanged(tmp_path: Path) -> None:
     assert call(tmp_path, from_table) == [1, "b", ["c"], "xx", [1, 7]]
 
 
-def test_lambdas_of_one_line_are_told_apart(tmp_path: Path) -> None:
+def test_lambdas_on_one_line_are_distinguished(tmp_path: Path) -> None:
     offset = 10
     pair = (lambda x: x + offset, lambda x: x - offset)
     assert [call(tmp_path, it, 1) for it in pair] == [11, -9]
@@ -183,13 +183,13 @@ def area_of_square(side: float) -> str:
     return units.square_metres(shapes.rectangle(side, side)) + shortened("abcdef")
 
 
-def test_own_modules_travel_with_what_is_used_of_them(tmp_path: Path) -> None:
+def test_only_the_used_parts_of_own_modules_are_sent(tmp_path: Path) -> None:
     assert call(tmp_path, area_of_square, 3) == "9 m²abc…"
     # The module also imports a package that no device has.
     assert packed(area_of_square).needs.modules == {}
 
 
-def test_functions_of_python_itself(tmp_path: Path) -> None:
+def test_builtin_and_standard_library_functions_are_called(tmp_path: Path) -> None:
     assert call(tmp_path, math.sqrt, 9) == 3
     assert call(tmp_path, str.upper, "a") == "A"
     assert call(tmp_path, os.path.basename, "a/b") == "b"
@@ -223,13 +223,13 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     assert other.value.type == "Trouble"
 
 
-def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
+def test_file_not_found_error_keeps_its_filename(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError, match=r"'/gone/prices\.csv'") as caught:
         call(tmp_path, lambda: open("/gone/prices.csv"))  # noqa: PTH123, SIM115
     assert caught.value.filename == "/gone/prices.csv"
 
 
-def test_one_failure_leaves_the_other_calls_alone(tmp_path: Path) -> None:
+def test_failing_call_spares_the_others_of_its_item(tmp_path: Path) -> None:
     with contextlib.closing(Device(tmp_path)) as device:
         sent = packed(math.sqrt)
         args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
@@ -266,7 +266,7 @@ def logged() -> str:
     return LOG.readline()
 
 
-def test_what_cannot_travel_is_named() -> None:
+def test_unpicklable_value_is_named_in_the_error() -> None:
     lock = threading.Lock()
     local = LOG
 
@@ -287,13 +287,13 @@ def test_what_cannot_travel_is_named() -> None:
         packed(3)  # type: ignore[arg-type]
 
 
-def test_modules_that_devices_lack_are_listed_with_who_uses_them() -> None:
+def test_needed_packages_are_listed_with_their_users() -> None:
     def own() -> Any:
         import _pytest.outcomes
 
         return pytest.approx(1), _pytest.outcomes
 
     assert packed(own).needs.modules == {
-        "pytest": "test_modules_that_devices_lack_are_listed_with_who_uses_them.<locals>.own()",
-        "_pytest": "test_modules_that_devices_lack_are_listed_with_who_uses_them.<locals>.own()",
+        "pytest": "test_needed_packages_are_listed_with_their_users.<locals>.own()",
+        "_pytest": "test_needed_packages_are_listed_with_their_users.<locals>.own()",
     }

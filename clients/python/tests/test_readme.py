@@ -18,7 +18,7 @@ def check() -> None:
     assert (failed, tried > 10) == (0, True)
 
 
-def test_with_the_server_of_the_tests(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_readme_examples_pass_with_the_test_server(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(state.directory)
     check()
 
@@ -27,6 +27,6 @@ def test_with_the_server_of_the_tests(state: server.State, monkeypatch: pytest.M
     not (os.environ.get("CLUSTER_HOST") and os.environ.get("CLIENT_API_KEY")),
     reason="needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY",
 )
-def test_with_a_real_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_readme_examples_pass_with_a_real_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     check()

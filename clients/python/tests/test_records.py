@@ -51,13 +51,13 @@ def test_plain_values_of_the_standard_library():
     assert returned(file).read() == b"bc" and returned(generator).random() == generator.random()
 
 
-def test_arguments_name_no_class():
+def test_library_classes_are_unsupported_in_encoded_arguments():
     """pandas arguments use the format, and fall back to `pickle`, which also sends what a class needs."""
     with pytest.raises(Unsupported):
         dumps(http.HTTPStatus.OK)
 
 
-def test_record_with_other_fields_here_is_an_error():
+def test_record_with_mismatched_fields_is_an_error():
     message = dumps(decimal.Decimal(1).as_tuple(), ()).replace(b"sign digits", b"digits sign")
     with pytest.raises(CannotTravel, match="DecimalTuple with other fields"):
         loads(message)
@@ -281,7 +281,7 @@ def test_data_classes_of_any_library_come_back(acme):
     assert (back["code"].is_valid, back["span"].length(), back["box"].area()) == (True, 2, 9)
 
 
-def test_library_class_whose_code_could_act_for_a_device_is_refused_on_both_sides(acme):
+def test_impure_library_class_is_rejected_by_encoder_and_decoder(acme):
     contents = {"Opens": "a", "Constructs": "a", "Hides": 1, "Delegates": ["list"], "Handle": None}
     contents |= {"Loads": "a", "Formats": "a", "Evaluates": ["dict"], "Restores": ["dict"]}
     for name, content in contents.items():

@@ -13,7 +13,7 @@ np = pytest.importorskip("numpy")
 arrays = pytest.importorskip("arrays", reason="needs pandas and scipy", exc_type=ImportError)
 
 
-def test_arrays_frames_and_matrices_go_there_and_back(science):
+def test_arrays_frames_and_matrices_round_trip(science):
     sent = arrays.examples()
     for back, value in zip(science.map(lambda it: it, sent, chunksize=len(sent)), sent, strict=True):
         arrays.assert_same(back, value)

@@ -60,9 +60,7 @@ def test_key_of_a_killed_local_cluster_is_never_sent(home: Path, lock: IO[bytes]
         assert len(state.requests) == 1
 
 
-def test_arguments_count_before_the_environment_and_that_before_the_login(
-    home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_arguments_override_environment_which_overrides_login(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     keep(home, json.dumps({"host": "https://kept.example", "key": "kept"}))
     assert account(None, None) == ("https://kept.example", "kept")
     monkeypatch.setenv("CLIENT_API_KEY", "set")
@@ -72,7 +70,7 @@ def test_arguments_count_before_the_environment_and_that_before_the_login(
     assert account("http://given.example", "given") == ("http://given.example", "given")
 
 
-def test_a_key_goes_to_its_own_server_alone(home: Path) -> None:
+def test_saved_key_is_not_sent_to_another_server(home: Path) -> None:
     keep(home, json.dumps({"host": "https://kept.example", "key": "kept"}))
     with pytest.raises(ClusterError, match="No key for http://other"):
         account("http://other.example", None)
@@ -99,7 +97,7 @@ def test_a_malformed_file_of_a_local_cluster_counts_as_absent(home: Path, text: 
         account(None, None)
 
 
-def test_what_is_wrong_is_answered_with_what_to_do(home: Path) -> None:
+def test_invalid_url_key_or_login_error_has_a_remedy(home: Path) -> None:
     for url, words in [
         ("localhost:8080", "write http://localhost:8080"),
         ("grid.example", "write https://grid.example"),

@@ -42,7 +42,7 @@ def test_limit_on_the_digits_of_integers_applies(pool):
     assert isinstance(pool.submit(lambda n: len(str(10**n)), 5000).exception(), ValueError)
 
 
-def test_settings_are_those_of_each_submission(pool):
+def test_settings_are_captured_at_each_submission(pool):
     futures, expected = [], []
     for digits, limit in (50, 5000), (3, 400), (28, 1000), (50, 5000):
         with decimal.localcontext() as context, recursion_limit(limit):

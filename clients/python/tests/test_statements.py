@@ -166,7 +166,9 @@ def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly(
         ("csv", "def tune(it):\n  it.size = 1\ntune(work)\ntune(csv)\ncheck()", 1),
     ],
 )
-def test_statements_count_if_they_may_have_run_and_are_not_repeated(tmp_path, monkeypatch, task, rest, expected):
+def test_statements_are_reported_if_they_may_have_run_and_the_call_does_not_repeat_them(
+    tmp_path, monkeypatch, task, rest, expected
+):
     script, statements, messages = tmp_path / "script.py", Statements(), []
     script.write_text(f"import csv\ndef work(name, more):\n  {task}\n{rest}\n")
     monkeypatch.delitem(sys.modules, "csv", raising=False)  # The script changes a copy of the module.
@@ -201,5 +203,5 @@ def computed(number):
     return result
 
 
-def test_functions_of_any_name_are_judged_by_their_source():
+def test_state_changing_functions_are_detected_from_their_source():
     assert [writes_state(it) for it in (digits, option, computed, len)] == [True, True, False, False]

@@ -13,11 +13,11 @@ from cluster_client._errors import raised, reported
 from cluster_client._transport._results import Restorer
 
 
-def test_what_is_no_base64_stays_the_object_that_it_is() -> None:
+def test_invalid_base64_stays_a_plain_object() -> None:
     assert Restorer(None).value([{"$bytes": "A"}, {"$bytes": "AA=="}]) == [{"$bytes": "A"}, b"\0"]
 
 
-def test_the_error_of_a_device_steers_no_terminal() -> None:
+def test_device_errors_have_no_terminal_control_characters() -> None:
     text = "a\x1b[2J\u202eb"
     builtin = {"type": "ValueError", "module": "builtins", "message": text, "args": [text], "traceback": text}
     for error in reported({"type": text, "message": text, "stack": text}, is_python=True), raised(builtin, {}):
@@ -35,13 +35,13 @@ def test_the_error_of_a_device_steers_no_terminal() -> None:
         ("KeyError", "{[]:1}", None),
     ],
 )
-def test_an_error_that_no_function_raises_is_an_error_like_others(name: str, message: str, args: Any) -> None:
+def test_forged_exception_arguments_print_safely(name: str, message: str, args: Any) -> None:
     described = {"type": name, "module": "builtins", "message": message, "args": args}
     for error in raised(described, {}), reported(described, is_python=True):
         assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
 
 
 @pytest.mark.parametrize("value", [[[], {}, []], [[1, 2, 3], {}, []], [[1, 2], {"7": {}}, []], 5, None])
-def test_an_answer_of_another_length_shifts_no_values(value: Any) -> None:
+def test_result_with_the_wrong_length_is_malformed(value: Any) -> None:
     with pytest.raises(ClusterError, match="malformed"):
         json_outcomes({"value": value}, 2, {}, "f()", set())

@@ -34,7 +34,7 @@ def index(monkeypatch):
 
 
 @pytest.mark.slow
-def test_index_that_refuses_is_not_taken_for_a_missing_wheel(index):
+def test_index_403_is_not_reported_as_a_missing_wheel(index):
     index.download({"unknown": ["unknown"], "blocked": ["blocked"]})
     assert index.failures["unknown"] == ""
     assert "/blocked/: 403" in index.failures["blocked"]

@@ -42,14 +42,14 @@ def evaluate(path, text):
     return eval(text)
 
 
-def test_unnamed_definitions_come_without_values(pool):
+def test_definitions_for_computed_names_are_sent_without_data(pool):
     assert SECRET.encode() not in packed(evaluate).payload
     assert pool.submit(evaluate, "", "Color.GREEN.value, Point(1, 2).y").result() == (2, 2)
     assert "global `Keys`" in pool.submit(evaluate, "", "Keys").exception().__notes__[0]
 
 
 @pytest.mark.parametrize("text", ["report.csv", "report", "report()", "Keys"])
-def test_arguments_name_no_values(text):
+def test_string_arguments_cause_no_global_to_be_sent(text):
     packer = ExactPacker(evaluate, None)
     packer.call((text, "1+1"), {})
     assert SECRET.encode() not in packer.definitions().payload
@@ -69,11 +69,11 @@ def test_arguments_name_no_values(text):
         lambda frame, text: (frame.query(text), "ask @SECRET"),
     ],
 )
-def test_unrelated_literals_name_no_values(function):
+def test_unrelated_literals_cause_no_global_to_be_sent(function):
     assert SECRET.encode() not in packed(function).payload
 
 
-def test_literals_that_reach_a_lookup_name_values():
+def test_literals_in_a_lookup_send_the_global():
     def select(frame):
         parts = ["size > 1"]
         parts.append("key == @SECRET")

@@ -44,7 +44,7 @@ def sent(value: object) -> Any:
     return json.loads(to_json(value, "the item"))
 
 
-def test_what_json_has_travels_as_it_is() -> None:
+def test_json_compatible_values_convert_without_a_warning() -> None:
     value = {"a": [1, 2.5, None, True, "é"], "b": {}, "long": 2**80}
     with warnings.catch_warnings():
         warnings.simplefilter("error")
@@ -55,7 +55,7 @@ def test_what_json_has_travels_as_it_is() -> None:
         assert sent([Array([1, 2]), Array(2.5)]) == [[1, 2], 2.5]
 
 
-def test_bytes_travel_both_ways() -> None:
+def test_bytes_round_trip_as_base64() -> None:
     for value in (b"\x00\xff", bytearray(b"\x00\xff"), memoryview(b"\x00\xff")):
         text = to_json({"x": [value]}, "the item")
         assert text == '{"x":[{"$bytes":"AP8="}]}'
@@ -76,7 +76,7 @@ def test_bytes_travel_both_ways() -> None:
         (Counter({2.5: 1}), {"2.5": 1}, "the key 2.5 of a dict"),
     ],
 )
-def test_what_is_changed_is_said(value: object, there: object, words: str) -> None:
+def test_lossy_conversion_gives_a_warning(value: object, there: object, words: str) -> None:
     with pytest.warns(ValueChanged, match="the item: ") as caught:
         assert sent(value) == there
     [warning] = [it for it in caught if it.category is ValueChanged]
@@ -84,7 +84,7 @@ def test_what_is_changed_is_said(value: object, there: object, words: str) -> No
     assert warning.filename == __file__
 
 
-def test_what_has_no_form_is_named_with_its_place() -> None:
+def test_unconvertible_value_error_names_its_path() -> None:
     endless: list[Any] = []
     endless.append(endless)
     for value, words in [

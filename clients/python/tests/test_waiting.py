@@ -25,7 +25,7 @@ def idle_pool(state):
         state.set(permits=None, cut_after=None)
 
 
-def test_each_new_reason_is_reported_and_one_that_returns(state, idle_pool, caplog):
+def test_new_and_recurring_wait_reasons_are_logged(state, idle_pool, caplog):
     idle_pool.submit(abs, 1)
     expected = []
     for progress, status, reason in [
