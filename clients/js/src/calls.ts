@@ -1,4 +1,4 @@
-/** `Cluster.submit`: single calls. Those that are made while the previous ones are being sent become one job. */
+/** `Cluster.submit`: single calls. Calls that are made while earlier ones are being sent become one job. */
 
 import { ClusterError, errorOf } from './errors.js';
 import type { Http } from './http.js';
@@ -8,9 +8,9 @@ import { type Row, outcomeOf } from './results.js';
 import type { CallJob, Session } from './session.js';
 import { Tie, reasonOf } from './waiting.js';
 
-/** A promise of what a function returns on another device. */
+/** A promise of a function's return value on a device. */
 export interface Call<Result> extends Promise<Result> {
-  /** Gives the call up: the promise rejects with an `AbortError`, and the device is told if nobody else waits for it. */
+  /** Cancels the call: the promise rejects with an `AbortError`. Its job stops once it has no other pending calls. */
   cancel(): void;
 }
 
@@ -31,10 +31,10 @@ export class Batch {
   readonly #session: Session;
   readonly #calls: Pending[] = [];
   readonly #stop: Tie;
-  /** Calls that somebody waits for. */
+  /** The number of unsettled calls. */
   #left = 0;
 
-  /** The batch takes calls until `turn` resolves. */
+  /** The batch accepts calls until `turn` resolves, and is then sent. */
   constructor(http: Http, session: Session, draft: () => Promise<Draft>, turn: Promise<unknown>, signal?: AbortSignal) {
     this.#http = http;
     this.#session = session;
@@ -49,7 +49,7 @@ export class Batch {
   add<Result>(args: readonly unknown[]): Call<Result> {
     let call: Pending | undefined;
     const promise = new Promise<unknown>((resolve, reject) => {
-      // Now, as the caller may change them afterwards.
+      // Copied now, because the caller may change the arguments afterwards.
       const item = itemOf(args.slice(0, args.findLastIndex((it) => it !== undefined) + 1), 'arguments');
       // A Blob that cannot be read is reported when the batch is sent.
       if (item instanceof Promise) item.catch(() => undefined);
@@ -59,14 +59,14 @@ export class Batch {
     }) as Promise<Result>;
     const cancel = (): void => {
       if (call === undefined || call.isSettled) return;
-      // Who gives up a call need not wait for it.
+      // The caller need not await a cancelled call, so its rejection must not count as unhandled.
       promise.catch(() => undefined);
       this.#fail([call], new DOMException('The call was cancelled', 'AbortError'));
     };
     return Object.assign(promise, { cancel });
   }
 
-  /** Whether it was not settled before. */
+  /** Marks a call as settled. Returns false if it already was. */
   #settle(call: Pending): boolean {
     if (call.isSettled) return false;
     call.isSettled = true;
@@ -120,7 +120,7 @@ export class Batch {
     }
   }
 
-  /** Submits a job, and settles each call as soon as its result is there. */
+  /** Submits a job, and settles each call as soon as its result arrives. */
   async #start(part: Part, calls: readonly Pending[]): Promise<void> {
     const { signal } = this.#stop;
     const answered = new Set<Pending>();
@@ -160,7 +160,7 @@ export class Batch {
   }
 }
 
-/** Whether an argument is too large for the server or its quota, or is a Blob that cannot be read. */
+/** Whether an error concerns one argument: it is too large for the server or its quota, or is an unreadable Blob. */
 function concernsOneCall(error: unknown): boolean {
   if (error instanceof ClusterError) return error.status === 413 || error.status === 507;
   return error instanceof DOMException && ['NotReadableError', 'NotFoundError'].includes(error.name);

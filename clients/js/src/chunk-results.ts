@@ -8,7 +8,7 @@ import { type End, type Row, follow } from './results.js';
 import type { CallJob, Session } from './session.js';
 import { throwIfAborted, unlessAborted } from './waiting.js';
 
-/** Beyond this, results stay on the server until they are read. */
+/** Beyond this many unread bytes, further results stay on the server until they are read. */
 const MAX_UNREAD_BYTES = 32 << 20;
 /** Reading past this many results is cheaper than a new request. */
 const MAX_SCANNED_ROWS = 64;
@@ -68,7 +68,7 @@ export class ChunkResults {
     this.#prefetcherOf(job).add(row);
   }
 
-  /** Rows can arrive before `accepted` has resolved. */
+  /** Creates the prefetcher on first use, because rows can arrive before `accepted` has resolved. */
   #prefetcherOf(job: CallJob): Prefetcher {
     return (this.#prefetcher ??= new Prefetcher(this.#http, job, this.#signal));
   }
@@ -105,7 +105,9 @@ export class ChunkResults {
     }
   }
 
-  /** Reads one more result on the way to that of `wanted`. Once results are freed, the server only has completion order. */
+  /**
+   * Reads one more result on the way to item `wanted`. Once results are freed, the server serves only completion order.
+   */
   async #fetch(job: CallJob, wanted: number): Promise<void> {
     const { receipts } = job;
     const after = (this.#dropped.get(wanted) ?? receipts.arrived + 1) - 1;

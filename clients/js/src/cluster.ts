@@ -1,4 +1,4 @@
-/** The cluster as a program sees it. */
+/** `Cluster`, the entry point of this package, and its options. */
 
 import { Batch, type Call } from './calls.js';
 import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js';
@@ -18,33 +18,33 @@ import { sleep } from './waiting.js';
 /** Random numbers depend on a call's position in its job, so calls with a `seed` wait this long for others. */
 const SEEDED_BATCH_MS = 50;
 
-/** How functions are called. */
+/** The options of `map` and `submit`. */
 export interface CallOptions extends JobOptions, Abortable {
-  /** What the function uses from around it: `{ uses: { helper, constant } }`. */
+  /** The outer variables that the function uses: `{ uses: { helper, constant } }`. */
   readonly uses?: Uses;
-  /** What the function reads as `files['model.json'].json()`. */
+  /** Files that the function can read, as in `files['model.json'].json()`. */
   readonly files?: Files;
 }
 
-/** How a program runs. */
+/** The options of `run`. */
 export interface RunOptions extends CallOptions {
-  /** What the program gets beside its item. */
+  /** A value that every run of the program gets as `args`. */
   readonly args?: unknown;
-  /** How much there is to do, and how much of it at once. */
+  /** The total number of units of work. `unitsPerShard` of them form one shard. */
   readonly units?: number;
   readonly unitsPerShard?: number;
-  /** Instead of `units`: a data set, the path of a file, a file, or a list. The program runs for each item. */
+  /** Instead of `units`: a dataset, the path of a file, a Blob, or a list. The program runs once for each item. */
   readonly items?: Dataset | string | URL | Blob | Items<unknown>;
   readonly reducer?: Reducer;
-  /** What becomes of an item or shard that failed everywhere. */
+  /** The handling of an item or shard whose attempts have all failed. */
   readonly onShardError?: 'record' | 'fold' | 'skip' | 'fail';
-  /** Follows from the name of the program's file. */
+  /** The program's language. By default it follows from the file's extension. */
   readonly language?: 'javascript' | 'python' | 'wasm';
-  /** Packages of a program in Python. */
+  /** The packages that a Python program needs. */
   readonly packages?: readonly string[];
 }
 
-/** How the cluster is reached. */
+/** The options of the `Cluster` constructor. */
 export interface ClusterOptions extends Abortable, AccessOptions {
   /** The client key; by default `CLIENT_API_KEY`, or the one that the `cluster` command saved for the server. */
   readonly key?: string;
@@ -52,24 +52,24 @@ export interface ClusterOptions extends Abortable, AccessOptions {
   readonly session?: string;
 }
 
-/** A job that is being submitted: it can be awaited, or asked at once. */
+/** A job that is being submitted. Await it for the `Job`, or call that job's methods directly. */
 export type Submitted<Value> = Promise<Job<Value>> & Pick<Job<Value>, 'cancel' | 'logs' | 'result' | 'results' | 'status'>;
 
 type AnyFunction = (...args: never[]) => unknown;
 
 type Generated = Generator<unknown, unknown, never> | AsyncGenerator<unknown, unknown, never>;
 
-/** The list of what a generator yields. */
+/** The array of the values that a generator yields. */
 type Rows<Result> = Result extends Iterable<infer Row> | AsyncIterable<infer Row> ? Row[] : Result;
 
 interface UnsentBatch {
-  /** Its source: nothing else of a function travels, so two that read alike are the same. */
+  /** The function's name and source. Nothing else of it is sent, so functions with equal text can share a batch. */
   readonly text: string;
   readonly options: CallOptions;
   readonly batch: Batch;
 }
 
-/** A server, and the devices that compute for it. */
+/** A client of one server, whose devices run functions and programs. */
 export class Cluster {
   readonly #http: Http;
   readonly #options: CallOptions;
@@ -78,7 +78,7 @@ export class Cluster {
 
   /**
    * `address` defaults to `CLUSTER_HOST`, then to the server of `cluster login` or of a running `cluster up`; in
-   * browsers to the server of the page. `signal` ends all that is called here.
+   * browsers to the server of the page. `signal` aborts all of this client's calls.
    */
   constructor(address?: string | URL, options?: ClusterOptions);
   constructor(options: ClusterOptions);
@@ -102,15 +102,17 @@ export class Cluster {
     this.#batches = new Set();
   }
 
-  /** The same cluster with options for every call that is made of it, such as `uses` for `submit`. */
+  /**
+   * Returns a client of the same cluster and session with default options for every call, such as `uses` for `submit`.
+   */
   with(options: CallOptions): Cluster {
     return new Cluster(this, options);
   }
 
   /**
-   * Calls `fn(item, index, job)` for each item, on all devices. Gives what it returns in the order of the items, as it comes.
-   * The first error ends it. Items may be without end: so many are taken as keep the devices busy.
-   * A generator function gives a list of rows for each item.
+   * Calls `fn(item, index, job)` for each item on the devices, and yields the results in the order of the items. The
+   * first error ends the iteration. `items` may be endless: they are read only fast enough to keep the devices busy. A
+   * generator function gives an array of rows for each item.
    */
   map<Item, Result extends Generated, State = unknown>(
     fn: (item: Item, index: number, job: RunningJob<State>) => Result,
@@ -134,7 +136,7 @@ export class Cluster {
     });
   }
 
-  /** Calls a function on another device. Calls that are made together, or while one is being sent, share a job. */
+  /** Calls a function on a device. Calls that are made together, or while one is being sent, share a job. */
   submit<Args extends unknown[], Result extends Generated>(fn: (...args: Args) => Result, ...args: Args): Call<Rows<Result>>;
   submit<Args extends unknown[], Result>(fn: (...args: Args) => Result, ...args: Args): Call<Awaited<Result>>;
   submit(fn: AnyFunction, ...args: unknown[]): Call<unknown> {
@@ -151,8 +153,8 @@ export class Cluster {
   }
 
   /**
-   * Runs a program: the path of its file, its source, or a function that gets `(item, job)`. Once, or in shards if there
-   * are `units` or `items`.
+   * Runs a program, given as a path, as source text, or as a function of `(item, job)`. It runs once, or in shards if
+   * there are `units` or `items`.
    */
   run<Value = unknown>(program: string | URL | AnyFunction, options: RunOptions = {}): Submitted<Value> {
     const job = this.#run<Value>(program, this.#with(options));
@@ -192,7 +194,7 @@ export class Cluster {
     return (await this.dataset(items, { signal })).dataset;
   }
 
-  /** Sends items: the path of a file in any format that the server reads, a file, or a list. */
+  /** Uploads a dataset: a path or Blob of a file in any format that the server reads, or an iterable of items. */
   async dataset(
     content: string | URL | Blob | Items<unknown>,
     { signal = this.#options.signal, ...reading }: Reading & Abortable = {},
@@ -203,12 +205,14 @@ export class Cluster {
     return createDataset(this.#http, ndjson(content), { ...reading, format: 'ndjson' }, signal);
   }
 
-  /** A job that was submitted before, by its id. */
+  /** Returns the job with this id, which may have been submitted earlier or by another client. */
   job<Value = unknown>(id: string): Job<Value> {
     return new Job(this.#http, id);
   }
 
-  /** The options of every call, where one does not say otherwise. What is said of one rule says nothing of another. */
+  /**
+   * Merges a call's options over the client's. A call with its own `redundancy` inherits no `quorum` or `checkRate`.
+   */
   #with<Options extends CallOptions>(options: Options): CallOptions & Options {
     const common: { -readonly [Name in keyof CallOptions]: CallOptions[Name] } = { ...this.#options };
     if (options.redundancy !== undefined) {
@@ -235,7 +239,7 @@ const textOf = (fn: unknown): string =>
 const isItems = (value: unknown): value is Items<unknown> =>
   typeof value === 'object' && value !== null && (Symbol.iterator in value || Symbol.asyncIterator in value);
 
-/** Whether two calls can travel together: their options have the same members, also one level below. */
+/** Whether two values are equal down to `depth` levels of plain objects. Calls with equal options can share a job. */
 function isSame(one: unknown, other: unknown, depth = 2): boolean {
   if (Object.is(one, other)) return true;
   if (depth === 0 || !isPlain(one) || !isPlain(other)) return false;

@@ -6,13 +6,13 @@ import { hashOf } from './storage.js';
 import { decode } from './values.js';
 import { Pauses, sleep, throwIfAborted } from './waiting.js';
 
-/** Devices choose the files, so their total is bounded. Servers allow 256 MiB by default. */
+/** The limit for the files of one result, which a device chooses. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;
 const PARALLEL_FILES = 4;
 const RESUME_LIMIT_MS = 5 * 60_000;
 const HASH = /^[0-9a-f]{64}$/;
 
-/** A result that refers to something it cannot have. */
+/** An error of a result that refers to a missing, corrupt or oversized file. */
 export class BadResultError extends Error {}
 
 type Holder = Record<string, unknown>;
@@ -38,7 +38,7 @@ export class Downloads {
     this.#signal = signal;
   }
 
-  /** The size of the files so far, with their copies. After a failure it is the most that they can have. */
+  /** The bytes downloaded so far, including copies. After a failure, this is above the limit. */
   get bytes(): number {
     return MAX_RESULT_BYTES - this.#bytesLeft;
   }
@@ -58,7 +58,7 @@ export class Downloads {
     return root.value;
   }
 
-  /** Downloads a file once. Each place gets its own copy, since equal buffers need not have been the same one. */
+  /** Downloads a file once. Each reference gets its own copy, since equal buffers need not have been the same one. */
   async #fill(hash: string, places: readonly Place[]): Promise<void> {
     const bytes = await this.#download(hash);
     this.#bytesLeft -= bytes.length * (places.length - 1);
@@ -66,7 +66,7 @@ export class Downloads {
     for (const [number, { holder, name }] of places.entries()) holder[name] = number === 0 ? bytes : bytes.slice();
   }
 
-  /** Puts the buffers in place, and returns the places of each file by its hash. */
+  /** Substitutes the inline buffers, and returns the references to each file by its hash. */
   #resolveBuffers(root: Holder): Map<string, Place[]> {
     const references = new Map<string, Place[]>();
     const holders = [root];
@@ -94,7 +94,7 @@ export class Downloads {
         return bytes;
       });
     } catch (error) {
-      // The other downloads of this result are of no use now.
+      // Stops the other downloads of this result, which are useless now.
       this.#bytesLeft = -1;
       if (!(error instanceof ClusterError) || error.status !== 404) throw error;
       throw new BadResultError(`the result refers to the file ${hash}, which the server does not have`);

@@ -1,12 +1,12 @@
-/** Why a call gave nothing, here and on the devices. */
+/** The errors and warnings of this package, and the conversion of errors that devices report. */
 
-/** Words of a device without what steers the terminal on which an error is shown. */
+/** Replaces the terminal control characters in a device's text. */
 const harmless = (text: string): string => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
 
-/** The server refused, could not be reached, or ended the job without a result. */
+/** The server rejected a request, could not be reached, or ended the job without a result. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
-  /** HTTP status, where the server refused. */
+  /** The HTTP status, if the server rejected a request. */
   readonly status: number | undefined;
 
   constructor(message: string, options: { status?: number | undefined; cause?: unknown } = {}) {
@@ -30,7 +30,7 @@ export function notify(client: object, note: string | null | undefined): void {
   shownNotes.set(client, shown.add(kind));
 }
 
-/** An error of job code whose class does not exist here. */
+/** An error of job code that is not of a built-in JavaScript class. */
 export class RemoteError extends Error {
   override readonly name = 'RemoteError';
   /** The class on the device, such as `ZeroDivisionError`, `Timeout` or one of your own. */
@@ -42,28 +42,28 @@ export class RemoteError extends Error {
   }
 }
 
-/** How results tell of an error. */
+/** The error of an item or shard, as results describe it. */
 export interface ItemError {
   readonly type: string;
   readonly message: string;
-  /** In the program, from 1. */
+  /** The line in the program, counted from 1. */
   readonly line?: number;
   readonly column?: number;
   readonly stack?: string;
-  /** How often it was tried. */
+  /** The number of attempts that were made. */
   readonly attempts?: number;
 }
 
-/** The `cause` of every error that job code threw: where that was. */
+/** The stack and location of an error on the device. It is the `cause` of every error that job code threw. */
 export class RemoteStack extends Error implements ItemError {
   override readonly name: string = 'RemoteStack';
   readonly type: string;
   readonly line?: number;
   readonly column?: number;
   readonly attempts?: number;
-  /** The job. */
+  /** The id of the job. */
   readonly job: string;
-  /** Which of its items or shards. */
+  /** The index of the item or shard that failed. */
   readonly index: number;
 
   constructor(error: ItemError, job: string, index: number) {
@@ -76,7 +76,7 @@ export class RemoteStack extends Error implements ItemError {
     if (error.attempts !== undefined) this.attempts = error.attempts;
     const title = `${error.type}: ${error.message}`;
     const frames = error.stack ?? '';
-    // Firefox leaves the message out.
+    // Firefox's stacks lack the type and message.
     this.stack = frames.startsWith(error.type) ? frames : `${title}\n${frames}`.trimEnd();
   }
 }
@@ -87,7 +87,7 @@ const BUILT_IN = new Map<string, ErrorClass>(
   [Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError].map((it) => [it.name, it]),
 );
 
-/** What an error of job code is here: the same class, if it is a built-in one. */
+/** Rebuilds an error of job code: with its own class if that is built in, else as a `RemoteError`. */
 export function errorOf(told: ItemError, job: string, index: number): Error {
   const stack = typeof told.stack === 'string' ? { stack: harmless(told.stack) } : {};
   const error = { ...told, ...stack, type: harmless(told.type), message: harmless(told.message) };
@@ -100,7 +100,7 @@ export function errorOf(told: ItemError, job: string, index: number): Error {
 function adviceOn({ type, message }: ItemError): string {
   if (type === 'Timeout') return ': raise timeoutMs, or give each run less to do';
   if (type !== 'ReferenceError') return '';
-  // The second is Safari's.
+  // The second alternative matches Safari's wording.
   const name = /^([\p{L}\p{N}$_]+) is not defined|variable: ([\p{L}\p{N}$_]+)/u.exec(message);
   const missing = name?.[1] ?? name?.[2];
   if (missing === undefined) return '';

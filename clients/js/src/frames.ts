@@ -4,7 +4,7 @@ import { ClusterError } from './errors.js';
 import type { Blocked } from './notices.js';
 import { type Row, parseLine } from './results.js';
 
-/** A line about a job. It is a result if it has a `seq`. */
+/** One line of the response, about one job. A frame with a `seq` is a result. */
 export interface Frame extends Row {
   readonly jobId: string;
   readonly accepted?: boolean;

@@ -1,16 +1,11 @@
-/**
- * Functions on their way to devices: as source, with what they use.
- *
- * Lives here: the program that is made of a function. Not here: sending it (`jobs`), and running programs that people
- * wrote as such (`program`).
- */
+/** Builds the source of a program from a function and the values that it uses. */
 
 import { encode } from './values.js';
 
-/** A function that can travel: it is called on other devices, so what it returns comes back by a promise. */
+/** A function that runs on a device. */
 export type Remote<Args extends readonly unknown[], Result> = (...args: Args) => Result;
 
-/** What a function uses from around it, by the names that it has there. */
+/** The outer variables that a function uses, by name. */
 export type Uses = Readonly<Record<string, unknown>>;
 
 /** The parameter `job` of a function that runs on a device. `State` is what it saves in checkpoints. */
@@ -29,7 +24,7 @@ export interface Source {
   readonly files: ReadonlyMap<string, Uint8Array<ArrayBuffer>>;
 }
 
-/** Constants that are larger travel as files. */
+/** Constants with more bytes than this are sent as files. */
 const LONGEST_CONSTANT = 8 << 10;
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$\u200c\u200d]*$/u;
 const RESERVED = new Set(
@@ -40,25 +35,25 @@ const RESERVED = new Set(
   ).split(' '),
 );
 
-/** How the exported function calls that of the user, which is called `NAME`. */
+/** The default export for each kind of call. `NAME` stands for the user's function. */
 const CALLS = {
   /** An item of `map`. */
   item: '(item, job) => NAME($item(item), job.args.offset + job.index)',
-  /** The same for a function that declares a third parameter without a default value. */
+  /** An item of `map`, for a function that declares a third parameter without a default value. */
   itemWithJob: '(item, job) => NAME($item(item), job.args.offset + job.index, job)',
-  /** A call of `submit`: its arguments. */
+  /** A call of `submit`, whose item is the argument list. */
   arguments: '(item) => NAME(...$item(item))',
-  /** A program. */
+  /** A function that is passed to `run`. */
   shard: 'NAME',
-  /** A program whose args are too large for a request: they are among what it uses. Spreading would read `restored`. */
+  /** Like `shard`, with oversized args sent as the constant `$args`. Spreading `job` would read `restored`. */
   shardWithArgs:
     '(item, job) => NAME(item, Object.create(Object.getPrototypeOf(job), ' +
     '{ ...Object.getOwnPropertyDescriptors(job), args: { value: $args, enumerable: true } }))',
 };
 
 /**
- * Reads constants, and items that `items` sends as a file of their own. `__name` is what
- * esbuild, and so tsx, puts around functions.
+ * Helpers in every program. They decode constants, and the items that `items.ts` sends as files. esbuild, and so tsx,
+ * wraps functions in `__name`.
  */
 const PRELUDE = `
 const $value = (text, files) => JSON.parse(text, (_, value) => typeof value?.$bytes === 'string'
@@ -67,7 +62,7 @@ const $item = (item) => item?.$large === undefined ? item : $value(item.$large.t
 const __name = (it) => it;
 `;
 
-/** Makes a program of a function. It begins with the function, so that lines of errors are lines of its source. */
+/** Builds the program for a function. The function comes first, so that errors have the line numbers of its source. */
 export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS): Promise<Source> {
   const expression = callableOf(fn);
   const own = (fn as { name: string }).name;
@@ -104,7 +99,7 @@ async function constantOf(
   return `$value(${file}.text())`;
 }
 
-/** The source of a function that is to be called, as an expression. Fails at once where it cannot travel. */
+/** Returns a function's source as an expression. Throws for a class, and for a function without usable source. */
 export function callableOf(fn: unknown): string {
   if (typeof fn !== 'function') throw new TypeError(`${describe(fn)} is not a function`);
   const place = fn.name === '' ? 'The function' : fn.name;

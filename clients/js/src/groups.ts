@@ -27,12 +27,12 @@ export function restrictions(common: JobOptions, own: JobOptions): AccessOptions
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-/** The fields of a submission, where the API has the group in `requires`. */
+/** Moves `group` into `requires`, where the API expects it. */
 export function withRequiredGroup({ group, ...fields }: JobOptions): JobOptions {
   return group === undefined ? fields : { ...fields, requires: { ...fields.requires, group } };
 }
 
-/** Fails unless the server can restrict a job in this way. Nothing may be uploaded before. */
+/** Throws unless the server supports these restrictions and has the groups. Call this before any upload. */
 export async function confirmGroups(http: Http, options: AccessOptions, signal?: AbortSignal): Promise<void> {
   const names = [options.group, options.verifyOn].filter((it) => it !== undefined);
   if (names.length === 0 && options.private !== true) return;

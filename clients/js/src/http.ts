@@ -1,20 +1,19 @@
 /**
- * Asking the server.
+ * HTTP requests to the server, with authentication and retries.
  *
- * Lives here: the address, the key, and trying again. Every request can be repeated: what changes something carries an
- * `Idempotency-Key`, by which the server knows a second try.
+ * Every request can be repeated safely, because each POST carries an `Idempotency-Key`.
  */
 
 import { ClusterError } from './errors.js';
 import { WaitNotices } from './notices.js';
 import { Pauses, Semaphore, Tie, sleep, throwIfAborted } from './waiting.js';
 
-/** A server that never answered is probably not there, and its address wrong. */
+/** How long to retry a server that has never responded, whose address is probably wrong. */
 const FIRST_CONTACT_MS = 5_000;
-/** One that did answer comes back: it is restarted, or the line was cut. */
+/** How long to retry once the server has responded: it may be restarting, or the network may be down. */
 const OUTAGE_MS = 5 * 60_000;
 const ANSWER_LIMIT_MS = 60_000;
-/** The server sends an empty line every 15 s. */
+/** The server sends an empty line every 15 s, so a stream that is silent for this long is broken. */
 const LONGEST_SILENCE_MS = 45_000;
 const PASSING = new Set([408, 425, 429, 502, 503, 504]);
 /** Node's codes for certificates that it rejects. */
@@ -22,27 +21,27 @@ const BAD_CERTIFICATE = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 
 export interface Request {
   readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT';
-  /** Below the server's address. */
+  /** The path below the server's address. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** For one try. */
+  /** The timeout of one attempt. */
   readonly limitMs?: number;
-  /** Whether a try that has begun is brought to its end when `signal` is aborted. */
+  /** Whether an attempt in progress runs to its end although `signal` is aborted. */
   readonly finishes?: boolean;
-  /** Nobody waits for it, so its retries get no warning. */
+  /** Suppresses the warning about retries, for background requests. */
   readonly isQuiet?: boolean;
 }
 
-/** What the server says when it refuses. */
+/** The JSON body of an error response. */
 export interface Refusal {
   readonly error: string;
-  /** Hashes of files that it does not have. */
+  /** The hashes of files that the server lacks. */
   readonly missing?: readonly string[];
 }
 
-/** A refusal with all that the server said. */
+/** An error response, with its body. */
 export class RefusedError extends ClusterError {
   constructor(
     readonly refusal: Refusal,
@@ -61,10 +60,10 @@ export class Http {
   readonly uploaded = new Set<string>();
   readonly notices = new WaitNotices();
   readonly #base: string;
-  /** Headers that show the key. */
+  /** The authentication headers. */
   readonly #shown: Readonly<Record<string, string>>;
   #hasAnswered = false;
-  /** Environment variables that lead the `cluster` command to the same server. */
+  /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
 
   constructor(address: string, key: string) {
@@ -76,7 +75,7 @@ export class Http {
     }
   }
 
-  /** The answer as JSON. */
+  /** Sends a request, with retries, and returns the parsed JSON of the response. */
   async ask(request: Request): Promise<unknown> {
     const tagged = withTag(request);
     return this.#insist(tagged, async () => {
@@ -96,7 +95,9 @@ export class Http {
     });
   }
 
-  /** The non-empty lines of a streamed response. They end with the connection, also if it breaks. Returns whether the body was complete. */
+  /**
+   * Yields the non-empty lines of a streamed response, until it ends or breaks. Returns whether the body was complete.
+   */
   async *lines(request: Request): AsyncGenerator<string, boolean, undefined> {
     const decoder = new TextDecoder();
     let rest = '';
@@ -148,7 +149,7 @@ export class Http {
       isComplete = true;
     } catch (error) {
       if (error instanceof ClusterError) throw error;
-      // A broken stream: who reads knows whether something is missing.
+      // The stream broke. The reader knows whether anything is missing.
     } finally {
       clearTimeout(timer);
       if (!isComplete) tie.abort(new DOMException('Nobody listens any more', 'AbortError'));
@@ -157,7 +158,7 @@ export class Http {
     return isComplete;
   }
 
-  /** What `attempt` gives, which is tried again as long as that may help. */
+  /** Runs `attempt`, and retries transient errors with backoff. */
   async #insist<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
     const pauses = new Pauses(this.#hasAnswered ? OUTAGE_MS : FIRST_CONTACT_MS);
     try {
@@ -179,7 +180,7 @@ export class Http {
     }
   }
 
-  /** An answer that is no refusal. */
+  /** Sends a request once. Throws unless the status is 2xx. */
   async #send(request: Request, signal: AbortSignal): Promise<Response> {
     const { method = 'GET', path, headers, body = null } = request;
     const answer = await fetch(this.#base + path, {
@@ -226,7 +227,7 @@ export class Http {
 }
 
 function networkError(error: unknown): { message: string; code: string } {
-  // Node hides the reason one level below.
+  // Node's `fetch` puts the reason into `cause`.
   const inner = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code = String((inner as { code?: unknown } | undefined)?.code);
   return { message: inner instanceof Error ? inner.message : String(inner), code };
@@ -235,7 +236,7 @@ function networkError(error: unknown): { message: string; code: string } {
 function isPassing(error: unknown): boolean {
   if (!(error instanceof ClusterError)) return !BAD_CERTIFICATE.test(networkError(error).code);
   if (error.status === undefined) return false;
-  // A first try with this `Idempotency-Key` is still at work.
+  // An earlier request with this `Idempotency-Key` is still running.
   const isAtWork = error.status === 409 && error instanceof RefusedError && error.retryAfterMs !== undefined;
   return isAtWork || PASSING.has(error.status);
 }
@@ -248,7 +249,7 @@ function retryAfterMs(answer: Response): number | undefined {
   return Number.isNaN(ms) ? undefined : Math.max(0, ms);
 }
 
-/** 32 hexadecimal digits. `crypto.randomUUID` is missing on pages that came over plain http. */
+/** Returns 32 random hexadecimal digits. `crypto.randomUUID` is missing on pages served over plain HTTP. */
 export function randomId(): string {
   const words = crypto.getRandomValues(new Uint32Array(4));
   return Array.from(words, (word) => word.toString(16).padStart(8, '0')).join('');
@@ -259,7 +260,7 @@ function withTag(request: Request): Request {
   return { ...request, headers: { ...request.headers, 'idempotency-key': randomId() } };
 }
 
-/** Where a web server in front wants a login (`https://NAME:PASSWORD@…`), that takes the usual header. */
+/** Builds the authentication headers. With a proxy's login in the URL, the key moves to `X-Client-Token`. */
 function shownTo(address: string, key: string): Record<string, string> {
   const { username, password } = new URL(address);
   if (username === '') return { authorization: `Bearer ${key}` };

@@ -1,6 +1,6 @@
 /**
  * Items of calls. They are sent in the request, except for large buffers and large JSON, which are uploaded as files.
- * `PRELUDE` in `functions` is the other end.
+ * `PRELUDE` in `functions.ts` decodes them on devices.
  */
 
 import { type Http, randomId } from './http.js';
@@ -27,7 +27,7 @@ let placeholder: string | undefined;
 const prefix = (): string => (placeholder ??= `${randomId()}:`);
 const fileAt = (index: number): object => ({ $file: prefix() + String(index) });
 
-/** Copies a value at once; only Blobs are read later. `place` is its name in errors. */
+/** Copies a value at once; only Blobs are read later. The second argument names it in errors. */
 export function itemOf(value: unknown, place: string): Item | Promise<Item> {
   const buffers: Bytes[] = [];
   const indices = new Map<object, number>();

@@ -1,4 +1,4 @@
-/** Jobs: how they are submitted, and what can be asked of them. */
+/** Jobs: their options, their submission, and the `Job` handle. */
 
 import { ClusterError, errorOf, notify } from './errors.js';
 import { type Http, RefusedError } from './http.js';
@@ -7,7 +7,7 @@ import { type Order, type Outcome, follow, outcomeOf } from './results.js';
 import { storeFile } from './storage.js';
 import { Pauses, sleep } from './waiting.js';
 
-/** What becomes of the values of shards: in full, or short like `sum:hits,samples` or `min:x`. */
+/** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples` or `min:x`. */
 export type Reducer =
   | string
   | { readonly type: string; readonly [parameter: string]: unknown };
@@ -22,28 +22,28 @@ export interface AccessOptions {
   readonly private?: boolean;
 }
 
-/** How a job runs. */
+/** The options that every job accepts. */
 export interface JobOptions extends AccessOptions {
-  /** Shown wherever the job is. */
+  /** The job's name in the dashboard and in job lists. */
   readonly name?: string;
-  /** Limit of one run; 0 for none. */
+  /** The time limit of one run; 0 for none. */
   readonly timeoutMs?: number;
-  /** Weight beside other jobs, 1 to 100. */
+  /** The job's scheduling weight relative to other jobs, 1 to 100. */
   readonly priority?: number;
-  /** Seed of `Math.random`; beyond 2⁵³ as text. */
+  /** The seed of `Math.random`. Pass values above 2⁵³ as strings. */
   readonly seed?: number | string;
   readonly random?: 'seeded' | 'system';
-  /** False: no second device for what takes too long. */
+  /** False: a straggler is never duplicated on a second device. */
   readonly speculation?: boolean;
-  /** Which results other devices confirm. */
+  /** Whether other devices confirm no result, every result, or a sample that depends on trust. */
   readonly redundancy?: 'none' | 'quorum' | 'adaptive';
-  /** Equal answers that a quorum needs, 2 to 5. */
+  /** The number of equal results that a quorum needs, 2 to 5. */
   readonly quorum?: number;
-  /** Share of the answers of trusted devices that `adaptive` checks. */
+  /** The fraction of trusted devices' results that `adaptive` checks. */
   readonly checkRate?: number;
-  /** Relative difference up to which numbers are equal. */
+  /** The relative difference up to which numbers count as equal. */
   readonly tolerance?: number;
-  /** True: clocks begin at the same instant for each shard, and go on by a millisecond at each look. */
+  /** True: clocks start at the same instant in every shard, and advance by a millisecond at each read. */
   readonly deterministic?: boolean;
   /** Arguments of a WASI command, with placeholders such as `{in}` and `{out}`. */
   readonly argv?: readonly string[];
@@ -63,7 +63,7 @@ export interface JobOptions extends AccessOptions {
   readonly requires?: Requirements;
 }
 
-/** What a job needs of a device. */
+/** The capabilities that a device needs to get a job. */
 export interface Requirements {
   /** The same as the option `group`. */
   readonly group?: string;
@@ -75,7 +75,7 @@ export interface Requirements {
   readonly features?: readonly ('simd' | 'relaxed-simd' | 'exceptions' | 'tail-calls' | 'gc' | 'memory64' | 'multi-memory')[];
 }
 
-/** What came of comparing the results of devices. */
+/** Statistics of the comparison of results between devices. */
 export interface Checks {
   readonly checked: number;
   readonly differing: number;
@@ -86,50 +86,50 @@ export interface Checks {
   readonly waiting: number;
   readonly inOneNetwork: number;
   readonly isUnrepeatable: boolean;
-  /** Results that may be wrong all the same: on average, and in 19 of 20 jobs at most. */
+  /** An estimate of the undetected wrong results: the expected number, and an upper bound with 95 % confidence. */
   readonly wrong?: { readonly expected: number; readonly atMost: number };
 }
 
-/** How far a job is. */
+/** A job's status and progress. */
 export interface JobStatus {
   readonly jobId: string;
   readonly status: 'queued' | 'running' | 'done' | 'failed';
   readonly controlState: 'running' | 'paused' | 'cancelled';
   readonly executionModel: 'single' | 'sharded';
-  /** What was submitted, and how many shards are completed. */
+  /** A description of the submission, with the counts of its shards. */
   readonly task: {
     readonly name?: string;
     readonly shards?: { readonly total: number; readonly completed: number; readonly failed: number };
     readonly [member: string]: unknown;
   };
-  /** Why it failed. */
+  /** The reason why the job failed, or null. */
   readonly error: string | null;
-  /** Why it does not go on at the moment, such as `no worker`. */
+  /** The reason why the job is waiting, such as `no worker`. */
   readonly waiting?: string;
   /** The finished part of the job, from 0 to 1. Only while a running shard reports progress. */
   readonly progress?: number;
-  /** Only of a job with `redundancy`. */
+  /** Present only for a job whose results are compared. */
   readonly checks?: Checks;
   readonly [member: string]: unknown;
 }
 
-/** Settings of one call. */
+/** The option that lets a call be aborted. */
 export interface Abortable {
-  /** Ends the waiting. The job goes on. */
+  /** Aborts the call. Aborting a wait for a `Job` does not cancel that job. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A submission, with the bytes of the files that it names, should the server lack them. */
+/** A submission, with the content of its files by hash, in case the server lacks them. */
 export interface Submission {
   readonly fields: Readonly<Record<string, unknown>>;
   readonly files: ReadonlyMap<string, Uint8Array<ArrayBuffer>>;
 }
 
-/** Between two tries the server may have thrown away what it was sent, to make room. */
+/** The server may evict uploaded files between two attempts, to free storage. */
 const MOST_TRIES = 3;
 const ABANDON_LIMIT_MS = 5_000;
 
-/** Submits a job. One that may have been accepted is waited for, also if `signal` is aborted. */
+/** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
 export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {
   const headers = { 'content-type': 'application/json' };
   const body = JSON.stringify(submission.fields);
@@ -162,26 +162,26 @@ export async function withFiles<T>(
   }
 }
 
-/** A job of the cluster. `Value` is what its program returns, or what the reducer makes of that. */
+/** A job on the server. `Value` is the return type of its program, or that of its reducer. */
 export class Job<Value = unknown> {
   readonly #http: Http;
 
   constructor(
     http: Http,
-    /** Its id. */
+    /** The job's id. */
     readonly id: string,
   ) {
     this.#http = http;
   }
 
-  /** How far it is. */
+  /** Fetches the job's status and progress. */
   async status({ signal }: Abortable = {}): Promise<JobStatus> {
     return (await this.#http.ask({ path: `/api/jobs/${this.id}?result=none`, signal })) as JobStatus;
   }
 
   /**
-   * Waits for the end. Gives what the program returned; of a job in shards what the reducer made of them; of one that
-   * keeps all values the list of them. Throws the first error of the program, if there is one.
+   * Waits for the job to end. Returns the value of a single run, the reducer's aggregate, or the array of all values if
+   * the job keeps them. Throws the program's first error, if there is one.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
     const state = await this.#end(signal).finally(this.#explainWaits());
@@ -197,8 +197,8 @@ export class Job<Value = unknown> {
   }
 
   /**
-   * What each item or shard came to, as soon as it is there: a value or an error. Only of jobs that keep them, which are
-   * those with items, with the reducer `collect`, and single runs.
+   * Yields the value or error of each item or shard as it arrives. Only for jobs that keep their values: those with
+   * items or the reducer `collect`, and single runs.
    */
   async *results<Item = Value extends readonly (infer One)[] ? One : Value>(
     { signal, order = 'index' }: Abortable & { readonly order?: Order } = {},
@@ -219,7 +219,7 @@ export class Job<Value = unknown> {
     }
   }
 
-  /** What its shards have printed so far. With `follow`, also what they print until the job has ended. */
+  /** Yields the lines that the shards have printed so far. With `follow`, continues until the job has ended. */
   async *logs({ signal, follow = false }: Abortable & { readonly follow?: boolean } = {}): AsyncGenerator<LogLine, void, undefined> {
     const hasEnded = async (): Promise<boolean> => ['done', 'failed'].includes((await this.status({ signal })).status);
     const stopExplaining = this.#explainWaits();
@@ -230,7 +230,7 @@ export class Job<Value = unknown> {
     }
   }
 
-  /** Ends it without a result. One that has ended stays as it is. */
+  /** Cancels the job. Does nothing if it has ended. */
   async cancel({ signal }: Abortable = {}): Promise<void> {
     try {
       await this.#http.ask({ method: 'POST', path: `/api/jobs/${this.id}/cancel`, signal });
@@ -239,7 +239,7 @@ export class Job<Value = unknown> {
     }
   }
 
-  /** @internal Ends it where nobody waits for it any more. A server that does not answer must not keep us. */
+  /** @internal Cancels a job that is no longer awaited, and gives up soon if the server does not respond. */
   async abandon(): Promise<void> {
     await this.cancel({ signal: AbortSignal.timeout(ABANDON_LIMIT_MS) }).catch(() => undefined);
   }
@@ -256,7 +256,7 @@ export class Job<Value = unknown> {
   async #end(signal?: AbortSignal): Promise<Ended> {
     const pauses = new Pauses(Infinity, 2_000);
     for (;;) {
-      // The stream of changes ends with the job, and also where a connection is cut.
+      // The status stream ends with the job, but also if the connection is cut.
       const changes = this.#http.lines({ path: `/api/jobs/${this.id}/stream`, signal });
       while ((await changes.next()).done !== true);
       const state = (await this.#http.ask({ path: `/api/jobs/${this.id}`, signal })) as Ended;

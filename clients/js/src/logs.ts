@@ -6,11 +6,11 @@ import { Pauses, sleep } from './waiting.js';
 
 /** A line of console output. It comes from an untrusted device, and may contain control characters. */
 export interface LogLine {
-  /** Its number in the job's log, from 1. A gap means that lines were dropped. */
+  /** The line's number in the job's log, from 1. A gap means that lines were dropped. */
   readonly seq: number;
   /** The index of the shard or item that printed it. */
   readonly shard: number;
-  /** Such as `[log] step 1`. */
+  /** The text, such as `[log] step 1`. */
   readonly line: string;
 }
 

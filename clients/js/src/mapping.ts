@@ -1,8 +1,8 @@
 /**
- * `Cluster.map`: a function over items without end.
+ * `Cluster.map`: calls a function for each of possibly endless items.
  *
- * Items travel in jobs that grow: the first results come soon, and long lists cost few requests. A bounded number of jobs
- * is ahead of who reads the results, so that neither this program nor the server fills up.
+ * Items are sent in jobs of growing size, so the first results come soon, and long lists cost few requests. Only a
+ * bounded number of jobs runs ahead of the reader, so that neither the client nor the server fills up.
  */
 
 import { ChunkResults } from './chunk-results.js';
@@ -12,7 +12,7 @@ import type { Draft } from './programs.js';
 import type { Session } from './session.js';
 import { Tie, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
-/** Jobs that are computed beside the one whose results are read. */
+/** The number of chunks that are submitted ahead of the one being read. */
 const MOST_AHEAD = 2;
 const FIRST_ITEMS = 1_000;
 const MOST_ITEMS = 50_000;
@@ -22,25 +22,25 @@ const MOST_BUFFER_BYTES = 64 << 20;
 /** While an earlier job keeps the devices busy, an item waits at most this long for others: at first, and later. */
 const FIRST_WAIT_MS = 200;
 const MOST_WAIT_MS = 2_000;
-/** Other parts of the program have their turn so often while items are made. */
+/** The interval at which reading items yields to the event loop. */
 const BREATH_MS = 20;
 
-/** Items on their way, sync or async, with or without an end. */
+/** The input of `map`: any iterable, synchronous or asynchronous, finite or endless. */
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
 interface Chunk {
   readonly items: readonly Item[];
-  /** Index of the first. */
+  /** The index of the first item. */
   readonly offset: number;
 }
 
-/** Cuts items into chunks that grow while the cluster, and not their source, is what takes long. */
+/** Splits items into chunks, which grow as long as the cluster is slower than the source. */
 class Cutter {
   readonly #iterator: Iterator<unknown> | AsyncIterator<unknown>;
   readonly #isAsync: boolean;
   #next: Promise<IteratorResult<unknown>> | null = null;
   #isOver = false;
-  /** What the source has thrown: it comes after the results of the items before it. */
+  /** The source's error, which is thrown after the results of the items before it. */
   #failure: { readonly error: unknown } | null = null;
   #index = 0;
   #mostItems = FIRST_ITEMS;
@@ -51,7 +51,7 @@ class Cutter {
     this.#iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   }
 
-  /** `null` after the last one. Once `idle` has resolved, a chunk waits for its first item only. */
+  /** Returns the next chunk, or `null` at the end. Once `idle` has resolved, a chunk waits for its first item only. */
   async cut(hasWaited: boolean, idle: Promise<void>, signal: AbortSignal): Promise<Chunk | null> {
     const offset = this.#index;
     const items: Item[] = [];
@@ -110,7 +110,7 @@ class Cutter {
     }
   }
 
-  /** The next item, or `null` if `late` resolves first: then it is the first of the next chunk. */
+  /** Returns the next item, or `null` if `late` resolves first. That item then starts the next chunk. */
   async #step(late: Promise<null> | undefined, signal: AbortSignal): Promise<IteratorResult<unknown> | null> {
     if (!this.#isAsync) return (this.#iterator as Iterator<unknown>).next();
     this.#next ??= (this.#iterator as AsyncIterator<unknown>).next();
@@ -119,7 +119,7 @@ class Cutter {
     return step;
   }
 
-  /** Tells the source that nobody wants more. */
+  /** Closes the source's iterator early. */
   close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -127,12 +127,12 @@ class Cutter {
     try {
       void Promise.resolve(this.#iterator.return?.()).catch(() => undefined);
     } catch {
-      // What the source does at its end concerns nobody any more.
+      // The map has ended, so an error from closing the source has no receiver.
     }
   }
 }
 
-/** What `map` runs, and how. */
+/** The program and options of one `map`. */
 export interface Mapping {
   readonly draft: () => Promise<Draft>;
   /** Identifies the function: its first job stays in the job list. */
@@ -142,7 +142,7 @@ export interface Mapping {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Runs a function on each item. Gives the results in the order of the items, as they come. */
+/** Runs a function on each item, and yields the results in the order of the items. */
 export async function* mapped<Result>(
   http: Http,
   session: Session,

@@ -3,7 +3,7 @@
 import { warn } from './errors.js';
 import { backgroundTimeout } from './platform.js';
 
-/** Shorter waits are normal. */
+/** Shorter waits are normal, and get no warning. */
 const DELAY_MS = 2_000;
 const LOADING_DELAY_MS = 10_000;
 const NO_WORKER = 'a device, because none is connected: add one with `cluster invite`, or run `cluster up`';
@@ -21,11 +21,11 @@ interface Reason {
 
 /** Shows each reason once while anything waits for it, and again if it returns. */
 export class WaitNotices {
-  /** By their text without numbers, so that a changing count of devices is no new reason. */
+  /** The current reasons, by their text without numbers, so that a changing count of devices is no new reason. */
   readonly #reasons = new Map<string, Reason>();
   readonly #kinds = new Map<unknown, string>();
 
-  /** Records what `waiter` waits for now. */
+  /** Records the reason for which `waiter` is waiting now. */
   set(waiter: unknown, { waiting, loading }: Blocked): void {
     const kind = waiting?.replace(/\d+/g, '');
     if (kind === this.#kinds.get(waiter)) return;

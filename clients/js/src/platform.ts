@@ -1,26 +1,26 @@
-/** What differs between Node, Deno and browsers. Nothing here is imported before it is needed. */
+/** The differences between Node, Deno and browsers. Nothing here is imported before it is needed. */
 
 interface Deno {
   readonly env: { get(name: string): string | undefined };
 }
 
-/** A variable of the environment, where there is one. */
+/** Reads an environment variable. Returns `undefined` if it is empty or unset, as always in browsers. */
 export function variable(name: string): string | undefined {
   const { Deno, process } = globalThis as { Deno?: Deno; process?: Partial<NodeJS.Process> };
   const value = Deno === undefined ? process?.env?.[name] : Deno.env.get(name);
   return value === '' ? undefined : value;
 }
 
-/** The server from which the page came that runs this. */
+/** Returns the base URL of the current page, or `undefined` outside a browser page. */
 export function serverOfPage(): string | undefined {
   const { document, location } = globalThis as Partial<Pick<typeof globalThis, 'document' | 'location'>>;
   return document === undefined || location === undefined ? undefined : new URL('.', location.href).href;
 }
 
-/** A timer that does not keep the process alive. */
+/** Starts a timer that does not keep the process alive. */
 export function backgroundTimeout(ms: number, task: () => void): ReturnType<typeof setTimeout> {
   const timer = setTimeout(task, ms);
-  // A number in browsers.
+  // In browsers a timer is a number, without `unref`.
   (timer as Partial<NodeJS.Timeout>).unref?.();
   return timer;
 }
@@ -44,19 +44,19 @@ export function beforeExit(ms: number, task: () => void): () => void {
   };
 }
 
-/** A file by its path, or by its address relative to the page. It is read where it is used. */
+/** Opens a file by its path, or in browsers by its URL relative to the page. A local file is read lazily. */
 export async function openFile(path: string | URL): Promise<Blob> {
   if (serverOfPage() !== undefined || (path instanceof URL && path.protocol !== 'file:')) {
     const answer = await fetch(path);
     if (!answer.ok) throw new Error(`Cannot read ${String(path)}: status ${String(answer.status)}`);
-    // `answer.blob()` can fail in Chromium if the disk has less than 4 GB free.
+    // `Response.blob()` can fail in Chromium if the disk has less than 4 GB free.
     return new Blob([await answer.arrayBuffer()], { type: answer.headers.get('content-type') ?? '' });
   }
-  // Not written in place, or bundlers look for it when they build for browsers.
+  // A variable hides the module from bundlers, which would fail on it when they build for browsers.
   const name = 'node:fs';
   const fs = (await import(/* @vite-ignore */ /* webpackIgnore: true */ name)) as typeof import('node:fs');
   try {
-    // Opening a folder does not fail, only reading it.
+    // `openAsBlob` accepts a directory, and only reading it fails.
     if ((await fs.promises.stat(path)).isDirectory()) throw new Error('it is a directory');
     return await fs.openAsBlob(path);
   } catch (cause) {

@@ -1,5 +1,5 @@
 /**
- * Programs and functions as submissions: what is small stands in the request, what is large goes ahead as a file.
+ * Builds submissions from programs and functions. Small parts are inline, and large ones are uploaded as files first.
  */
 
 import { type Source, type Uses, sourceOf } from './functions.js';
@@ -14,14 +14,14 @@ type Bytes = Uint8Array<ArrayBuffer>;
 /** A file that job code reads: its path, or its bytes. */
 export type FileContent = string | URL | Blob | ArrayBuffer | Uint8Array;
 
-/** Files by the names under which job code has them: `files['model.json'].json()`. */
+/** Files by their names in job code, as in `files['model.json'].json()`. */
 export type Files = Readonly<Record<string, FileContent>>;
 
-/** Servers take 32 KiB of code and of args in a request, or what they are set to. */
+/** The inline limit for code and for args. Servers accept 32 KiB of each by default. */
 const LONGEST_IN_REQUEST = 16 << 10;
 const LONGEST_NAME = 120;
 
-/** A submission in the making. */
+/** A builder for a submission, which uploads its files. */
 export class Draft {
   readonly #http: Http;
   readonly #signal: AbortSignal | undefined;
@@ -35,7 +35,7 @@ export class Draft {
     this.#fields = { ...fields };
   }
 
-  /** With more fields, this can be submitted as often as one likes. */
+  /** Returns a submission with further fields. It can be called any number of times. */
   with(fields: Readonly<Record<string, unknown>>): Submission {
     const files = Object.keys(this.#names).length === 0 ? {} : { files: this.#names };
     return { fields: { ...this.#fields, ...files, ...fields }, files: this.#files };
@@ -55,7 +55,7 @@ export class Draft {
     return hash;
   }
 
-  /** A program that is made of a function. */
+  /** Sets the program that `sourceOf` has built from a function. */
   async setSource({ code, files }: Source): Promise<void> {
     for (const [name, bytes] of files) await this.#addFile(name, bytes);
     await this.#setCode(code);
@@ -67,7 +67,7 @@ export class Draft {
     else this.#fields['code'] = code;
   }
 
-  /** A program that somebody wrote: a function, a file's path, or source text. */
+  /** Sets the program of `run`: a function, a file's path, or source text. */
   async setProgram(program: unknown, uses: Uses, args: unknown): Promise<void> {
     const json = args === undefined ? '' : await encode(args, 'args');
     const isLarge = json.length > LONGEST_IN_REQUEST;
@@ -89,7 +89,7 @@ export class Draft {
     return this.#setCode(READ_ARGS + code);
   }
 
-  /** The text of a program. One in WebAssembly has none, and is stored. */
+  /** Reads the text of a program. A WebAssembly program has none, and is uploaded instead. */
   async #read(program: unknown): Promise<{ code: string | null; language: Language }> {
     if (!isPath(program)) {
       if (typeof program !== 'string') throw new TypeError('Give a program as a path, as source text or as a function');
@@ -107,13 +107,13 @@ export class Draft {
 }
 
 const ARGS_FILE = 'args/args.json';
-/** In front of a script's first line, so that its lines keep their numbers. */
+/** Code that loads oversized args. It is put on the script's first line, so that line numbers stay the same. */
 const READ_ARGS =
   `args = JSON.parse(globalThis.files["${ARGS_FILE}"].text(), (_, it) => typeof it?.$bytes === "string" ` +
   '? Uint8Array.from(atob(it.$bytes), (char) => char.charCodeAt(0)) : it); ';
 const MODULE = /^[ \t]*export\s+(?:default\b|\{)/m;
 
-/** One line that ends like a program's file, and does not look like a script itself. */
+/** Matches a program's path: one line that has a known extension, and does not look like code. */
 const PATH = /^(?!\s*(?:await|const|export|let|return|throw)\s)[^\n;{}=]+\.(?:[cm]?[jt]s|py|wasm)$/i;
 
 export const isPath = (program: unknown): program is string | URL =>
@@ -127,7 +127,7 @@ function languageOf(path: string): Language {
   return ending === 'py' ? 'python' : ending === 'wasm' ? 'wasm' : 'javascript';
 }
 
-/** What a job is called that runs a function. */
+/** Returns the default name of a job that runs a function. */
 export function nameOf(fn: { readonly name: string }): string {
   return fn.name === '' ? 'function' : fn.name.slice(0, LONGEST_NAME);
 }
@@ -139,7 +139,7 @@ export async function bytesOf(content: FileContent, name: string): Promise<Bytes
   throw new TypeError(`files['${name}'] must be a path, a Blob or bytes`);
 }
 
-/** The member `reducer` of a submission: `sum:hits,samples` and `min:x` are short for objects. */
+/** Expands a reducer's shorthand, such as `sum:hits,samples` or `min:x`, into the object that the API expects. */
 export function reducerOf(reducer: Reducer): object {
   if (typeof reducer !== 'string') return reducer;
   const [type = '', fields] = reducer.split(/:(.*)/s);

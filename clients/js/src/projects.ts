@@ -23,7 +23,7 @@ interface Options {
 /** The output of `cluster bundle`. */
 interface Bundle {
   readonly code: string;
-  /** Paths by name. */
+  /** The local paths of the bundle's files, by their names in the job. */
   readonly files: Record<string, string>;
   readonly requires: Requirements | null;
 }

@@ -1,4 +1,4 @@
-/** The `seq` up to which the client has finished with every result of a job. Results finish in any order. */
+/** Tracks the `seq` up to which all results of a job can be acknowledged. Results finish in any order. */
 export class Receipts {
   /** The highest `seq` that has arrived. */
   arrived = 0;
@@ -8,7 +8,7 @@ export class Receipts {
   readonly #successors = new Map<number, number>();
   readonly #finishedEarly = new Set<number>();
 
-  /** A result that arrives again is ignored. */
+  /** Records the arrival of a result. A repeated one is ignored. */
   arrive(seq: number): void {
     if (seq <= this.arrived) return;
     this.#successors.set(this.arrived, seq);

@@ -9,7 +9,7 @@ import { backgroundTimeout, beforeExit } from './platform.js';
 const DELAY_MS = 1_000;
 const REQUEST_LIMIT_MS = 2_000;
 const MAX_PER_REQUEST = 256;
-/** With this much to free, the request goes out at once: devices may be waiting for the space. */
+/** With this many bytes to free, the request goes out at once: devices may be waiting for the space. */
 export const URGENT_BYTES = 4 << 20;
 
 /** Fields of `POST /api/calls`. Older servers reject `received`, so it is left out when it is empty. */
@@ -32,7 +32,7 @@ export class Releases {
     this.#hasRunningJobs = hasRunningJobs;
   }
 
-  /** `bytes` is about how much the server can free. */
+  /** Queues jobs and results to free. `bytes` estimates the storage that this frees. */
   add(freed: Freed, bytes = 0): void {
     this.#keep(freed);
     this.#bytes += bytes;
@@ -40,7 +40,7 @@ export class Releases {
     else if (!this.#isEmpty()) this.#unschedule ??= beforeExit(DELAY_MS, () => void this.#flush());
   }
 
-  /** Removes as many as one request takes. */
+  /** Removes as many queued entries as fit into one request. */
   take(): Freed {
     const release = this.#jobs.splice(0, MAX_PER_REQUEST);
     const received = Array.from(this.#received).slice(0, MAX_PER_REQUEST);
@@ -68,7 +68,7 @@ export class Releases {
     this.#isFlushing = false;
   }
 
-  /** Returns whether it succeeded. */
+  /** Sends a release request. On failure, queues the entries again and returns false. */
   async #send(freed: Freed): Promise<boolean> {
     const request = { method: 'POST', path: '/api/calls', headers: { 'content-type': 'application/json' }, isQuiet: true } as const;
     try {

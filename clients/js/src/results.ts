@@ -1,4 +1,4 @@
-/** What comes out of a job's items or shards, as it comes. */
+/** The results of a job's items or shards, as a stream. */
 
 import { BadResultError, Downloads } from './downloads.js';
 import { ClusterError, type ItemError } from './errors.js';
@@ -6,15 +6,15 @@ import type { Http } from './http.js';
 import { decode } from './values.js';
 import { Pauses, sleep } from './waiting.js';
 
-/** What an item or a shard came to. If the program is a generator, `value` and `rows` both have what it yielded. */
+/** The value or error of an item or shard. For a generator, `value` and `rows` both have the yielded values. */
 export type Outcome<Value> =
   | { readonly index: number; readonly value: Value; readonly rows?: readonly unknown[]; readonly error?: undefined }
   | { readonly index: number; readonly error: ItemError; readonly value?: undefined; readonly rows?: undefined };
 
-/** `index`: in the order of the items. `done`: each as soon as it is there. */
+/** The order of results: `index` is that of the items, and `done` that of completion. */
 export type Order = 'index' | 'done';
 
-/** How a job ended. */
+/** The last line of a result stream: the job's final status and counts. */
 export interface End {
   readonly status: 'done' | 'failed' | 'cancelled';
   readonly items: number;
@@ -30,9 +30,9 @@ export interface Row {
   readonly error?: ItemError;
   /** The buffers that `{"$bytes": INDEX}` refers to. */
   readonly buffers?: readonly Uint8Array[];
-  /** Its approximate size in bytes. */
+  /** The row's approximate size in bytes. */
   readonly size?: number;
-  /** Whether it may refer to stored files. */
+  /** Whether the row may refer to stored files. */
   readonly hasFiles?: boolean;
 }
 
@@ -72,7 +72,7 @@ export async function outcomeOf<Value>(
   }
 }
 
-/** A server that starts anew tells again after a while; one that never does has lost its store. */
+/** How long to keep reconnecting to a result stream that delivers nothing. A restarting server is back sooner. */
 const SILENT_LIMIT_MS = 5 * 60_000;
 const HEALTHY_STREAM_MS = 20_000;
 

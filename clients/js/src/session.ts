@@ -23,10 +23,10 @@ const RECONNECT_LIMIT_MS = 5 * 60_000;
 const LISTED_AFTER_MS = 5_000;
 const MAX_REMEMBERED = 1_000;
 
-/** A submission, and where its results go. */
+/** A submission, with the callbacks for its results. */
 export interface CallRequest {
   readonly submission: Submission;
-  /** Each as JSON. */
+  /** The items, each as JSON text. */
   readonly items: readonly string[];
   /** Called once for each item, in completion order. */
   readonly onRow: (row: Row, job: CallJob) => void;
@@ -44,9 +44,9 @@ export interface CallJob {
   acknowledge(row: Row): void;
   /** Pauses or resumes the job on the server. A job that has ended stays as it is. */
   setPaused(isPaused: boolean): Promise<void>;
-  /** Stops the rows, but still follows the job, so that the server does not take it for abandoned. */
+  /** Stops receiving rows, but keeps following the job, so that the server does not treat it as abandoned. */
   skipRows(): void;
-  /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first to be `listedAs` this. */
+  /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first with this `listedAs`. */
   close(isFinished: boolean, listedAs?: string): Promise<void>;
 }
 
@@ -54,7 +54,7 @@ interface Followed {
   readonly request: CallRequest;
   readonly handle: CallJob;
   readonly startedAt: number;
-  /** By this client, which needs no warning about it. */
+  /** Whether this client has paused the job, in which case its waiting gets no warning. */
   isPaused: boolean;
   endedAt?: number;
   seq: number;
@@ -73,7 +73,7 @@ export class Session {
   readonly #http: Http;
   readonly #releases: Releases;
   readonly #jobs = new Map<string, Followed>();
-  /** Those that have jobs. */
+  /** The streams that have jobs. */
   readonly #streams = new Set<Stream>();
   readonly #listed = new Set<string>();
   #queue: Promise<unknown> = Promise.resolve();

@@ -1,4 +1,4 @@
-/** Where the server is and which key it wants: arguments, the environment, `cluster login`, or `cluster up`. */
+/** Discovery of the server's address and API key: from arguments, the environment, `cluster login`, or `cluster up`. */
 
 import { serverOfPage, variable } from './platform.js';
 
@@ -26,7 +26,7 @@ const LOCAL: UserFile = {
   linux: ['XDG_DATA_HOME', '.local/share'],
 };
 
-/** Looks for what is not given, in the same order as the `cluster` command. */
+/** Fills in a missing address or key from the same sources as the `cluster` command, in the same order. */
 export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), key = variable('CLIENT_API_KEY')): Account {
   if (address !== undefined && key !== undefined) return { host: address, key };
   const [login, local] = [savedLogin(), runningCluster()];
@@ -40,7 +40,7 @@ export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), ke
   return { host, key };
 }
 
-/** A killed `cluster up` leaves its file behind, and another program may listen on its port by now. */
+/** Returns the account of a running `cluster up`. A killed one leaves its file, and its port may have been reused. */
 function runningCluster(): Account | undefined {
   const file = read(LOCAL);
   const local = parsed(file?.text);
@@ -49,7 +49,7 @@ function runningCluster(): Account | undefined {
   return (isLocked(file.path.replace(/json$/, 'lock')) ?? isRunning(pid)) ? local : undefined;
 }
 
-/** Node cannot test a lock, but Linux lists them. `undefined` on other systems. */
+/** Whether a file is locked, according to Linux's `/proc/locks`, since Node cannot test that. `undefined` elsewhere. */
 function isLocked(path: string): boolean | undefined {
   const fs = process.getBuiltinModule('fs');
   try {
@@ -64,7 +64,7 @@ function isLocked(path: string): boolean | undefined {
 /** Whether a process of this user has the id. Older versions of `cluster up` wrote none, and count as running. */
 function isRunning(pid: unknown): boolean {
   try {
-    // Signal 0 only tests.
+    // Signal 0 only tests whether the process exists.
     return typeof pid !== 'number' || process.kill(pid, 0);
   } catch {
     return false;
@@ -90,7 +90,7 @@ function parsed(text = ''): Account | undefined {
   }
 }
 
-/** Gives nothing in browsers, in Node.js before 20.16, and in Deno without the permissions. */
+/** Reads a file of the CLI. Returns nothing in browsers, in Node.js before 20.16, and in Deno without permissions. */
 function read({ name, windows, linux }: UserFile): { path: string; text: string } | undefined {
   // Unlike an import, this is synchronous, and bundlers leave it alone.
   const { process } = globalThis as { process?: Partial<NodeJS.Process> };

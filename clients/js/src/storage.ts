@@ -1,8 +1,8 @@
 /**
- * What jobs read, on its way to the server: files by their SHA-256, and data sets.
+ * Uploads of files, by their SHA-256, and of datasets.
  *
- * Large input is sent in pieces, each a file of its own. The server keeps those that it has, so who starts again goes on
- * where it stopped.
+ * Large input is sent in parts, each a file of its own. The server keeps them, so a repeated upload skips those that
+ * have arrived.
  */
 
 import { ClusterError } from './errors.js';
@@ -10,14 +10,14 @@ import type { Http, Request } from './http.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** How the server is to read a file as a data set; what is left out, it finds out. */
+/** Options for parsing a file as a dataset. The server detects any that are left out. */
 export interface Reading {
   readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines' | 'parquet';
   /** Types of columns, such as `zip:text,price:number`. */
   readonly types?: string;
   /** The line of a table's header, or `none`. */
   readonly header?: number | 'none';
-  /** What is between cells: a character, or `tab`. */
+  /** The separator between cells: a character, or `tab`. */
   readonly delimiter?: string;
   /** The sheet of a workbook. */
   readonly sheet?: string;
@@ -29,9 +29,9 @@ export interface Reading {
   readonly comment?: string;
 }
 
-/** Items that the server has, and how it understood them. */
+/** A dataset on the server, with a description of how its file was parsed. */
 export interface Dataset {
-  /** Its id. */
+  /** The dataset's id. */
   readonly dataset: string;
   readonly items: number;
   readonly bytes: number;
@@ -42,17 +42,17 @@ export interface Dataset {
 }
 
 const PIECE_BYTES = 8 << 20;
-/** Of larger files the server is asked first whether it has them. */
+/** From this size on, a HEAD request first checks whether the server has the file. */
 const LEAST_ASKED_BYTES = 512 << 10;
 /** Smaller bodies are not compressed. Of larger files, this much is compressed first to see whether it helps. */
 const SAMPLE_BYTES = 16 << 10;
 const MAX_REMEMBERED_UPLOADS = 100_000;
-/** A piece may take long on a slow line. */
+/** The timeout for one upload, which may take long on a slow connection. */
 const UPLOAD_LIMIT_MS = 15 * 60_000;
-/** The server reads a whole data set before it answers. */
+/** The timeout for creating a dataset, all of which the server parses before it responds. */
 const READ_LIMIT_MS = 60 * 60_000;
 
-/** Sees to it that the server has these bytes. Returns their hash. */
+/** Uploads a file, and returns its hash. */
 export async function storeFile(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
   return upload(http, bytes, await hashOf(bytes), signal);
 }
@@ -98,7 +98,7 @@ async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
   return { body: await packed(bytes), headers: { ...plain.headers, 'content-encoding': 'gzip' }, limitMs: UPLOAD_LIMIT_MS };
 }
 
-/** JSON as the body of a request. */
+/** Builds a JSON request body, compressed if that helps. */
 export const jsonBody = (json: string): Promise<Content> => bodyOf(new TextEncoder().encode(json), 'application/json');
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
@@ -111,7 +111,7 @@ async function isStored(http: Http, path: string, signal?: AbortSignal): Promise
   }
 }
 
-/** `null` on pages that came over plain http, which have no `crypto.subtle`. */
+/** Returns the SHA-256 in hexadecimal, or `null` on pages served over plain HTTP, which have no `crypto.subtle`. */
 export async function hashOf(bytes: Bytes): Promise<string | null> {
   const { subtle } = crypto as { subtle?: SubtleCrypto };
   if (subtle === undefined) return null;
@@ -124,7 +124,7 @@ async function packed(bytes: Bytes): Promise<Bytes> {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
-/** Has the server read a file whose bytes these are. */
+/** Uploads a file's content, and has the server parse it as a dataset. */
 export async function createDataset(
   http: Http,
   content: Blob | AsyncIterable<Bytes>,
@@ -159,7 +159,7 @@ async function* slices(blob: Blob): AsyncGenerator<Bytes> {
   }
 }
 
-/** The same bytes in pieces of one size, so that their hashes are the same in every run. */
+/** Regroups a stream into parts of a fixed size, so that their hashes are the same in every run. */
 async function* pieces(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
   let piece = new Uint8Array(PIECE_BYTES);
   let length = 0;

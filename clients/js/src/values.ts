@@ -1,19 +1,19 @@
 /**
- * Values on their way to devices and back: JSON, with bytes as `{"$bytes": "<base64>"}`.
+ * The encoding of values for devices and back: JSON, with bytes as `{"$bytes": "<base64>"}`.
  *
- * NaN and infinities become null, dates ISO text, sets sorted lists, maps objects. What has no such form is refused with
- * its place.
+ * NaN and infinities become null, dates ISO text, sets sorted lists, maps objects. Any other value is rejected with its
+ * path.
  */
 
-/** As deep as servers and devices take values. */
+/** The nesting limit of servers and devices. */
 const MOST_DEPTH = 100;
-/** Arguments that one call of a function surely takes. */
+/** A number of arguments that every engine accepts in one call. */
 const CHUNK = 32_768;
 
-/** Gives what is written for `bytes` instead of base64, if anything. `source` is the object that holds them. */
+/** Returns a replacement for the base64 form of `bytes`, or `undefined`. `source` is the object that holds them. */
 export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
 
-/** The JSON text of a value; a promise of it where there are Blobs to be read. `place` is what errors call it. */
+/** Encodes a value as JSON, asynchronously if it has Blobs to read. The second argument names it in errors. */
 export function encode(value: unknown, place: string, attach?: Attach): string | Promise<string> {
   const blobs = new Map<Blob, Uint8Array | null>();
   const write = (): string => new Writer(place, blobs, attach).write(value);
@@ -25,7 +25,7 @@ async function readBlobs(blobs: Map<Blob, Uint8Array | null>): Promise<void> {
   for (const blob of blobs.keys()) blobs.set(blob, new Uint8Array(await blob.arrayBuffer()));
 }
 
-/** The value that a JSON text stands for. */
+/** Parses JSON, and turns `$bytes` objects into `Uint8Array`s. */
 export function decode(json: string): unknown {
   return json.includes('"$bytes"') ? JSON.parse(json, revived) : JSON.parse(json);
 }
@@ -36,7 +36,7 @@ function revived(_name: string, value: unknown): unknown {
   try {
     return bytesOf(base64);
   } catch {
-    // What is no Base64 stays the object that it is.
+    // An object with invalid base64 is left as it is.
     return value;
   }
 }
@@ -58,7 +58,7 @@ class Writer {
   readonly #place: string;
   readonly #blobs: Map<Blob, Uint8Array | null>;
   readonly #attach: Attach | undefined;
-  /** The objects around the value that is written: as they were given, as they are written, and their names. */
+  /** The stack of enclosing objects: the originals, their converted forms, and their names. */
   readonly #given: object[] = [];
   readonly #shapes: object[] = [];
   readonly #names: string[] = [];
@@ -78,7 +78,7 @@ class Writer {
     return text ?? 'null';
   }
 
-  /** What is written for a member of `holder`; `converted` is what its `toJSON` gave. */
+  /** Returns the value to write for a member of `holder`. `converted` is the result of its `toJSON`. */
   #replacement(holder: object, name: string, converted: unknown): unknown {
     while (this.#shapes.length > 0 && this.#shapes.at(-1) !== holder) {
       this.#given.pop();
@@ -139,7 +139,7 @@ class Writer {
   }
 }
 
-/** As devices sort the sets that they send. */
+/** Sorts a set in the same order as devices do. */
 function sorted(set: ReadonlySet<unknown>): unknown[] {
   const members = Array.from(set) as number[];
   return members.sort((a, b) => (a < b ? -1 : Number(a > b)));

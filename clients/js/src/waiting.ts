@@ -1,4 +1,4 @@
-/** Waiting that can be given up. */
+/** Abortable waits, a semaphore, linked abort signals and backoff. */
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as that is aborted. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
@@ -16,7 +16,7 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** Why a signal was aborted, as an error. */
+/** Returns a signal's abort reason as an `Error`. */
 export function reasonOf(signal: AbortSignal | undefined): Error {
   const reason: unknown = signal?.reason;
   return reason instanceof Error ? reason : new DOMException(String(reason), 'AbortError');
@@ -40,7 +40,7 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
   });
 }
 
-/** A limit on the tasks that run at once. The others start in the order in which they came. */
+/** Limits the number of tasks that run at once. The others start in order of arrival. */
 export class Semaphore {
   #free: number;
   readonly #waiting = new Set<() => void>();
@@ -64,7 +64,7 @@ export class Semaphore {
 
 const ties = new WeakMap<AbortSignal, Set<Tie>>();
 
-/** One listener serves all ties of a signal, as Node warns of more than ten. */
+/** Returns the dependents of a signal. One listener serves them all, as Node warns of more than ten. */
 function tiesOf(signal: AbortSignal): Set<Tie> {
   const known = ties.get(signal);
   if (known !== undefined) return known;
@@ -76,7 +76,7 @@ function tiesOf(signal: AbortSignal): Set<Tie> {
   return added;
 }
 
-/** A signal that is aborted with each of `signals`, or by hand. `release` ends the tie. */
+/** An abort controller that also aborts when any of `signals` does. `release` detaches it from them. */
 export class Tie {
   readonly #controller = new AbortController();
   readonly #signals: readonly AbortSignal[];
@@ -114,10 +114,10 @@ export class Pauses {
     this.#longestMs = longestMs;
   }
 
-  /** `null` once it is too late. `leastMs` is what the other side asked for. */
+  /** Returns the next delay, or `null` after the deadline. `leastMs` is the server's `Retry-After`. */
   next(leastMs = 0): number | null {
     this.#deadline ??= Date.now() + this.#limitMs;
-    // So that clients who lost the same server do not come back in the same instant.
+    // Jitter, so that clients that lost the same server do not all return at once.
     const pause = Math.max(this.#nextMs * (0.75 + Math.random() / 2), leastMs);
     this.#nextMs = Math.min(this.#nextMs * 2, this.#longestMs);
     return Date.now() + pause > this.#deadline ? null : pause;

@@ -28,7 +28,9 @@ interface Broken {
 /** Called for each job that a request submits or follows; `after` is its last `seq`. */
 export type Results = (job: { id: string; items: unknown[]; after: number }, response: ServerResponse) => void;
 
-/** `other` gets every request first, and takes it over by responding or by destroying the response. */
+/**
+ * Starts a mock server. `other` gets every request first, and takes it over by responding or destroying the response.
+ */
 export async function broken(t: TestContext, results: Results, other?: Answer): Promise<Broken> {
   const state = { requests: [] as Body[], jobs: [] as Submitted[], cancelled: [] as string[] };
   const { address, asked } = await mock(t, (one, response) => {
@@ -59,7 +61,7 @@ export const row = (jobId: string, index: number, value: unknown, more = {}): st
 
 export const end = (jobId: string, status = 'done'): string => `\n${JSON.stringify({ jobId, end: { status } })}\n`;
 
-/** Each item is its own result. */
+/** Responds with each item as its own result. */
 export const echo: Results = ({ id, items, after }, response) => {
   response.end(items.map((item, index) => row(id, index, item)).slice(after).join('') + end(id));
 };

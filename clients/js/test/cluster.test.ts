@@ -173,7 +173,7 @@ void test('jobs can be cancelled, and waits given up', real, async () => {
   assert.equal(await unfinished(name), 0);
 });
 
-/** Jobs of this name that go on. */
+/** Counts the unfinished jobs with this name. */
 async function unfinished(name: string): Promise<number> {
   return (await api<{ jobs: unknown[] }>('GET', `jobs?status=unfinished&q=${name}`)).jobs.length;
 }

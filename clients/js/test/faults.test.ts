@@ -107,7 +107,7 @@ void test('a result is acknowledged only after its files, and those of earlier r
 
 void test('a map that overflows its buffer never asks for a freed result', async (t) => {
   const padding = 'x'.repeat(12 << 20);
-  // In completion order.
+  // The items' indices, in completion order.
   const indices = [0, 2, 3, 4, 6, 5, 1, 7];
   const rows = (id: string, after: number): string =>
     indices.map((index, at) => row(id, index, [index, padding], { seq: at + 1 })).slice(after).join('');

@@ -5,7 +5,7 @@ import { callableOf, sourceOf } from '../src/functions.js';
 
 type Program = (item: unknown, job: object) => unknown;
 
-/** What a device makes of a function: a module, with `files` around it. */
+/** Loads a function's program as a device would: as a module, with the global `files`. */
 async function sent(fn: unknown, uses = {}): Promise<{ program: Program; code: string; files: string[] }> {
   const { code, files } = await sourceOf(fn, uses, 'arguments');
   const readable = Array.from(files, ([name, bytes]) => [

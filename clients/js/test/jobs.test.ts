@@ -42,7 +42,7 @@ void test('an item does not wait for others while no job runs', async (t) => {
       await resumed;
     }
   }
-  // Only the timers that do not wait ever fire.
+  // Disables the timers with which a chunk waits for more items.
   const { setTimeout: real } = globalThis;
   t.mock.method(globalThis, 'setTimeout', (task: () => void, ms: number) => real(task, ms === 200 || ms === 800 ? 600_000 : ms));
   for await (const n of cluster.map((x: number) => x, slowly())) {
@@ -92,7 +92,7 @@ void test('calls travel together, and each is settled as soon as its result is t
     response.write(`{"jobId":"0","index":1,"seq":1,"value":"second"}\n`);
     response.write(`{"jobId":"0","index":2,"seq":2,"error":{"type":"RangeError","message":"third","stack":"f@job.js:1:2"}}\n`);
   });
-  // Three functions, but what travels is the same.
+  // Three function objects with the same source, which share a batch.
   const submit = (x: number): Call<number> => cluster.submit((y: number) => y, x);
   const calls = [submit(1), submit(2), submit(3)] as const;
   assert.equal(await calls[1], 'second');

@@ -1,4 +1,4 @@
-/** A server on loopback that answers as a test says: for what a real one does only when something is broken. */
+/** A loopback server with scripted responses, for failures that a real server does not produce on demand. */
 
 import { type IncomingMessage, type ServerResponse, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -23,7 +23,7 @@ export interface Mock {
   stop(): Promise<void>;
 }
 
-/** Answers on `port`, or on a free one, until the end of the test. */
+/** Serves on `port`, or on a free one, until the end of the test. */
 export async function mock(test: TestContext, answer: Answer, port = 0): Promise<Mock> {
   const asked: Asked[] = [];
   const server = createServer((request, response) => {

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 import { real } from './real.js';
 
-/** Where `cluster-client` is this package. */
+/** The package's root, below which `cluster-client` resolves to this package. */
 const root = join(import.meta.dirname, '../..');
 
 void test("README: each example prints what it says", real, async (t) => {

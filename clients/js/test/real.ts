@@ -5,7 +5,7 @@ import type { TestOptions } from 'node:test';
 const { CLUSTER_HOST: host, CLIENT_API_KEY: key } = process.env;
 const isThere = host !== undefined && key !== undefined;
 
-/** For tests that need it. */
+/** The options of tests that need the real server. */
 export const real: TestOptions = {
   skip: isThere ? false : 'NOT TESTED: set CLUSTER_HOST and CLIENT_API_KEY to a server with at least one open tab',
   timeout: 120_000,
