@@ -14,13 +14,13 @@ async function all<T>(results: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
-void test('map gives what Array.prototype.map gives', real, async () => {
+void test('map equals Array.prototype.map', real, async () => {
   const customers = Array.from({ length: 3000 }, (_, i) => ({ name: `Zoë ${String(i)}`, spent: i / 7 }));
   const score = ({ name, spent }: { name: string; spent: number }, index: number): object => ({ name, index, half: spent / 2 });
   assert.deepEqual(await all(new Cluster().map(score, customers)), customers.map(score));
 });
 
-void test('map takes what has no end, and what comes later', real, async () => {
+void test('map accepts endless, asynchronous and empty iterables', real, async () => {
   function* naturals(): Generator<number> {
     for (let n = 0; ; n += 1) yield n;
   }
@@ -39,7 +39,7 @@ void test('map takes what has no end, and what comes later', real, async () => {
   assert.deepEqual(await all(new Cluster().map((n: number) => n, [])), []);
 });
 
-void test('functions have what they use, and values come as they went', real, async () => {
+void test('uses and files reach the function, and values round-trip', real, async () => {
   const helper = (bytes: Uint8Array): number => bytes.reduce((sum, byte) => sum + byte, 0);
   const table = Array.from({ length: 20_000 }, (_, i) => i);
   const cluster = new Cluster().with({ uses: { helper, table }, files: { 'note.txt': new Blob(['hello']) } });
@@ -53,7 +53,7 @@ void test('functions have what they use, and values come as they went', real, as
   });
 });
 
-void test('arguments larger than an item may be travel as files', real, async () => {
+void test('arguments above the item limit are sent as files', real, async () => {
   const long = 'ä'.repeat(1 << 20);
   const length = (text: string): number => text.length;
   assert.equal(await new Cluster().submit(length, long), long.length);
@@ -109,7 +109,7 @@ void test('a program runs once, in shards, or for each item', real, async (t) =>
   assert.deepEqual(await shards.result(), [[0], [2]]);
 });
 
-void test('devices confirm each other', real, async () => {
+void test('a quorum job reports its checks', real, async () => {
   const options = { redundancy: 'quorum', timeoutMs: 60_000 } as const;
   const job = await new Cluster().run<number[]>('return item ** 2', { ...options, items: [1, 2, 3] });
   assert.deepEqual(await job.result(), [1, 4, 9]);
@@ -119,7 +119,7 @@ void test('devices confirm each other', real, async () => {
   assert.deepEqual(await all(careful.map((n: number) => n + 1, [1, 2, 3])), [2, 3, 4]);
 });
 
-void test('args that are too large for a request arrive all the same', real, async () => {
+void test('args above the request limit are sent as a file', real, async () => {
   const args = { list: Array.from({ length: 9000 }, (_, i) => i), bytes: Uint8Array.of(9) };
   const script = 'return args.list.length + args.bytes[0]';
   assert.equal(await new Cluster().run(script, { args }).result(), 9009);
@@ -128,12 +128,12 @@ void test('args that are too large for a request arrive all the same', real, asy
   await assert.rejects(new Cluster().run('export default (item, { args }) => 1', { args }), /pass them as files/);
 });
 
-void test('programs that are too large for a request arrive all the same', real, async () => {
+void test('programs above the request limit are sent as a file', real, async () => {
   const source = `/* ${'x'.repeat(50_000)} */ return 1`;
   assert.equal(await new Cluster().run(source).result(), 1);
 });
 
-void test('some items may fail', real, async () => {
+void test('results() reports failed items, and result() throws the first error', real, async () => {
   const program = 'if (item === 2) throw new RangeError("two"); return item';
   const job = await new Cluster().run<number[]>(program, { items: [1, 2, 3] });
   const outcomes = await all(job.results());
@@ -141,7 +141,7 @@ void test('some items may fail', real, async () => {
   await assert.rejects(job.result(), new RangeError('two'));
 });
 
-void test('large input is a data set that is sent in pieces', real, async () => {
+void test('a large dataset is uploaded in parts', real, async () => {
   const cluster = new Cluster();
   const items = function* (): Generator<object> {
     for (let i = 0; i < 100_000; i += 1) yield { i, text: 'a line of some length, so that it takes more than a piece '.repeat(2) };
@@ -151,7 +151,7 @@ void test('large input is a data set that is sent in pieces', real, async () => 
   assert.equal((dataset.sample[1] as { i: number }).i, 1);
 });
 
-void test('jobs can be cancelled, and waits given up', real, async () => {
+void test('jobs and calls can be cancelled, and waits aborted', real, async () => {
   const name = `given-up-${String(Date.now())}`;
   const cluster = new Cluster().with({ name });
   const forever = 'await new Promise(() => {})';
@@ -178,7 +178,7 @@ async function unfinished(name: string): Promise<number> {
   return (await api<{ jobs: unknown[] }>('GET', `jobs?status=unfinished&q=${name}`)).jobs.length;
 }
 
-void test('what the server refuses is said in its words', real, async () => {
+void test('an unknown field, a wrong key and a missing file give clear errors', real, async () => {
   const options = { unitPerShard: 1 } as object;
   await assert.rejects(new Cluster().run('return 1', options), /no field 'unitPerShard'; did you mean 'unitsPerShard'/);
   await assert.rejects(new Cluster({ key: 'wrong' }).run('return 1'), /Set CLIENT_API_KEY/);

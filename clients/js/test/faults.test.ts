@@ -54,7 +54,7 @@ void test('each reason for waiting is shown once, and again when it returns', (t
   assert.deepEqual(warn.mock.calls.map((call) => call.arguments), expected);
 });
 
-void test('calls and jobs say why they wait', async (t) => {
+void test('waiting calls and jobs log the reason', async (t) => {
   const warnings: string[] = [];
   t.mock.method(console, 'warn', (text: string) => warnings.push(text));
   const { cluster } = await broken(t, ({ id }, response) => {
@@ -129,7 +129,7 @@ void test('a map that overflows its buffer never asks for a freed result', async
   await until(() => freed() >= indices.length);
 });
 
-void test('a job of map that stores files ahead of the reader is paused until its turn', async (t) => {
+void test('a job of map that stores files ahead of the reader is paused until the reader reaches it', async (t) => {
   let finishFirst = (): void => undefined;
   const { cluster, asked } = await broken(t, (job, response) => {
     if (job.id !== '0') echo({ ...job, items: job.items.map(() => ({ $file: sha256('x') })) }, response);

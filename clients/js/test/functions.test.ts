@@ -56,7 +56,7 @@ const shapes = {
   static: Counter.product,
 };
 
-void test('every kind of function computes there what it does here', async () => {
+void test('functions of every syntactic form keep their behaviour when sent', async () => {
   for (const [name, fn] of Object.entries(shapes)) assert.equal(await call(fn, [6, 7]), 42, name);
   assert.equal(await call(eval('x => x + 1'), [1]), 2);
   assert.equal(await call(eval('async x => x + 1'), [1]), 2);
@@ -64,7 +64,7 @@ void test('every kind of function computes there what it does here', async () =>
   assert.equal(await call(eval('(function default_(x = 2) { return x })'), []), 2);
 });
 
-void test('generator functions and methods travel', async () => {
+void test('generator functions and methods can be sent', async () => {
   const methods = Object.values({ *method(n: number) { yield n; } });
   for (const fn of [...methods, function* (n: number) { yield n; }]) {
     assert.deepEqual(Array.from((await call(fn, [7])) as Iterable<number>), [7]);
@@ -76,7 +76,7 @@ void test('a function may call itself by its name', async () => {
   assert.equal(await call(factorial, [5]), 120);
 });
 
-void test('functions have what they use: helpers, classes, constants, large ones as files', async () => {
+void test('uses sends helpers, classes and constants, large ones as files', async () => {
   const helper = (n: number): number => n + 1;
   const rate = { now: 2, at: new Date(0) };
   const table = Array.from({ length: 5000 }, (_, i) => i);
@@ -91,7 +91,7 @@ void test('functions have what they use: helpers, classes, constants, large ones
   assert.deepEqual((await sent(all, uses)).files, ['uses/0', 'uses/1']);
 });
 
-void test('lines of errors are those of the source', async () => {
+void test('stack traces have the line numbers of the source', async () => {
   function fails(): void {
     const nothing = null as unknown as { x: number };
     nothing.x = 1;
@@ -101,11 +101,11 @@ void test('lines of errors are those of the source', async () => {
   assert.match(String(stack), /:3:\d+\)?/);
 });
 
-void test('what tsx and esbuild put around functions is there', async () => {
+void test('the __name helper of esbuild and tsx is defined', async () => {
   assert.equal(await call(eval('(x) => { const f = __name((y) => y + 1, "f"); return f(x) }'), [1]), 2);
 });
 
-void test('what cannot travel is named', () => {
+void test('a function that cannot be sent is named in the error', () => {
   for (const [fn, message] of [
     [Math.max, 'max cannot travel, because it is built in'],
     [shapes.method.bind(null), 'bound method cannot travel, because it is bound to an object'],
@@ -121,7 +121,7 @@ void test('what cannot travel is named', () => {
   }
 });
 
-void test('what a function uses and cannot travel is named, too', async () => {
+void test('an entry of uses that cannot be sent is named in the error', async () => {
   const fn = (): number => 1;
   await assert.rejects(sourceOf(fn, { open: { socket: { on: fn } } }, 'item'), /uses\.open\.socket\.on is a function/);
   await assert.rejects(sourceOf(fn, { max: Math.max }, 'item'), /uses\.max cannot travel/);

@@ -5,7 +5,7 @@ import { ClusterError } from '../src/errors.js';
 import { Http } from '../src/http.js';
 import { json, mock } from './mock.js';
 
-void test('what fails for a while is asked again with the same Idempotency-Key', async (t) => {
+void test('transient errors are retried with the same Idempotency-Key', async (t) => {
   const refusals = [429, 503, 502, 409];
   const server = await mock(t, (_, response) => {
     const status = refusals.shift();
@@ -23,7 +23,7 @@ void test('what fails for a while is asked again with the same Idempotency-Key',
   assert.notEqual(server.asked.at(-1)?.headers['idempotency-key'], [...tags][0]);
 });
 
-void test('a proxy gets its login and the server its key', async (t) => {
+void test('a login in the URL is sent as basic auth beside the key', async (t) => {
   const server = await mock(t, (_, response) => {
     json(response, 1);
   });
@@ -44,7 +44,7 @@ void test('Retry-After is honoured', async (t) => {
   assert.ok(Number(times[1]) - Number(times[0]) >= 990);
 });
 
-void test('refusals come at once, with the words of the server', async (t) => {
+void test('a 400 is not retried, and its message is kept', async (t) => {
   const server = await mock(t, (_, response) => {
     json(response, { error: "There is no field 'unit'; did you mean 'units'?" }, 400);
   });
@@ -57,7 +57,7 @@ void test('refusals come at once, with the words of the server', async (t) => {
   assert.equal(server.asked.length, 1);
 });
 
-void test('a refused key, and what is no cluster server, are told with what to do', async (t) => {
+void test('a 401 and a non-JSON response give errors with advice', async (t) => {
   const server = await mock(t, ({ path }, response) => {
     if (path === '/key') json(response, { error: 'Unauthorized client token.' }, 401);
     else response.writeHead(path === '/sent' ? 200 : 404).end('<html>');
@@ -68,7 +68,7 @@ void test('a refused key, and what is no cluster server, are told with what to d
   await assert.rejects(http.ask({ path: '/lost' }), /status 404, but not as a cluster server does/);
 });
 
-void test('a server that restarts is waited for, one that never answered not for long', async (t) => {
+void test('requests are retried while the server restarts', async (t) => {
   const first = await mock(t, (_, response) => { json(response, 1); });
   const http = new Http(first.address, 'key');
   assert.equal(await http.ask({ path: '/' }), 1);
@@ -78,14 +78,14 @@ void test('a server that restarts is waited for, one that never answered not for
   assert.equal(await answer, 2);
 });
 
-void test('a server that is not there is said to be', async (t) => {
+void test('a refused connection gives a "Cannot reach" error', async (t) => {
   const server = await mock(t, () => undefined);
   await server.stop();
   const asked = new Http(server.address, 'key').ask({ path: '/' });
   await assert.rejects(asked, /Cannot reach http:\/\/127\.0\.0\.1:\d+: .*ECONNREFUSED.*Is the server running\?/);
 });
 
-void test('a signal ends requests, and the pauses between them', async (t) => {
+void test('a signal aborts requests and their backoff', async (t) => {
   const server = await mock(t, ({ path }, response) => {
     if (path === '/busy') json(response, { error: 'Busy.' }, 503, { 'retry-after': '4' });
   });
@@ -100,7 +100,7 @@ void test('a signal ends requests, and the pauses between them', async (t) => {
   assert.equal(server.asked.length, 2);
 });
 
-void test('addresses and keys that cannot be right are refused', () => {
+void test('invalid addresses and keys are rejected', () => {
   assert.throws(() => new Http('localhost:8080', 'key'), /does not begin with http/);
   assert.throws(() => new Http('http://', 'key'), /not a valid server address/);
   assert.throws(() => new Http('http://a', 'k\n'), /contains invalid characters/);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type Call, Cluster, type ClusterError } from '../src/index.js';
 import { broken, echo, end, first, row, until } from './calls-mock.js';
 
-void test('a stream that is cut goes on, and each result comes once', async (t) => {
+void test('a cut stream resumes without repeating results', async (t) => {
   const { cluster, requests } = await broken(t, ({ id, items, after }, response) => {
     response.write(`${row(id, after, items[after])}{"index":${String(after + 1)},"val`, () => response.destroy());
   });
@@ -13,7 +13,7 @@ void test('a stream that is cut goes on, and each result comes once', async (t) 
   assert.deepEqual(requests.slice(0, 3).map(({ follow }) => follow), [{}, { 0: 1 }, { 0: 2 }]);
 });
 
-void test('items without end are taken as they are needed, and who leaves cancels what is ahead', async (t) => {
+void test('endless items are read lazily, and leaving the loop cancels the jobs ahead', async (t) => {
   const { cluster, cancelled, jobs } = await broken(t, ({ id, items }, response) => {
     if (id === '0') response.write([0, 1, 2].map((index) => row(id, index, items[index])).join(''));
   });
@@ -52,7 +52,7 @@ void test('an item does not wait for others while no job runs', async (t) => {
   assert.deepEqual(jobs.map(({ items }) => items), [[0], [1]]);
 });
 
-void test('errors that another call would avoid say how', async (t) => {
+void test('ReferenceError and Timeout get advice', async (t) => {
   const errors = [
     ['ReferenceError', 'rate is not defined', /name what they use, like \{ uses: \{ rate \} \}$/],
     ['ReferenceError', 'fetch is not defined', /\. Devices have no fetch: use it here/],
@@ -67,7 +67,7 @@ void test('errors that another call would avoid say how', async (t) => {
   }
 });
 
-void test('an error of the items comes after the results before it', async (t) => {
+void test('an error of the input iterator is thrown after the earlier results', async (t) => {
   const { cluster } = await broken(t, echo);
   function* numbers(): Generator<number> {
     for (let i = 0; i < 1500; i += 1) yield i;
@@ -80,14 +80,14 @@ void test('an error of the items comes after the results before it', async (t) =
   assert.equal(results.length, 1500);
 });
 
-void test('a job that somebody cancels ends the wait', async (t) => {
+void test('a job cancelled elsewhere rejects map and submit', async (t) => {
   const { cluster } = await broken(t, ({ id }, response) => response.end(end(id, 'cancelled')));
   const cancelled = (error: ClusterError): boolean => /^Job \d was cancelled$/.test(error.message);
   await assert.rejects(first(cluster.map((x: number) => x, [1]), 1), cancelled);
   await assert.rejects(cluster.submit((x: number) => x, 1), cancelled);
 });
 
-void test('calls travel together, and each is settled as soon as its result is there', async (t) => {
+void test('calls share a job, and each settles when its result arrives', async (t) => {
   const { cluster, jobs, cancelled } = await broken(t, (_, response) => {
     response.write(`{"jobId":"0","index":1,"seq":1,"value":"second"}\n`);
     response.write(`{"jobId":"0","index":2,"seq":2,"error":{"type":"RangeError","message":"third","stack":"f@job.js:1:2"}}\n`);
@@ -119,7 +119,7 @@ void test('a call that is cancelled at once is never sent', async (t) => {
   assert.deepEqual(asked, []);
 });
 
-void test('arguments are those of the moment of the call', async (t) => {
+void test('arguments are copied at submission', async (t) => {
   const { cluster } = await broken(t, echo);
   const list = [1];
   const call = cluster.submit((x: number[]) => x, list);
@@ -127,7 +127,7 @@ void test('arguments are those of the moment of the call', async (t) => {
   assert.deepEqual(await call, [[1]]);
 });
 
-void test('how jobs run is said once, or of each', async (t) => {
+void test('options of a call override those of its client', async (t) => {
   const { cluster, jobs } = await broken(t, echo);
   const careful = cluster.with({ redundancy: 'quorum', quorum: 3 });
   await careful.submit((x: number) => x, 1);
@@ -137,7 +137,7 @@ void test('how jobs run is said once, or of each', async (t) => {
   assert.deepEqual(rules, [['quorum', 3], ['quorum', 4], ['none', undefined]]);
 });
 
-void test('who has no key is told where to get one', () => {
+void test('a missing key gives an error that names CLIENT_API_KEY', () => {
   const { CLIENT_API_KEY: key } = process.env;
   delete process.env['CLIENT_API_KEY'];
   try {

@@ -10,7 +10,7 @@ import { real } from './real.js';
 /** The package's root, below which `cluster-client` resolves to this package. */
 const root = join(import.meta.dirname, '../..');
 
-void test("README: each example prints what it says", real, async (t) => {
+void test('each README example prints its documented output', real, async (t) => {
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   const examples = Array.from(readme.matchAll(/```js\n(.*?)```\n\n```text\n(.*?)```/gs));
   assert.equal(examples.length, readme.split('```js').length - 1);

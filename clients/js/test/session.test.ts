@@ -14,7 +14,7 @@ import { json } from './mock.js';
 const same = <T>(value: T): T => value;
 const sha256 = (content: string | Uint8Array): string => createHash('sha256').update(content).digest('hex');
 
-void test('frames are read wherever the chunks end', async () => {
+void test('frames are parsed across any chunk boundaries', async () => {
   const bytes = Buffer.from(`${row('a', 0, 'Zoë', { buffers: [3, 0, 2] })}\n{}\n1${end('a')}${row('b', 0, 1, { buffers: [9] })}cut`);
   for (let size = 1; size <= bytes.length; size += 1) {
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => bytes.subarray(i * size, (i + 1) * size));
@@ -131,14 +131,14 @@ void test('files of results are downloaded and verified, and a bad one fails onl
   assert.deepEqual(settled[4], { $file: '../keys' });
 });
 
-void test('a note is shown once', async (t) => {
+void test('a note from the server is shown once', async (t) => {
   const warn = t.mock.method(console, 'warn', () => undefined);
   const { cluster } = await broken(t, echo);
   for (const n of [1, 2]) await cluster.with({ name: 'noted' }).submit(same, n);
   assert.deepEqual(warn.mock.calls.map((call) => call.arguments), [['cluster-client: Needs 0 MB']]);
 });
 
-void test('a server without the route must be upgraded', async (t) => {
+void test('a 404 for /api/calls suggests a server upgrade', async (t) => {
   const { cluster } = await broken(t, echo, (_, response) => {
     json(response, { error: 'Not found.' }, 404);
   });

@@ -5,7 +5,7 @@ import { decode, encode } from '../src/values.js';
 
 const written = async (value: unknown): Promise<unknown> => JSON.parse(await encode(value, 'it'));
 
-void test('values travel in the forms that devices use, too', async () => {
+void test('dates, sets, maps and bytes are encoded as on devices', async () => {
   const value = {
     date: new Date(0),
     nan: [NaN, Infinity, -0],
@@ -36,13 +36,13 @@ void test('values travel in the forms that devices use, too', async () => {
   assert.equal(await written(undefined), null);
 });
 
-void test('bytes come back as they were, however many', async () => {
+void test('large byte arrays round-trip', async () => {
   const bytes = new Uint8Array(100_003).map((_, i) => i * 31);
   const back = decode(await encode([{ bytes }], 'it'));
   assert.deepEqual(back, [{ bytes }]);
 });
 
-void test('what cannot travel is named with its place', () => {
+void test('an unsupported value is named with its path', () => {
   const self: Record<string, unknown> = { a: {} };
   self['a'] = { self };
   const within = new Set<unknown>();
@@ -66,7 +66,7 @@ void test('what cannot travel is named with its place', () => {
   }
 });
 
-void test('the same object may be there twice', async () => {
+void test('a repeated object is not taken for a cycle', async () => {
   const one = { a: 1 };
   assert.deepEqual(await written([one, one, { one }]), [one, one, { one }]);
 });
