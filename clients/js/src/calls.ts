@@ -6,7 +6,7 @@ import { type Item, type Part, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
 import { type Row, outcomeOf } from './results.js';
 import type { CallJob, Session } from './session.js';
-import { Tie, reasonOf } from './waiting.js';
+import { LinkedAbort, reasonOf } from './waiting.js';
 
 /** A promise of a function's return value on a device. */
 export interface Call<Result> extends Promise<Result> {
@@ -30,20 +30,20 @@ export class Batch {
   readonly #http: Http;
   readonly #session: Session;
   readonly #calls: Pending[] = [];
-  readonly #stop: Tie;
+  readonly #stop: LinkedAbort;
   /** The number of unsettled calls. */
   #left = 0;
 
-  /** The batch accepts calls until `turn` resolves, and is then sent. */
-  constructor(http: Http, session: Session, draft: () => Promise<Draft>, turn: Promise<unknown>, signal?: AbortSignal) {
+  /** The batch accepts calls until `sendAfter` resolves, and is then sent. */
+  constructor(http: Http, session: Session, draft: () => Promise<Draft>, sendAfter: Promise<unknown>, signal?: AbortSignal) {
     this.#http = http;
     this.#session = session;
-    this.#stop = new Tie(signal);
+    this.#stop = new LinkedAbort(signal);
     this.#stop.signal.addEventListener('abort', () => {
       this.isOpen = false;
       this.#fail(this.#calls, reasonOf(this.#stop.signal));
     });
-    this.sent = turn.then(() => this.#send(draft));
+    this.sent = sendAfter.then(() => this.#send(draft));
   }
 
   add<Result>(args: readonly unknown[]): Call<Result> {
@@ -123,7 +123,7 @@ export class Batch {
   /** Submits a job, and settles each call as soon as its result arrives. */
   async #start(part: Part, calls: readonly Pending[]): Promise<void> {
     const { signal } = this.#stop;
-    const answered = new Set<Pending>();
+    const received = new Set<Pending>();
     let listedAs: string | undefined;
     const receive = async (call: Pending, row: Row, job: CallJob): Promise<void> => {
       const { index, value, error } = await outcomeOf(this.#http, row, signal).finally(() => {
@@ -140,7 +140,7 @@ export class Batch {
       onRow: (row, job) => {
         const call = calls[row.index ?? 0];
         if (call === undefined) return;
-        answered.add(call);
+        received.add(call);
         if (call.isSettled) {
           job.acknowledge(row);
           return;
@@ -150,11 +150,11 @@ export class Batch {
         });
       },
       onEnd: (error, id) => {
-        const missing = calls.filter((call) => !answered.has(call));
+        const missing = calls.filter((call) => !received.has(call));
         if (missing.length > 0) this.#fail(missing, error ?? new ClusterError(`Job ${id} ended without all of its results`));
       },
     });
-    const close = (): void => void job.close(answered.size === calls.length, listedAs);
+    const close = (): void => void job.close(received.size === calls.length, listedAs);
     if (signal.aborted) close();
     else signal.addEventListener('abort', close);
   }

@@ -144,8 +144,8 @@ export class Cluster {
     const text = textOf(fn);
     const previous = Array.from(this.#batches).findLast((it) => it.text === text && isSame(it.options, options))?.batch;
     if (previous?.isOpen === true) return previous.add(args);
-    const turn = options.seed === undefined ? (previous?.sent ?? Promise.resolve()) : sleep(SEEDED_BATCH_MS);
-    const batch = new Batch(this.#http, this.#session, () => this.#draftOf(fn, options, 'arguments'), turn, options.signal);
+    const sendAfter = options.seed === undefined ? (previous?.sent ?? Promise.resolve()) : sleep(SEEDED_BATCH_MS);
+    const batch = new Batch(this.#http, this.#session, () => this.#draftOf(fn, options, 'arguments'), sendAfter, options.signal);
     const unsent = { text, options, batch };
     this.#batches.add(unsent);
     void batch.sent.then(() => this.#batches.delete(unsent));

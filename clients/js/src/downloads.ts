@@ -4,7 +4,7 @@ import { ClusterError } from './errors.js';
 import type { Http } from './http.js';
 import { hashOf } from './storage.js';
 import { decode } from './values.js';
-import { Pauses, sleep, throwIfAborted } from './waiting.js';
+import { Backoff, sleep, throwIfAborted } from './waiting.js';
 
 /** The limit for the files of one result, which a device chooses. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;
@@ -17,7 +17,7 @@ export class BadResultError extends Error {}
 
 type Holder = Record<string, unknown>;
 
-interface Place {
+interface Reference {
   readonly holder: Holder;
   readonly name: string;
 }
@@ -52,23 +52,23 @@ export class Downloads {
     // A device chooses the number of files, so they are not all queued at once.
     const files = references.entries();
     const work = async (): Promise<void> => {
-      for (const [hash, places] of files) await this.#fill(hash, places);
+      for (const [hash, targets] of files) await this.#fill(hash, targets);
     };
     await Promise.all(Array.from({ length: Math.min(references.size, PARALLEL_FILES) }, work));
     return root.value;
   }
 
   /** Downloads a file once. Each reference gets its own copy, since equal buffers need not have been the same one. */
-  async #fill(hash: string, places: readonly Place[]): Promise<void> {
+  async #fill(hash: string, targets: readonly Reference[]): Promise<void> {
     const bytes = await this.#download(hash);
-    this.#bytesLeft -= bytes.length * (places.length - 1);
+    this.#bytesLeft -= bytes.length * (targets.length - 1);
     if (this.#bytesLeft < 0) throw tooLarge();
-    for (const [number, { holder, name }] of places.entries()) holder[name] = number === 0 ? bytes : bytes.slice();
+    for (const [number, { holder, name }] of targets.entries()) holder[name] = number === 0 ? bytes : bytes.slice();
   }
 
   /** Substitutes the inline buffers, and returns the references to each file by its hash. */
-  #resolveBuffers(root: Holder): Map<string, Place[]> {
-    const references = new Map<string, Place[]>();
+  #resolveBuffers(root: Holder): Map<string, Reference[]> {
+    const references = new Map<string, Reference[]>();
     const holders = [root];
     for (let holder = holders.pop(); holder !== undefined; holder = holders.pop()) {
       for (const name of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
@@ -103,7 +103,7 @@ export class Downloads {
 
   /** Reads a file, and starts again if the connection breaks. */
   async #read(hash: string): Promise<Uint8Array<ArrayBuffer>> {
-    const pauses = new Pauses(RESUME_LIMIT_MS);
+    const backoff = new Backoff(RESUME_LIMIT_MS);
     for (;;) {
       const chunks: Uint8Array[] = [];
       let length = 0;
@@ -122,7 +122,7 @@ export class Downloads {
       }
       this.#bytesLeft += length;
       throwIfAborted(this.#signal);
-      const pause = pauses.next();
+      const pause = backoff.next();
       if (pause === null) throw new ClusterError(`The download of the file ${hash} keeps breaking off`);
       await sleep(pause, this.#signal);
     }

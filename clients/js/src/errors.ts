@@ -1,7 +1,7 @@
 /** The errors and warnings of this package, and the conversion of errors that devices report. */
 
 /** Replaces the terminal control characters in a device's text. */
-const harmless = (text: string): string => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
+const sanitized = (text: string): string => text.replace(/(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
 
 /** The server rejected a request, could not be reached, or ended the job without a result. */
 export class ClusterError extends Error {
@@ -10,13 +10,13 @@ export class ClusterError extends Error {
   readonly status: number | undefined;
 
   constructor(message: string, options: { status?: number | undefined; cause?: unknown } = {}) {
-    super(harmless(message), options.cause === undefined ? undefined : { cause: options.cause });
+    super(sanitized(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.status = options.status;
   }
 }
 
 export function warn(text: string): void {
-  console.warn(`cluster-client: ${harmless(text)}`);
+  console.warn(`cluster-client: ${sanitized(text)}`);
 }
 
 const shownNotes = new WeakMap<object, Set<string>>();
@@ -88,9 +88,9 @@ const BUILT_IN = new Map<string, ErrorClass>(
 );
 
 /** Rebuilds an error of job code: with its own class if that is built in, else as a `RemoteError`. */
-export function errorOf(told: ItemError, job: string, index: number): Error {
-  const stack = typeof told.stack === 'string' ? { stack: harmless(told.stack) } : {};
-  const error = { ...told, ...stack, type: harmless(told.type), message: harmless(told.message) };
+export function errorOf(reported: ItemError, job: string, index: number): Error {
+  const stack = typeof reported.stack === 'string' ? { stack: sanitized(reported.stack) } : {};
+  const error = { ...reported, ...stack, type: sanitized(reported.type), message: sanitized(reported.message) };
   const cause = new RemoteStack(error, job, index);
   const Class = BUILT_IN.get(error.type);
   const message = error.message + adviceOn(error);

@@ -25,7 +25,7 @@ export interface Source {
 }
 
 /** Constants with more bytes than this are sent as files. */
-const LONGEST_CONSTANT = 8 << 10;
+const MAX_INLINE_CONSTANT = 8 << 10;
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$\u200c\u200d]*$/u;
 const RESERVED = new Set(
   (
@@ -88,13 +88,13 @@ async function constantOf(
   if (typeof value === 'function') return expressionOf(value, `uses.${name}`);
   const path = `uses/${String(files.size)}`;
   const file = `globalThis.files[${JSON.stringify(path)}]`;
-  if (value instanceof Uint8Array && value.length > LONGEST_CONSTANT) {
+  if (value instanceof Uint8Array && value.length > MAX_INLINE_CONSTANT) {
     files.set(path, new Uint8Array(value));
     return `${file}.bytes()`;
   }
   if (value === undefined) return 'undefined';
   const json = await encode(value, `uses.${name}`);
-  if (json.length <= LONGEST_CONSTANT) return `$value(${JSON.stringify(json)})`;
+  if (json.length <= MAX_INLINE_CONSTANT) return `$value(${JSON.stringify(json)})`;
   files.set(path, new TextEncoder().encode(json));
   return `$value(${file}.text())`;
 }
@@ -102,10 +102,10 @@ async function constantOf(
 /** Returns a function's source as an expression. Throws for a class, and for a function without usable source. */
 export function callableOf(fn: unknown): string {
   if (typeof fn !== 'function') throw new TypeError(`${describe(fn)} is not a function`);
-  const place = fn.name === '' ? 'The function' : fn.name;
-  const expression = expressionOf(fn, place);
+  const label = fn.name === '' ? 'The function' : fn.name;
+  const expression = expressionOf(fn, label);
   if (/^\(class\b/.test(expression)) {
-    throw new TypeError(`${place} is a class: pass a function that instantiates it, and the class in 'uses'`);
+    throw new TypeError(`${label} is a class: pass a function that instantiates it, and the class in 'uses'`);
   }
   return expression;
 }
@@ -119,15 +119,15 @@ const FUNCTION_OR_CLASS = new RegExp(`^(?:async\\b${GAP})?function\\b|^class(?=[
 const ARROW = new RegExp(`^(?:async\\b${GAP})?(?:\\(|[\\p{ID_Start}$_][\\p{ID_Continue}$]*${GAP}=>)`, 'u');
 const METHOD = new RegExp(`^(?:async\\b${GAP}(?=[^(]))?\\*?${GAP}(?:[\\p{ID_Start}$_'"\\d])`, 'u');
 
-function expressionOf(fn: { readonly name: string }, place: string): string {
+function expressionOf(fn: { readonly name: string }, label: string): string {
   const source = Function.prototype.toString.call(fn);
   if (/\{\s*\[native code\]\s*\}\s*$/.test(source)) {
     const advice = fn.name.startsWith('bound ')
       ? 'is bound to an object: pass a function that takes the object as an argument'
       : 'is built in and has no source: call it from a function of your own';
-    throw new TypeError(`${place} cannot travel, because it ${advice}`);
+    throw new TypeError(`${label} cannot travel, because it ${advice}`);
   }
   if (FUNCTION_OR_CLASS.test(source) || ARROW.test(source)) return `(${source})`;
   if (METHOD.test(source)) return `Object.values({ ${source} })[0]`;
-  throw new TypeError(`${place} is a method with a private or computed name, and cannot travel: wrap it in a function`);
+  throw new TypeError(`${label} is a method with a private or computed name, and cannot travel: wrap it in a function`);
 }

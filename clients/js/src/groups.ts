@@ -49,7 +49,7 @@ export async function confirmGroups(http: Http, options: AccessOptions, signal?:
 
 async function groupsOf(http: Http, signal?: AbortSignal): Promise<string[]> {
   try {
-    const { groups } = (await http.ask({ method: 'GET', path: '/api/groups', signal })) as { groups: { name: string }[] };
+    const { groups } = (await http.request({ method: 'GET', path: '/api/groups', signal })) as { groups: { name: string }[] };
     return groups.map((it) => it.name);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.status !== 404) throw error;

@@ -6,16 +6,16 @@
 
 import { ClusterError } from './errors.js';
 import { WaitNotices } from './notices.js';
-import { Pauses, Semaphore, Tie, sleep, throwIfAborted } from './waiting.js';
+import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
 
 /** How long to retry a server that has never responded, whose address is probably wrong. */
 const FIRST_CONTACT_MS = 5_000;
 /** How long to retry once the server has responded: it may be restarting, or the network may be down. */
 const OUTAGE_MS = 5 * 60_000;
-const ANSWER_LIMIT_MS = 60_000;
+const RESPONSE_LIMIT_MS = 60_000;
 /** The server sends an empty line every 15 s, so a stream that is silent for this long is broken. */
-const LONGEST_SILENCE_MS = 45_000;
-const PASSING = new Set([408, 425, 429, 502, 503, 504]);
+const MAX_SILENCE_MS = 45_000;
+const TRANSIENT_STATUSES = new Set([408, 425, 429, 502, 503, 504]);
 /** Node's codes for certificates that it rejects. */
 const BAD_CERTIFICATE = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 
@@ -61,36 +61,36 @@ export class Http {
   readonly notices = new WaitNotices();
   readonly #base: string;
   /** The authentication headers. */
-  readonly #shown: Readonly<Record<string, string>>;
-  #hasAnswered = false;
+  readonly #authHeaders: Readonly<Record<string, string>>;
+  #hasResponded = false;
   /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
 
   constructor(address: string, key: string) {
     this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key });
     this.#base = baseOf(address);
-    this.#shown = shownTo(address, key);
+    this.#authHeaders = authHeadersOf(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {
       throw new TypeError('The key contains invalid characters: copy it from CLIENT_API_KEY again');
     }
   }
 
   /** Sends a request, with retries, and returns the parsed JSON of the response. */
-  async ask(request: Request): Promise<unknown> {
-    const tagged = withTag(request);
-    return this.#insist(tagged, async () => {
-      const signal = tagged.finishes === true ? undefined : tagged.signal;
-      const tie = new Tie(signal);
+  async request(request: Request): Promise<unknown> {
+    const keyed = withIdempotencyKey(request);
+    return this.#retry(keyed, async () => {
+      const signal = keyed.finishes === true ? undefined : keyed.signal;
+      const link = new LinkedAbort(signal);
       const timer = setTimeout(() => {
-        tie.abort(new DOMException('The server did not respond in time', 'TimeoutError'));
-      }, tagged.limitMs ?? ANSWER_LIMIT_MS);
+        link.abort(new DOMException('The server did not respond in time', 'TimeoutError'));
+      }, keyed.limitMs ?? RESPONSE_LIMIT_MS);
       try {
-        const answer = await this.#send(tagged, tie.signal);
-        const text = await answer.text();
-        return text === '' ? null : this.#parsed(text, answer.status);
+        const response = await this.#send(keyed, link.signal);
+        const text = await response.text();
+        return text === '' ? null : this.#parsed(text, response.status);
       } finally {
         clearTimeout(timer);
-        tie.release();
+        link.release();
       }
     });
   }
@@ -123,23 +123,23 @@ export class Http {
    */
   async *chunks(request: Request, close?: AbortSignal): AsyncGenerator<Uint8Array, boolean, undefined> {
     const signals = [close, request.finishes === true ? undefined : request.signal];
-    let tie = new Tie();
+    let link = new LinkedAbort();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const watch = (ms = LONGEST_SILENCE_MS): void => {
+    const watch = (ms = MAX_SILENCE_MS): void => {
       clearTimeout(timer);
       timer = setTimeout(() => {
-        tie.abort(new DOMException('The connection is silent', 'TimeoutError'));
+        link.abort(new DOMException('The connection is silent', 'TimeoutError'));
       }, ms);
     };
     let isComplete = false;
     try {
-      const answer = await this.#insist(request, async () => {
-        tie.release();
-        tie = new Tie(...signals);
+      const response = await this.#retry(request, async () => {
+        link.release();
+        link = new LinkedAbort(...signals);
         watch(request.limitMs);
-        return this.#send(request, tie.signal);
+        return this.#send(request, link.signal);
       });
-      const reader = answer.body?.getReader();
+      const reader = response.body?.getReader();
       for (;;) {
         watch();
         const chunk = (await reader?.read())?.value;
@@ -152,15 +152,15 @@ export class Http {
       // The stream broke. The reader knows whether anything is missing.
     } finally {
       clearTimeout(timer);
-      if (!isComplete) tie.abort(new DOMException('Nobody listens any more', 'AbortError'));
-      tie.release();
+      if (!isComplete) link.abort(new DOMException('Nobody listens any more', 'AbortError'));
+      link.release();
     }
     return isComplete;
   }
 
   /** Runs `attempt`, and retries transient errors with backoff. */
-  async #insist<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
-    const pauses = new Pauses(this.#hasAnswered ? OUTAGE_MS : FIRST_CONTACT_MS);
+  async #retry<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
+    const backoff = new Backoff(this.#hasResponded ? OUTAGE_MS : FIRST_CONTACT_MS);
     try {
       for (;;) {
         throwIfAborted(request.signal);
@@ -168,52 +168,52 @@ export class Http {
           return await attempt();
         } catch (error) {
           throwIfAborted(request.signal);
-          const pause = isPassing(error) ? pauses.next(error instanceof RefusedError ? error.retryAfterMs : undefined) : null;
+          const pause = isTransient(error) ? backoff.next(error instanceof RefusedError ? error.retryAfterMs : undefined) : null;
           if (pause === null) throw error instanceof ClusterError ? error : this.#unreachable(error);
           const problem = error instanceof ClusterError ? `is unavailable: ${error.message}` : 'cannot be reached';
-          if (request.isQuiet !== true) this.notices.set(pauses, { waiting: `${this.#base}, which ${problem}` });
+          if (request.isQuiet !== true) this.notices.set(backoff, { waiting: `${this.#base}, which ${problem}` });
           await sleep(pause, request.signal);
         }
       }
     } finally {
-      this.notices.clear(pauses);
+      this.notices.clear(backoff);
     }
   }
 
   /** Sends a request once. Throws unless the status is 2xx. */
   async #send(request: Request, signal: AbortSignal): Promise<Response> {
     const { method = 'GET', path, headers, body = null } = request;
-    const answer = await fetch(this.#base + path, {
+    const response = await fetch(this.#base + path, {
       method,
-      headers: { ...headers, ...this.#shown },
+      headers: { ...headers, ...this.#authHeaders },
       body,
       signal,
     });
-    if (answer.ok) {
-      this.#hasAnswered = true;
-      return answer;
+    if (response.ok) {
+      this.#hasResponded = true;
+      return response;
     }
-    const refusal = this.#parsed(await answer.text(), answer.status, answer) as Partial<Refusal> | null;
-    if (typeof refusal?.error !== 'string') throw this.#notUnderstood(answer.status, answer);
-    this.#hasAnswered = true;
-    throw new RefusedError({ ...refusal, error: refusal.error }, answer.status, retryAfterMs(answer));
+    const refusal = this.#parsed(await response.text(), response.status, response) as Partial<Refusal> | null;
+    if (typeof refusal?.error !== 'string') throw this.#notUnderstood(response.status, response);
+    this.#hasResponded = true;
+    throw new RefusedError({ ...refusal, error: refusal.error }, response.status, retryAfterMs(response));
   }
 
-  #parsed(text: string, status: number, answer?: Response): unknown {
+  #parsed(text: string, status: number, response?: Response): unknown {
     try {
       return JSON.parse(text);
     } catch {
-      throw this.#notUnderstood(status, answer);
+      throw this.#notUnderstood(status, response);
     }
   }
 
-  #notUnderstood(status: number, answer?: Response): ClusterError {
-    const told = `${this.#base} answered with status ${String(status)}, but not as a cluster server does`;
+  #notUnderstood(status: number, response?: Response): ClusterError {
+    const text = `${this.#base} answered with status ${String(status)}, but not as a cluster server does`;
     const advice =
-      answer?.redirected === true
-        ? `It redirects to ${answer.url}: use the redirect's target as the address`
+      response?.redirected === true
+        ? `It redirects to ${response.url}: use the redirect's target as the address`
         : 'Does its address include the base path?';
-    return new ClusterError(`${told}. ${advice}`, { status });
+    return new ClusterError(`${text}. ${advice}`, { status });
   }
 
   #unreachable(cause: unknown): ClusterError {
@@ -233,19 +233,19 @@ function networkError(error: unknown): { message: string; code: string } {
   return { message: inner instanceof Error ? inner.message : String(inner), code };
 }
 
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!(error instanceof ClusterError)) return !BAD_CERTIFICATE.test(networkError(error).code);
   if (error.status === undefined) return false;
   // An earlier request with this `Idempotency-Key` is still running.
-  const isAtWork = error.status === 409 && error instanceof RefusedError && error.retryAfterMs !== undefined;
-  return isAtWork || PASSING.has(error.status);
+  const isInProgress = error.status === 409 && error instanceof RefusedError && error.retryAfterMs !== undefined;
+  return isInProgress || TRANSIENT_STATUSES.has(error.status);
 }
 
-function retryAfterMs(answer: Response): number | undefined {
-  const told = answer.headers.get('retry-after');
-  if (told === null) return undefined;
-  const seconds = Number(told);
-  const ms = Number.isNaN(seconds) ? Date.parse(told) - Date.now() : seconds * 1000;
+function retryAfterMs(response: Response): number | undefined {
+  const text = response.headers.get('retry-after');
+  if (text === null) return undefined;
+  const seconds = Number(text);
+  const ms = Number.isNaN(seconds) ? Date.parse(text) - Date.now() : seconds * 1000;
   return Number.isNaN(ms) ? undefined : Math.max(0, ms);
 }
 
@@ -255,13 +255,13 @@ export function randomId(): string {
   return Array.from(words, (word) => word.toString(16).padStart(8, '0')).join('');
 }
 
-function withTag(request: Request): Request {
+function withIdempotencyKey(request: Request): Request {
   if (request.method !== 'POST') return request;
   return { ...request, headers: { ...request.headers, 'idempotency-key': randomId() } };
 }
 
 /** Builds the authentication headers. With a proxy's login in the URL, the key moves to `X-Client-Token`. */
-function shownTo(address: string, key: string): Record<string, string> {
+function authHeadersOf(address: string, key: string): Record<string, string> {
   const { username, password } = new URL(address);
   if (username === '') return { authorization: `Bearer ${key}` };
   const login = new TextEncoder().encode(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);

@@ -28,10 +28,10 @@ const prefix = (): string => (placeholder ??= `${randomId()}:`);
 const fileAt = (index: number): object => ({ $file: prefix() + String(index) });
 
 /** Copies a value at once; only Blobs are read later. The second argument names it in errors. */
-export function itemOf(value: unknown, place: string): Item | Promise<Item> {
+export function itemOf(value: unknown, label: string): Item | Promise<Item> {
   const buffers: Bytes[] = [];
   const indices = new Map<object, number>();
-  const json = encode(value, place, (bytes, source) => {
+  const json = encode(value, label, (bytes, source) => {
     if (bytes.length < MIN_FILE_BYTES) return undefined;
     const index = indices.get(source) ?? buffers.push(new Uint8Array(bytes)) - 1;
     indices.set(source, index);

@@ -5,7 +5,7 @@ import { type Http, RefusedError } from './http.js';
 import { type LogLine, logsOf } from './logs.js';
 import { type Order, type Outcome, follow, outcomeOf } from './results.js';
 import { storeFile } from './storage.js';
-import { Pauses, sleep } from './waiting.js';
+import { Backoff, sleep } from './waiting.js';
 
 /** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples` or `min:x`. */
 export type Reducer =
@@ -126,7 +126,7 @@ export interface Submission {
 }
 
 /** The server may evict uploaded files between two attempts, to free storage. */
-const MOST_TRIES = 3;
+const MAX_ATTEMPTS = 3;
 const ABANDON_LIMIT_MS = 5_000;
 
 /** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
@@ -134,7 +134,7 @@ export async function submit(http: Http, submission: Submission, signal?: AbortS
   const headers = { 'content-type': 'application/json' };
   const body = JSON.stringify(submission.fields);
   const request = { method: 'POST', path: '/api/jobs/run', headers, body, signal, finishes: true } as const;
-  const accepted = await withFiles(http, submission, signal, () => http.ask(request));
+  const accepted = await withFiles(http, submission, signal, () => http.request(request));
   const { jobId, note } = accepted as { jobId: string; note?: string | null };
   notify(http, note);
   return jobId;
@@ -152,7 +152,7 @@ export async function withFiles<T>(
       return await send();
     } catch (error) {
       const missing = error instanceof RefusedError ? error.refusal.missing : undefined;
-      if (missing === undefined || tries === MOST_TRIES) throw error;
+      if (missing === undefined || tries === MAX_ATTEMPTS) throw error;
       for (const hash of missing) {
         const bytes = files.get(hash);
         if (bytes === undefined) throw error;
@@ -176,7 +176,7 @@ export class Job<Value = unknown> {
 
   /** Fetches the job's status and progress. */
   async status({ signal }: Abortable = {}): Promise<JobStatus> {
-    return (await this.#http.ask({ path: `/api/jobs/${this.id}?result=none`, signal })) as JobStatus;
+    return (await this.#http.request({ path: `/api/jobs/${this.id}?result=none`, signal })) as JobStatus;
   }
 
   /**
@@ -233,7 +233,7 @@ export class Job<Value = unknown> {
   /** Cancels the job. Does nothing if it has ended. */
   async cancel({ signal }: Abortable = {}): Promise<void> {
     try {
-      await this.#http.ask({ method: 'POST', path: `/api/jobs/${this.id}/cancel`, signal });
+      await this.#http.request({ method: 'POST', path: `/api/jobs/${this.id}/cancel`, signal });
     } catch (error) {
       if (!(error instanceof RefusedError && error.refusal.error === 'terminal')) throw error;
     }
@@ -254,14 +254,14 @@ export class Job<Value = unknown> {
   }
 
   async #end(signal?: AbortSignal): Promise<Ended> {
-    const pauses = new Pauses(Infinity, 2_000);
+    const backoff = new Backoff(Infinity, 2_000);
     for (;;) {
       // The status stream ends with the job, but also if the connection is cut.
       const changes = this.#http.lines({ path: `/api/jobs/${this.id}/stream`, signal });
       while ((await changes.next()).done !== true);
-      const state = (await this.#http.ask({ path: `/api/jobs/${this.id}`, signal })) as Ended;
+      const state = (await this.#http.request({ path: `/api/jobs/${this.id}`, signal })) as Ended;
       if (state.status === 'done' || state.status === 'failed') return state;
-      await sleep(pauses.next() ?? 0, signal);
+      await sleep(backoff.next() ?? 0, signal);
     }
   }
 }

@@ -2,7 +2,7 @@
 
 import { ClusterError } from './errors.js';
 import type { Http } from './http.js';
-import { Pauses, sleep } from './waiting.js';
+import { Backoff, sleep } from './waiting.js';
 
 /** A line of console output. It comes from an untrusted device, and may contain control characters. */
 export interface LogLine {
@@ -26,7 +26,7 @@ export async function* logsOf(
 ): AsyncGenerator<LogLine, void, undefined> {
   let after = 0;
   let follows = hasEnded !== undefined;
-  let pauses = new Pauses(MAX_BROKEN_MS, MAX_PAUSE_MS);
+  let backoff = new Backoff(MAX_BROKEN_MS, MAX_PAUSE_MS);
   for (;;) {
     const path = `/api/jobs/${job}/logs?after=${String(after)}${follows ? '&follow=1' : ''}`;
     const response = { isComplete: false };
@@ -41,12 +41,12 @@ export async function* logsOf(
     if (follows) {
       // A followed response also ends when the server restarts, so a last request fetches the rest.
       follows = (await hasEnded?.()) === false;
-      pauses = new Pauses(MAX_BROKEN_MS, MAX_PAUSE_MS);
+      backoff = new Backoff(MAX_BROKEN_MS, MAX_PAUSE_MS);
       if (follows) await sleep(MAX_PAUSE_MS / 2, signal);
       continue;
     }
     if (response.isComplete) return;
-    const pause = pauses.next();
+    const pause = backoff.next();
     if (pause === null) throw new ClusterError(`The log of job ${job} keeps disconnecting`);
     await sleep(pause, signal);
   }

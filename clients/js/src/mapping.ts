@@ -10,20 +10,20 @@ import type { Http } from './http.js';
 import { type Item, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
 import type { Session } from './session.js';
-import { Tie, sleep, throwIfAborted, unlessAborted } from './waiting.js';
+import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
 /** The number of chunks that are submitted ahead of the one being read. */
-const MOST_AHEAD = 2;
+const MAX_AHEAD = 2;
 const FIRST_ITEMS = 1_000;
-const MOST_ITEMS = 50_000;
+const MAX_ITEMS = 50_000;
 const GROWTH = 4;
-const MOST_CHARS = 8 << 20;
-const MOST_BUFFER_BYTES = 64 << 20;
+const MAX_CHARS = 8 << 20;
+const MAX_BUFFER_BYTES = 64 << 20;
 /** While an earlier job keeps the devices busy, an item waits at most this long for others: at first, and later. */
 const FIRST_WAIT_MS = 200;
-const MOST_WAIT_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 /** The interval at which reading items yields to the event loop. */
-const BREATH_MS = 20;
+const YIELD_INTERVAL_MS = 20;
 
 /** The input of `map`: any iterable, synchronous or asynchronous, finite or endless. */
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
@@ -35,7 +35,7 @@ interface Chunk {
 }
 
 /** Splits items into chunks, which grow as long as the cluster is slower than the source. */
-class Cutter {
+class Chunker {
   readonly #iterator: Iterator<unknown> | AsyncIterator<unknown>;
   readonly #isAsync: boolean;
   #next: Promise<IteratorResult<unknown>> | null = null;
@@ -43,7 +43,7 @@ class Cutter {
   /** The source's error, which is thrown after the results of the items before it. */
   #failure: { readonly error: unknown } | null = null;
   #index = 0;
-  #mostItems = FIRST_ITEMS;
+  #maxItems = FIRST_ITEMS;
   #waitMs = FIRST_WAIT_MS;
 
   constructor(items: Items<unknown>) {
@@ -55,14 +55,14 @@ class Cutter {
   async cut(hasWaited: boolean, idle: Promise<void>, signal: AbortSignal): Promise<Chunk | null> {
     const offset = this.#index;
     const items: Item[] = [];
-    const waiting = new Tie(signal);
+    const waiting = new LinkedAbort(signal);
     let late: Promise<null> | undefined;
     let chars = 0;
     let bytes = 0;
     let deadline = Infinity;
-    let breath = Date.now();
+    let yieldedAt = Date.now();
     try {
-      while (items.length < this.#mostItems && chars < MOST_CHARS && bytes < MOST_BUFFER_BYTES && !this.#isOver) {
+      while (items.length < this.#maxItems && chars < MAX_CHARS && bytes < MAX_BUFFER_BYTES && !this.#isOver) {
         const step = Date.now() >= deadline ? null : await this.#stepOrFailure(late, signal);
         if (step === null) break;
         if (step.done === true) {
@@ -79,18 +79,18 @@ class Cutter {
           const timers = [sleep(this.#waitMs, waiting.signal), idle.then(() => sleep(0, waiting.signal))];
           late = Promise.race(timers).then(() => null, () => null);
         }
-        if (Date.now() - breath > BREATH_MS) {
+        if (Date.now() - yieldedAt > YIELD_INTERVAL_MS) {
           await sleep(0, signal);
-          breath = Date.now();
+          yieldedAt = Date.now();
         }
       }
     } finally {
       waiting.abort(new DOMException('The chunk is complete', 'AbortError'));
       waiting.release();
     }
-    if (hasWaited || items.length === this.#mostItems) {
-      this.#mostItems = Math.min(this.#mostItems * GROWTH, MOST_ITEMS);
-      this.#waitMs = Math.min(this.#waitMs * GROWTH, MOST_WAIT_MS);
+    if (hasWaited || items.length === this.#maxItems) {
+      this.#maxItems = Math.min(this.#maxItems * GROWTH, MAX_ITEMS);
+      this.#waitMs = Math.min(this.#waitMs * GROWTH, MAX_WAIT_MS);
     }
     return items.length > 0 ? { items, offset } : this.#end();
   }
@@ -149,8 +149,8 @@ export async function* mapped<Result>(
   items: Items<unknown>,
   { draft, source, isSeeded, signal }: Mapping,
 ): AsyncGenerator<Result, void, undefined> {
-  const stop = new Tie(signal);
-  const cutter = new Cutter(items);
+  const stop = new LinkedAbort(signal);
+  const chunker = new Chunker(items);
   /** Submitted jobs that were not read to their end, oldest first. */
   const open: ChunkResults[] = [];
   /** For each chunk, the number of its jobs. */
@@ -159,7 +159,7 @@ export async function* mapped<Result>(
   let last: Promise<unknown> = Promise.resolve();
   const start = async (hasWaited: boolean): Promise<number> => {
     const idle = isSeeded ? new Promise<void>(() => undefined) : (open.at(-1)?.ended ?? Promise.resolve());
-    const chunk = await cutter.cut(hasWaited, idle, stop.signal);
+    const chunk = await chunker.cut(hasWaited, idle, stop.signal);
     if (chunk === null) return 0;
     const parts = await partsOf(http, chunk.items, (await (program ??= draft())).with({}), stop.signal);
     let { offset } = chunk;
@@ -173,7 +173,7 @@ export async function* mapped<Result>(
     return parts.length;
   };
   const fill = (hasWaited: boolean): void => {
-    while (ahead.length < MOST_AHEAD) {
+    while (ahead.length < MAX_AHEAD) {
       const started = last.then(() => start(hasWaited));
       started.catch(() => undefined);
       last = started;
@@ -197,7 +197,7 @@ export async function* mapped<Result>(
     listedAs = `error ${source}`;
     throw error;
   } finally {
-    cutter.close();
+    chunker.close();
     stop.abort(new DOMException('Nobody reads the results any more', 'AbortError'));
     stop.release();
     await Promise.allSettled(ahead);

@@ -47,10 +47,10 @@ export function beforeExit(ms: number, task: () => void): () => void {
 /** Opens a file by its path, or in browsers by its URL relative to the page. A local file is read lazily. */
 export async function openFile(path: string | URL): Promise<Blob> {
   if (serverOfPage() !== undefined || (path instanceof URL && path.protocol !== 'file:')) {
-    const answer = await fetch(path);
-    if (!answer.ok) throw new Error(`Cannot read ${String(path)}: status ${String(answer.status)}`);
+    const response = await fetch(path);
+    if (!response.ok) throw new Error(`Cannot read ${String(path)}: status ${String(response.status)}`);
     // `Response.blob()` can fail in Chromium if the disk has less than 4 GB free.
-    return new Blob([await answer.arrayBuffer()], { type: answer.headers.get('content-type') ?? '' });
+    return new Blob([await response.arrayBuffer()], { type: response.headers.get('content-type') ?? '' });
   }
   // A variable hides the module from bundlers, which would fail on it when they build for browsers.
   const name = 'node:fs';

@@ -121,7 +121,7 @@ export class Prefetcher {
 
   async #resumeIfIdle(): Promise<void> {
     const path = `/api/jobs/${this.#job.id}/shards`;
-    const { inFlight } = (await this.#http.ask({ path, signal: this.#signal, isQuiet: true })) as { inFlight: number };
+    const { inFlight } = (await this.#http.request({ path, signal: this.#signal, isQuiet: true })) as { inFlight: number };
     if (inFlight === 0) await this.#resume();
   }
 }

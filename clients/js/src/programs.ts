@@ -18,8 +18,8 @@ export type FileContent = string | URL | Blob | ArrayBuffer | Uint8Array;
 export type Files = Readonly<Record<string, FileContent>>;
 
 /** The inline limit for code and for args. Servers accept 32 KiB of each by default. */
-const LONGEST_IN_REQUEST = 16 << 10;
-const LONGEST_NAME = 120;
+const MAX_INLINE_BYTES = 16 << 10;
+const MAX_NAME_LENGTH = 120;
 
 /** A builder for a submission, which uploads its files. */
 export class Draft {
@@ -63,14 +63,14 @@ export class Draft {
 
   async #setCode(code: string): Promise<void> {
     const bytes = new TextEncoder().encode(code);
-    if (bytes.length > LONGEST_IN_REQUEST) this.#fields['program'] = await this.#store(bytes);
+    if (bytes.length > MAX_INLINE_BYTES) this.#fields['program'] = await this.#store(bytes);
     else this.#fields['code'] = code;
   }
 
   /** Sets the program of `run`: a function, a file's path, or source text. */
   async setProgram(program: unknown, uses: Uses, args: unknown): Promise<void> {
     const json = args === undefined ? '' : await encode(args, 'args');
-    const isLarge = json.length > LONGEST_IN_REQUEST;
+    const isLarge = json.length > MAX_INLINE_BYTES;
     if (args !== undefined && !isLarge) this.#fields['args'] = JSON.parse(json);
     if (typeof program === 'function') {
       this.#fields['name'] ??= nameOf(program);
@@ -98,7 +98,7 @@ export class Draft {
     const path = program instanceof URL ? program.pathname : program;
     const language = languageOf(path);
     this.#fields['language'] ??= language;
-    this.#fields['name'] ??= path.split(/[/\\]/).at(-1)?.slice(-LONGEST_NAME);
+    this.#fields['name'] ??= path.split(/[/\\]/).at(-1)?.slice(-MAX_NAME_LENGTH);
     const content = await openFile(program);
     if (language !== 'wasm') return { code: await content.text(), language };
     this.#fields['program'] = await this.#store(new Uint8Array(await content.arrayBuffer()));
@@ -129,7 +129,7 @@ function languageOf(path: string): Language {
 
 /** Returns the default name of a job that runs a function. */
 export function nameOf(fn: { readonly name: string }): string {
-  return fn.name === '' ? 'function' : fn.name.slice(0, LONGEST_NAME);
+  return fn.name === '' ? 'function' : fn.name.slice(0, MAX_NAME_LENGTH);
 }
 
 export async function bytesOf(content: FileContent, name: string): Promise<Bytes> {

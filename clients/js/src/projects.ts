@@ -11,7 +11,7 @@ const JAVASCRIPT = /\.[cm]?js$/i;
 /** May also match a comment or a string. The command decides whether bundling is needed. */
 const IMPORTS = /\bimport\s*[\w$*{("']|\bfrom\s*["']|\brequire\s*\(|\bexports\b/;
 const IMPORT_STATEMENT = /^import\s[^\n]*["'{];?\s*$/m;
-const LONGEST_NAME = 120;
+const MAX_NAME_LENGTH = 120;
 
 interface Options {
   readonly args?: unknown;
@@ -72,7 +72,7 @@ export async function bundled<Given extends Options>(
     }
     const files: Record<string, Uint8Array> = {};
     for (const [name, file] of Object.entries(bundle.files)) files[name] = await fs.readFile(file);
-    const name = path.basename(entry).slice(-LONGEST_NAME);
+    const name = path.basename(entry).slice(-MAX_NAME_LENGTH);
     const requires = bundle.requires === null ? {} : { requires: { ...bundle.requires, ...options.requires } };
     return [bundle.code, { name, ...given, ...requires, files }];
   } finally {

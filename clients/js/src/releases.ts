@@ -72,7 +72,7 @@ export class Releases {
   async #send(freed: Freed): Promise<boolean> {
     const request = { method: 'POST', path: '/api/calls', headers: { 'content-type': 'application/json' }, isQuiet: true } as const;
     try {
-      await this.#http.ask({ ...request, body: JSON.stringify(freed), signal: AbortSignal.timeout(REQUEST_LIMIT_MS) });
+      await this.#http.request({ ...request, body: JSON.stringify(freed), signal: AbortSignal.timeout(REQUEST_LIMIT_MS) });
       return true;
     } catch {
       this.#keep(freed);

@@ -4,7 +4,7 @@ import { BadResultError, Downloads } from './downloads.js';
 import { ClusterError, type ItemError } from './errors.js';
 import type { Http } from './http.js';
 import { decode } from './values.js';
-import { Pauses, sleep } from './waiting.js';
+import { Backoff, sleep } from './waiting.js';
 
 /** The value or error of an item or shard. For a generator, `value` and `rows` both have the yielded values. */
 export type Outcome<Value> =
@@ -87,23 +87,23 @@ export async function* follow(
   skipped: number,
   signal?: AbortSignal,
 ): AsyncGenerator<Row, End | undefined, undefined> {
-  let place = `${order === 'done' ? 'order=done&after' : 'from'}=${String(skipped)}`;
-  let pauses = new Pauses(SILENT_LIMIT_MS);
+  let cursor = `${order === 'done' ? 'order=done&after' : 'from'}=${String(skipped)}`;
+  let backoff = new Backoff(SILENT_LIMIT_MS);
   for (;;) {
     let isMoving = false;
     const openedAt = Date.now();
-    const path = `/api/jobs/${job}/results?follow=1&${place}`;
+    const path = `/api/jobs/${job}/results?follow=1&${cursor}`;
     for await (const text of http.lines({ path, signal })) {
       const line = parseLine(text) as Row & { readonly end?: End };
       if (line.end !== undefined) return line.end;
       const { index = 0, seq } = line;
-      place = seq === undefined ? `from=${String(index + 1)}` : `order=done&after=${String(seq)}`;
+      cursor = seq === undefined ? `from=${String(index + 1)}` : `order=done&after=${String(seq)}`;
       isMoving = true;
       yield line;
     }
     // A proxy may cut the stream of a job that has no results for a long time.
-    if (isMoving || Date.now() - openedAt > HEALTHY_STREAM_MS) pauses = new Pauses(SILENT_LIMIT_MS);
-    const pause = pauses.next();
+    if (isMoving || Date.now() - openedAt > HEALTHY_STREAM_MS) backoff = new Backoff(SILENT_LIMIT_MS);
+    const pause = backoff.next();
     if (pause === null) throw new ClusterError(`The result stream of job ${job} keeps disconnecting`);
     await sleep(pause, signal);
   }

@@ -13,7 +13,7 @@ import { Receipts } from './receipts.js';
 import { Releases, URGENT_BYTES } from './releases.js';
 import type { Row } from './results.js';
 import { jsonBody } from './storage.js';
-import { Pauses, sleep, throwIfAborted, unlessAborted } from './waiting.js';
+import { Backoff, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
 /** Browsers allow six connections per host. More streams are opened only when all are full. */
 const MAX_STREAMS = 4;
@@ -97,7 +97,7 @@ export class Session {
   async #submit(request: CallRequest): Promise<CallJob> {
     const job = `${JSON.stringify(request.submission.fields).slice(0, -1)},"items":[${request.items.join()}]}`;
     const key = randomId();
-    const pauses = new Pauses(RECONNECT_LIMIT_MS);
+    const backoff = new Backoff(RECONNECT_LIMIT_MS);
     const freed = this.#releases.take();
     try {
       for (;;) {
@@ -117,7 +117,7 @@ export class Session {
           return handle;
         }
         stream.connection.abort();
-        await backOff(pauses, request.signal);
+        await backOff(backoff, request.signal);
       }
     } catch (error) {
       this.#releases.add(freed);
@@ -166,7 +166,7 @@ export class Session {
       setPaused: async (isPaused) => {
         job.isPaused = isPaused;
         const path = `/api/jobs/${id}/${isPaused ? 'pause' : 'resume'}`;
-        await this.#http.ask({ method: 'POST', path, signal: request.signal }).catch((error: unknown) => {
+        await this.#http.request({ method: 'POST', path, signal: request.signal }).catch((error: unknown) => {
           if (!(error instanceof RefusedError && error.refusal.error === 'terminal')) throw error;
         });
       },
@@ -216,7 +216,7 @@ export class Session {
 
   /** Reads a stream, and reconnects until it has no jobs left. */
   async #follow(stream: Stream, received: Frame[], frames: AsyncIterable<Frame[]>): Promise<void> {
-    let pauses = new Pauses(RECONNECT_LIMIT_MS);
+    let backoff = new Backoff(RECONNECT_LIMIT_MS);
     try {
       for (const frame of received) this.#deliver(frame, stream);
       for (;;) {
@@ -224,9 +224,9 @@ export class Session {
           stream.isConnected = true;
           for (const frame of some) this.#deliver(frame, stream);
         }
-        if (stream.isConnected) pauses = new Pauses(RECONNECT_LIMIT_MS);
+        if (stream.isConnected) backoff = new Backoff(RECONNECT_LIMIT_MS);
         stream.isConnected = false;
-        if (stream.jobs.size > 0 && !stream.connection.signal.aborted) await backOff(pauses);
+        if (stream.jobs.size > 0 && !stream.connection.signal.aborted) await backOff(backoff);
         if (stream.jobs.size === 0) return;
         stream.connection = new AbortController();
         frames = await this.#open(stream, `{"follow":${this.#cursors(stream.jobs)}}`);
@@ -258,8 +258,8 @@ export class Session {
   }
 }
 
-async function backOff(pauses: Pauses, signal?: AbortSignal): Promise<void> {
-  const pause = pauses.next();
+async function backOff(backoff: Backoff, signal?: AbortSignal): Promise<void> {
+  const pause = backoff.next();
   if (pause === null) throw new ClusterError('The response to /api/calls keeps disconnecting');
   await sleep(pause, signal);
 }

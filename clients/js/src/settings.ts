@@ -2,7 +2,7 @@
 
 import { serverOfPage, variable } from './platform.js';
 
-const USUAL_ADDRESS = 'http://127.0.0.1:8080';
+const DEFAULT_ADDRESS = 'http://127.0.0.1:8080';
 
 /** A server's address, and a key to it. */
 export interface Account {
@@ -31,7 +31,7 @@ export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), ke
   if (address !== undefined && key !== undefined) return { host: address, key };
   const [login, local] = [savedLogin(), runningCluster()];
   // Another server's key is not meant for the local one.
-  const host = address ?? login?.host ?? (key === undefined || key === local?.key ? local?.host : undefined) ?? USUAL_ADDRESS;
+  const host = address ?? login?.host ?? (key === undefined || key === local?.key ? local?.host : undefined) ?? DEFAULT_ADDRESS;
   key ??= [login, local].find((it) => it?.host === host.replace(/\/+$/, ''))?.key;
   if (key === undefined) {
     const advice = 'set CLIENT_API_KEY to the API key of the server, pass it as { key }, or run `cluster login` once';

@@ -43,7 +43,7 @@ export interface Dataset {
 
 const PIECE_BYTES = 8 << 20;
 /** From this size on, a HEAD request first checks whether the server has the file. */
-const LEAST_ASKED_BYTES = 512 << 10;
+const MIN_PROBED_BYTES = 512 << 10;
 /** Smaller bodies are not compressed. Of larger files, this much is compressed first to see whether it helps. */
 const SAMPLE_BYTES = 16 << 10;
 const MAX_REMEMBERED_UPLOADS = 100_000;
@@ -81,9 +81,9 @@ export async function storeAll(http: Http, files: readonly Bytes[], signal?: Abo
 
 async function upload(http: Http, bytes: Bytes, hash: string | null, signal?: AbortSignal): Promise<string> {
   const path = hash === null ? '/api/files' : `/api/files/${hash}`;
-  if (hash !== null && bytes.length >= LEAST_ASKED_BYTES && (await isStored(http, path, signal))) return hash;
+  if (hash !== null && bytes.length >= MIN_PROBED_BYTES && (await isStored(http, path, signal))) return hash;
   const content = await bodyOf(bytes, 'application/octet-stream');
-  const stored = await http.ask({ ...content, method: hash === null ? 'POST' : 'PUT', path, signal, limitMs: UPLOAD_LIMIT_MS });
+  const stored = await http.request({ ...content, method: hash === null ? 'POST' : 'PUT', path, signal, limitMs: UPLOAD_LIMIT_MS });
   return hash ?? (stored as { hash: string }).hash;
 }
 
@@ -93,9 +93,9 @@ async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
   const plain = { body: bytes, headers: { 'content-type': type } };
   if (bytes.length <= SAMPLE_BYTES) return plain;
   const middle = (bytes.length - SAMPLE_BYTES) >>> 1;
-  const sample = await packed(bytes.subarray(middle, middle + SAMPLE_BYTES));
+  const sample = await gzipped(bytes.subarray(middle, middle + SAMPLE_BYTES));
   if (sample.length > 0.9 * SAMPLE_BYTES) return { ...plain, limitMs: UPLOAD_LIMIT_MS };
-  return { body: await packed(bytes), headers: { ...plain.headers, 'content-encoding': 'gzip' }, limitMs: UPLOAD_LIMIT_MS };
+  return { body: await gzipped(bytes), headers: { ...plain.headers, 'content-encoding': 'gzip' }, limitMs: UPLOAD_LIMIT_MS };
 }
 
 /** Builds a JSON request body, compressed if that helps. */
@@ -103,7 +103,7 @@ export const jsonBody = (json: string): Promise<Content> => bodyOf(new TextEncod
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
   try {
-    await http.ask({ method: 'HEAD', path, signal });
+    await http.request({ method: 'HEAD', path, signal });
     return true;
   } catch (error) {
     if (error instanceof ClusterError && error.status === 404) return false;
@@ -119,7 +119,7 @@ export async function hashOf(bytes: Bytes): Promise<string | null> {
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-async function packed(bytes: Bytes): Promise<Bytes> {
+async function gzipped(bytes: Bytes): Promise<Bytes> {
   const stream = new Blob([bytes]).stream().pipeThrough(new CompressionStream('gzip'));
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
@@ -131,8 +131,8 @@ export async function createDataset(
   reading: Reading,
   signal?: AbortSignal,
 ): Promise<Dataset> {
-  const said = Object.entries(reading).map(([name, value]) => [name, String(value)]);
-  const path = `/api/datasets?${new URLSearchParams(said).toString()}`;
+  const parameters = Object.entries(reading).map(([name, value]) => [name, String(value)]);
+  const path = `/api/datasets?${new URLSearchParams(parameters).toString()}`;
   const request = { method: 'POST', path, signal, limitMs: READ_LIMIT_MS } as const;
   let first: Bytes | null = null;
   const files: string[] = [];
@@ -146,11 +146,11 @@ export async function createDataset(
   }
   if (files.length > 0) {
     const headers = { 'content-type': 'application/vnd.cluster.files+json' };
-    return (await http.ask({ ...request, headers, body: JSON.stringify({ files }) })) as Dataset;
+    return (await http.request({ ...request, headers, body: JSON.stringify({ files }) })) as Dataset;
   }
   const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'gzip' };
-  const body = await packed(first ?? new Uint8Array());
-  return (await http.ask({ ...request, headers, body })) as Dataset;
+  const body = await gzipped(first ?? new Uint8Array());
+  return (await http.request({ ...request, headers, body })) as Dataset;
 }
 
 async function* slices(blob: Blob): AsyncGenerator<Bytes> {

@@ -6,7 +6,7 @@
  */
 
 /** The nesting limit of servers and devices. */
-const MOST_DEPTH = 100;
+const MAX_DEPTH = 100;
 /** A number of arguments that every engine accepts in one call. */
 const CHUNK = 32_768;
 
@@ -14,9 +14,9 @@ const CHUNK = 32_768;
 export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
 
 /** Encodes a value as JSON, asynchronously if it has Blobs to read. The second argument names it in errors. */
-export function encode(value: unknown, place: string, attach?: Attach): string | Promise<string> {
+export function encode(value: unknown, label: string, attach?: Attach): string | Promise<string> {
   const blobs = new Map<Blob, Uint8Array | null>();
-  const write = (): string => new Writer(place, blobs, attach).write(value);
+  const write = (): string => new Writer(label, blobs, attach).write(value);
   const text = write();
   return blobs.size === 0 ? text : readBlobs(blobs).then(write);
 }
@@ -55,7 +55,7 @@ function base64Of(bytes: Uint8Array): string {
 }
 
 class Writer {
-  readonly #place: string;
+  readonly #label: string;
   readonly #blobs: Map<Blob, Uint8Array | null>;
   readonly #attach: Attach | undefined;
   /** The stack of enclosing objects: the originals, their converted forms, and their names. */
@@ -63,9 +63,9 @@ class Writer {
   readonly #shapes: object[] = [];
   readonly #names: string[] = [];
 
-  constructor(place: string, blobs: Map<Blob, Uint8Array | null>, attach: Attach | undefined) {
+  constructor(label: string, blobs: Map<Blob, Uint8Array | null>, attach: Attach | undefined) {
     this.#attach = attach;
-    this.#place = place;
+    this.#label = label;
     this.#blobs = blobs;
   }
 
@@ -88,12 +88,12 @@ class Writer {
     const given: unknown = Reflect.get(holder, name);
     // Node's Buffer has a `toJSON`, but is bytes like any other.
     const value = given instanceof Uint8Array ? given : converted;
-    if (typeof value === 'function') this.#refuse(name, 'a function');
-    if (typeof value === 'symbol') this.#refuse(name, 'a symbol');
-    if (typeof value === 'bigint') this.#refuse(name, 'a BigInt: send it as text');
+    if (typeof value === 'function') this.#reject(name, 'a function');
+    if (typeof value === 'symbol') this.#reject(name, 'a symbol');
+    if (typeof value === 'bigint') this.#reject(name, 'a BigInt: send it as text');
     if (typeof value !== 'object' || value === null) return value;
-    if (this.#given.includes(value)) this.#refuse(name, 'an object that contains itself');
-    if (this.#given.length > MOST_DEPTH) this.#refuse(name, `more than ${String(MOST_DEPTH)} levels deep`);
+    if (this.#given.includes(value)) this.#reject(name, 'an object that contains itself');
+    if (this.#given.length > MAX_DEPTH) this.#reject(name, `more than ${String(MAX_DEPTH)} levels deep`);
     const shape = this.#shapeOf(value, name);
     this.#given.push(value);
     this.#shapes.push(shape);
@@ -112,7 +112,7 @@ class Writer {
     if (object instanceof Set) return sorted(object);
     if (object instanceof Map) return this.#shapeOfMap(object, name);
     if (ArrayBuffer.isView(object) && !(object instanceof DataView)) return Array.from(object as Float64Array);
-    if (Object.keys(object).length === 0) this.#refuse(name, `of type ${kind}`);
+    if (Object.keys(object).length === 0) this.#reject(name, `of type ${kind}`);
     return object;
   }
 
@@ -128,14 +128,14 @@ class Writer {
 
   #shapeOfMap(map: ReadonlyMap<unknown, unknown>, name: string): object {
     const isPlain = Array.from(map.keys()).every((key) => typeof key === 'string' || typeof key === 'number');
-    if (!isPlain) this.#refuse(name, 'a Map with non-string keys');
+    if (!isPlain) this.#reject(name, 'a Map with non-string keys');
     return Object.fromEntries(map as ReadonlyMap<string, unknown>);
   }
 
-  #refuse(name: string, what: string): never {
+  #reject(name: string, what: string): never {
     const names = [...this.#names, name].slice(1);
     const path = names.map((it) => (/^\d+$/.test(it) ? `[${it}]` : `.${it}`)).join('');
-    throw new TypeError(`${this.#place}${path} is ${what}, and cannot travel to other devices`);
+    throw new TypeError(`${this.#label}${path} is ${what}, and cannot travel to other devices`);
   }
 }
 

@@ -62,22 +62,22 @@ export class Semaphore {
   }
 }
 
-const ties = new WeakMap<AbortSignal, Set<Tie>>();
+const links = new WeakMap<AbortSignal, Set<LinkedAbort>>();
 
 /** Returns the dependents of a signal. One listener serves them all, as Node warns of more than ten. */
-function tiesOf(signal: AbortSignal): Set<Tie> {
-  const known = ties.get(signal);
+function linksOf(signal: AbortSignal): Set<LinkedAbort> {
+  const known = links.get(signal);
   if (known !== undefined) return known;
-  const added = new Set<Tie>();
-  ties.set(signal, added);
+  const added = new Set<LinkedAbort>();
+  links.set(signal, added);
   signal.addEventListener('abort', () => {
-    for (const tie of added) tie.abort(reasonOf(signal));
+    for (const link of added) link.abort(reasonOf(signal));
   });
   return added;
 }
 
 /** An abort controller that also aborts when any of `signals` does. `release` detaches it from them. */
-export class Tie {
+export class LinkedAbort {
   readonly #controller = new AbortController();
   readonly #signals: readonly AbortSignal[];
 
@@ -85,7 +85,7 @@ export class Tie {
     this.#signals = signals.filter((signal) => signal !== undefined);
     for (const signal of this.#signals) {
       if (signal.aborted) this.abort(reasonOf(signal));
-      else tiesOf(signal).add(this);
+      else linksOf(signal).add(this);
     }
   }
 
@@ -98,12 +98,12 @@ export class Tie {
   }
 
   release(): void {
-    for (const signal of this.#signals) ties.get(signal)?.delete(this);
+    for (const signal of this.#signals) links.get(signal)?.delete(this);
   }
 }
 
 /** Exponential backoff. It gives up `limitMs` after the first failure, however long the first attempt took. */
-export class Pauses {
+export class Backoff {
   readonly #limitMs: number;
   #deadline: number | undefined;
   readonly #longestMs: number;

@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { Cluster } from '../src/index.js';
-import { type Answer, type Asked, json, mock } from './mock.js';
+import { type Responder, type MockRequest, json, mock } from './mock.js';
 
 type Submitted = Readonly<Record<string, unknown>> & { readonly items: unknown[] };
 
@@ -19,7 +19,7 @@ interface Body {
 interface Broken {
   readonly cluster: Cluster;
   readonly address: string;
-  readonly asked: Asked[];
+  readonly asked: MockRequest[];
   readonly requests: Body[];
   readonly jobs: Submitted[];
   readonly cancelled: string[];
@@ -31,7 +31,7 @@ export type Results = (job: { id: string; items: unknown[]; after: number }, res
 /**
  * Starts a mock server. `other` gets every request first, and takes it over by responding or destroying the response.
  */
-export async function broken(t: TestContext, results: Results, other?: Answer): Promise<Broken> {
+export async function broken(t: TestContext, results: Results, other?: Responder): Promise<Broken> {
   const state = { requests: [] as Body[], jobs: [] as Submitted[], cancelled: [] as string[] };
   const { address, asked } = await mock(t, (one, response) => {
     other?.(one, response);

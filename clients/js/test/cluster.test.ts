@@ -83,11 +83,11 @@ void test('errors come back as their own class, with the stack of the device as 
 });
 
 void test('a program runs once, in shards, or for each item', real, async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'cluster-client-'));
-  t.after(() => rm(folder, { recursive: true }));
-  const file = join(folder, 'my count.js');
+  const directory = await mkdtemp(join(tmpdir(), 'cluster-client-'));
+  t.after(() => rm(directory, { recursive: true }));
+  const file = join(directory, 'my count.js');
   await writeFile(file, 'const { offset, units } = __BRAIN__; return { hits: offset + units, samples: units };');
-  await writeFile(join(folder, 'rows.csv'), 'zip;price\n01234;1,5\n04109;2,5\n');
+  await writeFile(join(directory, 'rows.csv'), 'zip;price\n01234;1,5\n04109;2,5\n');
   const cluster = new Cluster();
 
   assert.equal(await cluster.run('return args.n ** 2', { args: { n: 12 } }).result(), 144);
@@ -99,7 +99,7 @@ void test('a program runs once, in shards, or for each item', real, async (t) =>
   assert.deepEqual([status.status, status.task.name, status.task.shards?.completed], ['done', 'my count.js', 4]);
 
   const rows = cluster.run('export default ({ zip, price }, { args }) => zip + price * args.by;', {
-    items: join(folder, 'rows.csv'), args: { by: 2 },
+    items: join(directory, 'rows.csv'), args: { by: 2 },
   });
   assert.deepEqual(await rows.result(), ['012343', '041095']);
   const known = cluster.job<string[]>((await rows).id);

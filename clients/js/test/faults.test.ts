@@ -26,7 +26,7 @@ void test('a rejected argument fails only its own call', async (t) => {
 void test('an invalid certificate is not retried', async (t) => {
   const cause = Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' });
   const fetched = t.mock.method(globalThis, 'fetch', () => Promise.reject(new TypeError('fetch failed', { cause })));
-  await assert.rejects(new Http('https://127.0.0.1:1', 'key').ask({ path: '/' }), /certificate has expired/);
+  await assert.rejects(new Http('https://127.0.0.1:1', 'key').request({ path: '/' }), /certificate has expired/);
   assert.equal(fetched.mock.callCount(), 1);
 });
 

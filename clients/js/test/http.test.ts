@@ -14,12 +14,12 @@ void test('transient errors are retried with the same Idempotency-Key', async (t
     else json(response, { error: 'Later.' }, status, { 'retry-after': '0' });
   });
   const http = new Http(server.address, 'key');
-  assert.deepEqual(await http.ask({ method: 'POST', path: '/api/jobs/run', body: '{}' }), { jobId: 'a' });
+  assert.deepEqual(await http.request({ method: 'POST', path: '/api/jobs/run', body: '{}' }), { jobId: 'a' });
   const tags = new Set(server.asked.map(({ headers }) => headers['idempotency-key']));
   assert.equal(server.asked.length, 5);
   assert.equal(tags.size, 1);
   assert.match(String([...tags][0]), /^[0-9a-f]{32}$/);
-  await http.ask({ method: 'POST', path: '/api/jobs/run', body: '{}' });
+  await http.request({ method: 'POST', path: '/api/jobs/run', body: '{}' });
   assert.notEqual(server.asked.at(-1)?.headers['idempotency-key'], [...tags][0]);
 });
 
@@ -27,7 +27,7 @@ void test('a login in the URL is sent as basic auth beside the key', async (t) =
   const server = await mock(t, (_, response) => {
     json(response, 1);
   });
-  await new Http(server.address.replace('://', '://class:four%20words@'), 'key').ask({ path: '/' });
+  await new Http(server.address.replace('://', '://class:four%20words@'), 'key').request({ path: '/' });
   const headers = server.asked[0]?.headers;
   assert.equal(headers?.authorization, `Basic ${btoa('class:four words')}`);
   assert.equal(headers['x-client-token'], 'key');
@@ -40,7 +40,7 @@ void test('Retry-After is honoured', async (t) => {
     if (times.length > 1) json(response, 1);
     else json(response, { error: 'Too many requests.' }, 429, { 'retry-after': '1' });
   });
-  await new Http(server.address, 'key').ask({ path: '/' });
+  await new Http(server.address, 'key').request({ path: '/' });
   assert.ok(Number(times[1]) - Number(times[0]) >= 990);
 });
 
@@ -48,7 +48,7 @@ void test('a 400 is not retried, and its message is kept', async (t) => {
   const server = await mock(t, (_, response) => {
     json(response, { error: "There is no field 'unit'; did you mean 'units'?" }, 400);
   });
-  const asked = new Http(server.address, 'key').ask({ method: 'POST', path: '/' });
+  const asked = new Http(server.address, 'key').request({ method: 'POST', path: '/' });
   await assert.rejects(asked, (error: ClusterError) => {
     assert.equal(error.message, "There is no field 'unit'; did you mean 'units'?");
     assert.equal(error.status, 400);
@@ -63,17 +63,17 @@ void test('a 401 and a non-JSON response give errors with advice', async (t) => 
     else response.writeHead(path === '/sent' ? 200 : 404).end('<html>');
   });
   const http = new Http(`${server.address}/`, 'key');
-  await assert.rejects(http.ask({ path: '/key' }), /Unauthorized client token\. Set CLIENT_API_KEY/);
-  await assert.rejects(http.ask({ path: '/sent' }), /status 200, but not as a cluster server does.*base path/);
-  await assert.rejects(http.ask({ path: '/lost' }), /status 404, but not as a cluster server does/);
+  await assert.rejects(http.request({ path: '/key' }), /Unauthorized client token\. Set CLIENT_API_KEY/);
+  await assert.rejects(http.request({ path: '/sent' }), /status 200, but not as a cluster server does.*base path/);
+  await assert.rejects(http.request({ path: '/lost' }), /status 404, but not as a cluster server does/);
 });
 
 void test('requests are retried while the server restarts', async (t) => {
   const first = await mock(t, (_, response) => { json(response, 1); });
   const http = new Http(first.address, 'key');
-  assert.equal(await http.ask({ path: '/' }), 1);
+  assert.equal(await http.request({ path: '/' }), 1);
   await first.stop();
-  const answer = http.ask({ path: '/' });
+  const answer = http.request({ path: '/' });
   setTimeout(() => void mock(t, (_, response) => { json(response, 2); }, first.port), 500);
   assert.equal(await answer, 2);
 });
@@ -81,7 +81,7 @@ void test('requests are retried while the server restarts', async (t) => {
 void test('a refused connection gives a "Cannot reach" error', async (t) => {
   const server = await mock(t, () => undefined);
   await server.stop();
-  const asked = new Http(server.address, 'key').ask({ path: '/' });
+  const asked = new Http(server.address, 'key').request({ path: '/' });
   await assert.rejects(asked, /Cannot reach http:\/\/127\.0\.0\.1:\d+: .*ECONNREFUSED.*Is the server running\?/);
 });
 
@@ -92,11 +92,11 @@ void test('a signal aborts requests and their backoff', async (t) => {
   const http = new Http(server.address, 'key');
   for (const path of ['/silent', '/busy']) {
     const began = Date.now();
-    await assert.rejects(http.ask({ path, signal: AbortSignal.timeout(100) }), { name: 'TimeoutError' });
+    await assert.rejects(http.request({ path, signal: AbortSignal.timeout(100) }), { name: 'TimeoutError' });
     assert.ok(Date.now() - began < 2000);
   }
   const aborted = AbortSignal.abort(new Error('never mind'));
-  await assert.rejects(http.ask({ path: '/', signal: aborted }), /never mind/);
+  await assert.rejects(http.request({ path: '/', signal: aborted }), /never mind/);
   assert.equal(server.asked.length, 2);
 });
 
@@ -115,5 +115,5 @@ void test('a request that first fails after a long wait is retried', async (t) =
     else response.destroy();
     elapsedMs = 10 * 60_000;
   });
-  assert.equal(await new Http(server.address, 'key').ask({ path: '/' }), 1);
+  assert.equal(await new Http(server.address, 'key').request({ path: '/' }), 1);
 });

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 
-export interface Asked {
+export interface MockRequest {
   readonly method: string;
   readonly path: string;
   readonly query: URLSearchParams;
@@ -13,19 +13,19 @@ export interface Asked {
   readonly body: string;
 }
 
-export type Answer = (asked: Asked, response: ServerResponse) => void;
+export type Responder = (asked: MockRequest, response: ServerResponse) => void;
 
 export interface Mock {
   readonly address: string;
   readonly port: number;
-  readonly asked: Asked[];
+  readonly asked: MockRequest[];
   /** Cuts all connections, and takes no new ones. */
   stop(): Promise<void>;
 }
 
 /** Serves on `port`, or on a free one, until the end of the test. */
-export async function mock(test: TestContext, answer: Answer, port = 0): Promise<Mock> {
-  const asked: Asked[] = [];
+export async function mock(test: TestContext, answer: Responder, port = 0): Promise<Mock> {
+  const asked: MockRequest[] = [];
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));

@@ -10,24 +10,24 @@ const root = join(import.meta.dirname, '../..');
 const run = promisify(execFile);
 
 void test('the package can be packed, installed, imported and type-checked', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'cluster-client-'));
-  t.after(() => rm(folder, { recursive: true }));
-  const packed = await run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', folder], { cwd: root });
+  const directory = await mkdtemp(join(tmpdir(), 'cluster-client-'));
+  t.after(() => rm(directory, { recursive: true }));
+  const packed = await run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', directory], { cwd: root });
   const name = /"filename": "(.*?)"/.exec(packed.stdout)?.[1] ?? '';
-  await writeFile(join(folder, 'package.json'), '{ "type": "module", "private": true }');
-  await run('npm', ['install', '--offline', '--no-audit', '--no-fund', join(folder, name)], { cwd: folder });
+  await writeFile(join(directory, 'package.json'), '{ "type": "module", "private": true }');
+  await run('npm', ['install', '--offline', '--no-audit', '--no-fund', join(directory, name)], { cwd: directory });
 
   const use = `import { Cluster } from 'cluster-client';
     const call = new Cluster('http://127.0.0.1:1', { key: 'key' }).submit((n: number) => [n], 1);
     call.cancel();
     const list: number[] | string = await call.catch((error: Error) => error.name);
     console.log(list);`;
-  await writeFile(join(folder, 'use.ts'), use);
-  await mkdir(join(folder, 'node_modules/@types'));
-  await symlink(join(root, 'node_modules/@types/node'), join(folder, 'node_modules/@types/node'));
+  await writeFile(join(directory, 'use.ts'), use);
+  await mkdir(join(directory, 'node_modules/@types'));
+  await symlink(join(root, 'node_modules/@types/node'), join(directory, 'node_modules/@types/node'));
   const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node', '--skipLibCheck', 'false'];
-  await run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options, 'use.ts'], { cwd: folder });
-  assert.equal((await run(process.execPath, ['use.js'], { cwd: folder })).stdout, 'AbortError\n');
+  await run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options, 'use.ts'], { cwd: directory });
+  assert.equal((await run(process.execPath, ['use.js'], { cwd: directory })).stdout, 'AbortError\n');
 });
 
 void test('the package that git URLs lead to has the same version', async () => {

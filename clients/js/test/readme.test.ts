@@ -14,10 +14,10 @@ void test('each README example prints its documented output', real, async (t) =>
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   const examples = Array.from(readme.matchAll(/```js\n(.*?)```\n\n```text\n(.*?)```/gs));
   assert.equal(examples.length, readme.split('```js').length - 1);
-  const folder = await mkdtemp(join(root, 'dist-test', 'readme-'));
-  t.after(() => rm(folder, { recursive: true }));
+  const directory = await mkdtemp(join(root, 'dist-test', 'readme-'));
+  t.after(() => rm(directory, { recursive: true }));
   for (const [number, [, code = '', output]] of examples.entries()) {
-    const file = join(folder, `${String(number)}.mjs`);
+    const file = join(directory, `${String(number)}.mjs`);
     await writeFile(file, code);
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [file]);
     assert.equal(stdout, output, `example ${String(number)}: ${stderr}`);
