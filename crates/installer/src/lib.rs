@@ -4,6 +4,9 @@
 //! Every change to the machine goes through [`changes`] and every subprocess through [`command`], so any failure can be
 //! rolled back. Of the server's crates it depends only on `shared`: it checks a server from outside, as users do.
 
+// Treating the server as a black box keeps the checks valid for any version. The installer is built into the server, so
+// that there is one file to copy.
+
 mod account;
 pub mod changes;
 pub mod command;

@@ -3,6 +3,10 @@
 //! This is the interface that the rest of the installer uses. Only the marked block of the configuration is ever
 //! modified.
 
+// The block goes into the site's own file, because a file that is mounted alone into a container cannot include a
+// neighbour. It turns off logging under the base path, because a log format that omits invites cannot be defined inside
+// a site.
+
 mod caddy;
 mod container;
 mod content;

@@ -3,6 +3,9 @@
 //! Strings, templates and regular expressions are copied unchanged. Source that the scanner cannot classify with
 //! certainty fails the build.
 
+// Comments must go before files are hashed: JSDoc types contain placeholders and cyclic references, which
+// content-hashed names cannot resolve. The sandbox script must also be ASCII.
+
 use anyhow::{Context, Result, ensure};
 
 /// Keywords after which a slash starts a regular expression.

@@ -1,5 +1,7 @@
 //! The latest checkpoint of each unfinished shard. The bytes come from devices, and are opaque here.
 
+// Checkpoints are rows, not blobs: they are replaced every few seconds, and a row is atomic and visible to all nodes.
+
 use scheduler::Profile;
 use shared::ids::JobId;
 

@@ -1,5 +1,7 @@
 //! A pool of blocking connections for read-only queries.
 
+// This one pool serves both databases. The manager trait and error mapping of deadpool or r2d2 would be as long.
+
 use std::fmt::{Debug, Display};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

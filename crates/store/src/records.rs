@@ -7,6 +7,9 @@
 //! field that older releases must not ignore also needs a new schema version in both databases. So does a new variant
 //! of an enum, which they cannot read.
 
+// CBOR is a standard that stores the 128-bit integers of exact sums compactly. Only the newest format is written:
+// writing two would allow a rolling upgrade, but keep the old encoder alive.
+
 mod legacy;
 mod result;
 mod spec;

@@ -3,6 +3,8 @@
 //! This module is browser-independent. Discovery is in the `devenv` crate, launching in `chromium`, `firefox`
 //! and `webkit`, and the protocols in `cdp`, `bidi` and `webdriver`.
 
+// The driver is our own, so that it sees the output and errors of Web Workers over each browser's protocol.
+
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};

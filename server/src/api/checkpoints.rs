@@ -1,5 +1,9 @@
 //! Workers' uploads and downloads of checkpoints.
 
+// A worker fetches the checkpoint when its shard starts, so that it is the latest. It is not signed, since a signature
+// would only certify what some device has sent. The signed assignment says whether there is one, so other shards make
+// no request.
+
 use std::sync::Arc;
 
 use axum::body::Bytes;

@@ -1,5 +1,8 @@
 //! The OpenAPI 3.1 document, generated from the route table. `page` renders it as HTML.
 
+// Schemas come from `schemars`, and paths from the router's table. utoipa or aide would need more code, and would
+// rename the published schemas.
+
 mod page;
 
 use std::collections::BTreeMap;

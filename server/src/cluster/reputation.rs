@@ -3,6 +3,8 @@
 //! Trust gains are written once a minute; any that are lost must be earned again. Strikes are written immediately, and
 //! the last strike bans the device. `scheduler` computes the reputation, and `admin_actions` enforces bans.
 
+// Lost trust only costs a few checks, but a lost strike would free a cheater.
+
 use std::sync::Arc;
 use std::time::Duration;
 

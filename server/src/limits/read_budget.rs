@@ -4,6 +4,9 @@
 //! a small guaranteed allowance. Beyond that it draws on a budget shared by all such peers, and is disconnected when
 //! that runs out.
 
+// Reads are metered here because a WebSocket's own limits are fixed once it is open, and must allow a worker's large
+// frames.
+
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -3,6 +3,8 @@
 //! Memory is bounded: once the table is full, further addresses are counted by subnet. A peer with many addresses can
 //! thus lock out its neighbours, but hardly anyone else.
 
+// The windows are fixed, not sliding, because the `RateLimit` headers promise that.
+
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Mutex, MutexGuard, PoisonError};

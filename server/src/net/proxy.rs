@@ -62,6 +62,7 @@ impl ProxyTrust {
             if !self.trusts(client) {
                 break;
             }
+            // All unparsable entries count as one client. An earlier entry could be forged, so it is no substitute.
             client = hop.unwrap_or(UNKNOWN);
         }
         client

@@ -1,5 +1,7 @@
 // @ts-check
 // The functions that a module imports from `wasi_snapshot_preview1`.
+// browser_wasi_shim 0.4.2 is not used: it passes 54 tests of wasi-testsuite against our 71, has no symbolic links or
+// size limits, and is larger (40 KB minified, against 35 KB with comments). The server must also build without npm.
 
 /** @type {WasiProcess | null} Programs run one at a time, so all instances of a module share its imports. */
 let currentProcess = null;

@@ -3,6 +3,8 @@
 //! Nodes poll. Each row carries the id of the transaction that last changed it, and a poll starts at the oldest
 //! transaction that was still open at the previous poll. So no change is missed, but some are seen twice.
 
+// Notifications are not used, because they are lost with a connection, and serialise writers.
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

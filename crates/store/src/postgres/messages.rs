@@ -3,6 +3,9 @@
 //! A poll returns the messages that were invisible in the previous poll's snapshot, so each arrives exactly once. A
 //! notification is only a hint to poll.
 
+// Only these messages use notifications, because a caller is waiting. Going through the database, nodes need no
+// addresses, ports or keys of each other.
+
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use crate::nodes::{MessageCursor, NodeId, NodeMessage};

@@ -3,6 +3,9 @@
 //! Each server start inserts a row that serves as its fencing token. Every transaction first renews that row, and fails
 //! if another node has retired it. So a node whose shards were taken over never writes again.
 
+// A connection's locks would not do: they end with the connection, and the node could not know for how long it was
+// gone.
+
 use std::path::Path;
 
 use shared::ids::Digest32;

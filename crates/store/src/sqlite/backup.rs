@@ -288,6 +288,7 @@ fn copy(
         .ok_or_else(|| BackupError::Name(path.into()))?;
     let source = open(from).map_err(failed)?;
     known_schema(&source, from)?;
+    // One compact snapshot. SQLite's backup API would restart on every write by another process.
     let written = source.execute("VACUUM INTO ?1", params![name]);
     drop(source);
     // A full disk leaves the journal behind.

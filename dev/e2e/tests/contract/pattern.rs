@@ -20,6 +20,8 @@
 //!
 //! A field `+name` is this server's extension of the contract; `+name?` is an optional one.
 
+// An unlisted field fails the contract tests, so that every addition to the API is deliberate.
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 

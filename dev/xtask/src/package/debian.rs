@@ -1,5 +1,7 @@
 //! The Debian package: both programs and a systemd service.
 
+// The package shares its file layout with the tarball. cargo-deb would need a second copy of it.
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

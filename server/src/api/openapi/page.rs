@@ -1,5 +1,7 @@
 //! The API reference as HTML that needs no script: the OpenAPI document rendered through `page.html`.
 
+// Swagger UI is not used, because it builds HTML from strings, which Trusted Types forbids.
+
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{Environment, UndefinedBehavior};

@@ -1,5 +1,8 @@
 //! The shard map: a row of cells that covers a job's shards in order.
 
+// The map is built as results are stored. Building it on request would take time that grows with the job, and could not
+// tell which worker computed which shard.
+
 use range_set_blaze::RangeSetBlaze;
 use shared::api::ShardMap;
 

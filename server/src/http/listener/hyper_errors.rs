@@ -5,6 +5,8 @@
 //! headers like any other. The connection is then drained briefly; otherwise the peer would see a reset instead of the
 //! error.
 
+// This is needed because the API promises a JSON error body for every status.
+
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
 use std::sync::Arc;

@@ -18,6 +18,7 @@ const DRAFT: &str = ".cluster-backup-";
 /// The number of random letters and digits after the prefix.
 const DRAFT_RANDOM: usize = 6;
 /// A temporary file that has not been written for this long belongs to a dead process.
+/// Age is used instead of a lock, because extra locks on network disks can interfere with those of the database.
 const ABANDONED: Duration = Duration::from_secs(3600);
 
 /// A validated destination for a backup.
