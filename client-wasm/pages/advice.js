@@ -1,13 +1,13 @@
-// What a shard that was tried says of the whole job: how large shards should be, and how long all of them take.
+// Extrapolation from a trial shard to the whole job: its duration, and a better shard size.
 
 import { count, counted } from '{{sibling:words.js}}';
 
-/** Milliseconds that a shard had better take: too long to be spent on the way, too short for much to be lost. */
+/** The target duration of a shard: long enough to amortize the overhead, and short enough to lose little. */
 const GOOD_MS = 2000;
 const [LEAST_GOOD_MS, MOST_GOOD_MS] = [1000, 5000];
-/** Where all of them take no longer, nobody gains anything by another size. */
+/** A job that takes less than this gets no advice on its shard size. */
 const SOON_MS = 5000;
-/** Shards for each slot, so that quick devices can do more than slow ones. */
+/** The minimum number of shards per slot, so that fast devices can take more than slow ones. */
 const SHARDS_PER_SLOT = 10;
 
 /** @param {number} ms */
@@ -20,7 +20,7 @@ const about = (ms) => {
 };
 
 /**
- * A round number of units that takes about as long as is good, and leaves enough shards for everybody.
+ * Returns a round shard size that takes about `GOOD_MS`, and leaves enough shards for all slots.
  * @param {number} units
  * @param {number} each
  * @param {number} ms
@@ -34,7 +34,7 @@ const goodSize = (units, each, ms, slots) => {
 };
 
 /**
- * What the first shard says that took `taken` ms; and a better size of shards, where there is one.
+ * Estimates the job's duration from a first shard that took `taken` ms, and suggests a better shard size, if any.
  * @param {{ units: number, unitsPerShard: number }} request
  * @param {number} taken
  * @param {number} slots of the connected devices

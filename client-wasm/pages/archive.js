@@ -16,7 +16,7 @@ const download = async (host, template) => {
   // Browsers show this dialog only right after a click. It rejects if the user cancels.
   const file = await /** @type {any} */ (window).showSaveFilePicker?.({ suggestedName }).catch(() => null);
   if (file === null) return;
-  // The download goes on when the user leaves the view.
+  // Without a signal, the download continues when the user leaves the view.
   const response = await ask(host, `jobs/${host.about}/results?format=zip&name=${encodeURIComponent(template)}`, { signal: null });
   if (file) await response.body?.pipeTo(await file.createWritable());
   else saveBlob(await readBlob(response), suggestedName);

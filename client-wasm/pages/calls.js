@@ -1,8 +1,8 @@
-// Calls to the server, and looking again and again.
+// API requests, polling and event streams.
 
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
 
-/** A refusal of the server, with its text. */
+/** An error response of the server, with its status and message. */
 export class Refusal extends Error {
   /**
    * @param {number} status
@@ -14,15 +14,15 @@ export class Refusal extends Error {
   }
 }
 
-/** How often a server without streams is asked, in milliseconds. */
+/** The polling interval if there is no event stream. */
 const ASK_EVERY_MS = 2000;
-/** How often what has ended is looked at: it may go on. */
+/** The interval for reopening a stream that has ended, since a finished job may be retried. */
 const ENDED_EVERY_MS = 5000;
-/** A stream that is silent for longer is held back, or broken. */
+/** A stream that is silent for longer is buffered by a proxy, or broken. */
 const SILENCE_MS = 5000;
 
 /**
- * The answer to a call below `api/`; it throws a `Refusal`, or what `fetch` throws.
+ * Sends a request to a path below `api/`, and returns the response. Throws a `Refusal`, or the error of `fetch`.
  * @param {Host} host
  * @param {string} path
  * @param {RequestInit} [more]
@@ -34,19 +34,19 @@ export const ask = async (host, path, more = {}, headers = {}) => {
   if (answer.ok) return answer;
   const { error } = await answer.json().catch(() => ({}));
   const refusal = new Refusal(answer.status, error ?? `The server responded with status ${answer.status}.`);
-  // The program asks for the key again, and keeps what was being done.
+  // The Rust side then asks for the key again, and keeps the user's input.
   if (answer.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
   throw refusal;
 };
 
-/** How far the server's clock is ahead of this device's, which may be a day off; in milliseconds. */
+/** The server's clock minus this device's, in milliseconds. This device's may be a day off. */
 let ahead = 0;
 
-/** The time by the server's clock, to the second. */
+/** Returns the current time by the server's clock, accurate to a second. */
 export const now = () => Date.now() + ahead;
 
 /**
- * What the server answers to a path below `api/`; null where it has nothing to say.
+ * Sends a JSON request to a path below `api/`, and returns the parsed response, or null for 204.
  * @param {Host} host
  * @param {string} path
  * @param {'GET' | 'POST' | 'DELETE'} [method]
@@ -62,13 +62,13 @@ export const call = async (host, path, method = 'GET', body) => {
 };
 
 /**
- * What to tell a person of something that was thrown.
+ * Returns the message to show for a failed request.
  * @param {unknown} thrown
  */
 export const explain = (thrown) => (thrown instanceof Refusal ? thrown.message : 'The server cannot be reached.');
 
 /**
- * Resolves after a time, or at once when the part is over.
+ * Resolves after `ms`, or as soon as the view is closed.
  * @param {Host} host
  * @param {number} ms
  */
@@ -88,12 +88,12 @@ const isSeen = (host) =>
   });
 
 /**
- * Looks again and again while anybody sees the page. What `look` resolves with is the time until the next look in
- * milliseconds. Where the server does not answer, `root` is marked as stale, and told so.
+ * Polls while the page is visible. The callback resolves with the delay until its next call, in milliseconds. If it
+ * fails, `root` is marked as stale, with the reason.
  * @param {Host} host
  * @param {HTMLElement} root
  * @param {() => Promise<number>} look
- * @returns {() => void} looks at once
+ * @returns {() => void} polls at once
  */
 export const watch = (host, root, look) => {
   let hurry = () => {};
@@ -107,7 +107,7 @@ export const watch = (host, root, look) => {
         delete root.dataset.stale;
       } catch (thrown) {
         if (host.signal.aborted) return;
-        // It will not be there later either, and the program says so.
+        // A 404 is permanent, and the Rust side reports it.
         if (thrown instanceof Refusal && thrown.status === 404) return;
         root.dataset.stale = explain(thrown);
       }
@@ -119,13 +119,13 @@ export const watch = (host, root, look) => {
 };
 
 /**
- * Calls `show` with what the server says at `path`, several times a second while it changes. Where its stream is held
- * back on the way, or there is none, the server is asked.
+ * Calls `show` with each snapshot of the event stream at `path`. Falls back to polling if there is no stream, or a
+ * proxy buffers it.
  * @param {Host} host
  * @param {HTMLElement} root
  * @param {string} path
  * @param {(body: any) => void} show
- * @returns {() => void} looks at once
+ * @returns {() => void} polls at once
  */
 export const follow = (host, root, path, show) => {
   let hasStream = true;
@@ -143,7 +143,7 @@ export const follow = (host, root, path, show) => {
 };
 
 /**
- * Reads a stream to its end. Resolves with false where there is none, or nothing comes of it.
+ * Reads an event stream to its end. Resolves with false if there is none, or it stays silent.
  * @param {Host} host
  * @param {string} path
  * @param {(body: any) => void} show
@@ -159,7 +159,7 @@ const stream = async (host, path, show) => {
   let silence = setTimeout(end, SILENCE_MS);
   try {
     const answer = await ask(host, path, { signal: own.signal }, { accept: 'text/event-stream' });
-    // An older server answers once, whatever is accepted.
+    // An older server ignores `Accept`, and sends a single response.
     if (!answer.body || !answer.headers.get('content-type')?.includes('event-stream')) return false;
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let text = ''; ;) {
@@ -175,10 +175,10 @@ const stream = async (host, path, show) => {
       show(JSON.parse(latest.slice(latest.indexOf('data:') + 5)));
     }
   } catch (thrown) {
-    // Who looks elsewhere closes it, and opens it anew later.
+    // A working stream is closed when the page is hidden or it falls silent, and is reopened later.
     if (own.signal.aborted && isHeard) return true;
     if (own.signal.aborted) return document.hidden;
-    // A busy server has no room for another stream.
+    // The server has reached its limit of streams.
     if (thrown instanceof Refusal && thrown.status === 503) return false;
     throw thrown;
   } finally {

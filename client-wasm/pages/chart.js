@@ -1,11 +1,11 @@
-// A value over time on a canvas, with its scale.
+// A line chart of a value over time, on a canvas.
 
 import { colorsOf, make, redrawn } from '{{sibling:dom.js}}';
 import { brief, duration } from '{{sibling:words.js}}';
 
 const HEIGHT = 180;
 const [RIGHT, TOP, BOTTOM] = [4, 10, 22];
-/** Between a label and what it is for. */
+/** The gap between an axis label and the plot, in CSS pixels. */
 const GAP = 8;
 
 /** @typedef {[number, number | null]} Point milliseconds, value */
@@ -23,7 +23,7 @@ export const chart = (signal) => {
   let aim = null;
 
   const draw = () => {
-    // Larger where letters are, as on a wall.
+    // The chart scales with the root font size, which is larger on wall displays.
     const zoom = parseFloat(getComputedStyle(document.documentElement).fontSize) / 16;
     const width = element.clientWidth / zoom;
     const known = /** @type {[number, number][]} */ (points.filter(([, value]) => value !== null));
@@ -35,14 +35,14 @@ export const chart = (signal) => {
     const ink = canvas.getContext('2d');
     ink.scale(scale, scale);
     const values = known.map(([, value]) => value);
-    // A value that settles is looked at more closely: what it was at first would hide how it changes.
+    // The scale ignores the first tenth of the values, whose swings would hide how the value converges.
     const settled = values.slice(Math.floor(values.length / 10));
     let [low, high] = [Math.min(...settled), Math.max(...settled)];
     if (aim !== null) [low, high] = [Math.min(low, aim), Math.max(high, aim)];
     const margin = (high - low) * 0.08 || Math.abs(high) * 0.01 || 1;
     low = low >= 0 ? Math.max(0, low - margin) : low - margin;
     high += margin;
-    // A job may have waited long before anything came of it.
+    // The time axis starts at the first value, because the job may have waited long before it.
     const [begin, end] = [known[0][0], Math.max(known[known.length - 1][0], known[0][0] + 1)];
     ink.font = '12px system-ui, sans-serif';
     const scaleAt = [0, 0.5, 1].map((part) => low + (high - low) * part);
@@ -98,9 +98,11 @@ export const chart = (signal) => {
   };
 };
 
-/** With as many digits as the scale tells apart.
+/**
+ * Formats an axis label with as many decimals as the axis' range needs.
  * @param {number} value
- * @param {number} range */
+ * @param {number} range
+ */
 const labelOf = (value, range) => {
   if (Math.abs(value) >= 10000) return brief(value);
   const digits = Math.min(8, Math.max(0, Math.ceil(-Math.log10(range / 10))));

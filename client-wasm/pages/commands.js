@@ -1,4 +1,4 @@
-// A job as the commands that submit it from a terminal: the body of `POST /api/jobs/run`, said otherwise.
+// The `cluster run` and `curl` commands that are equivalent to a body of `POST /api/jobs/run`.
 
 /** @type {Record<string, string>} */
 const ENDINGS = { javascript: 'js', python: 'py', wasm: 'wasm' };
@@ -7,7 +7,7 @@ const ENDINGS = { javascript: 'js', python: 'py', wasm: 'wasm' };
 const quoted = (word) => (/^[\w.,:/=%@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 /**
- * A text for a program's standard input. It ends with a line that the text does not have.
+ * Builds a shell here-document, with a delimiter that does not occur in the text.
  * @param {string} text
  */
 const heredoc = (text) => {
@@ -24,7 +24,7 @@ const reducerOf = ({ type, fields, field, ...others }) => {
 };
 
 /**
- * The options of `cluster run`, each with the value that it takes; `true` for one without.
+ * Lists the options of `cluster run` with their values; `true` for a flag without one.
  * @param {any} asked
  */
 const optionsOf = (asked) => [
@@ -42,14 +42,14 @@ const optionsOf = (asked) => [
   ['gpu', asked.requires?.gpu],
   ...(asked.requires?.features ?? []).map((/** @type {string} */ name) => ['feature', name]),
   ['name', asked.name],
-  // As they are called in the folder where it is run.
+  // The files are expected under the same names in the command's working directory.
   ...Object.keys(asked.files ?? {}).map((name) => ['file', name]),
 ];
 
 /**
  * The commands for `cluster` and for `curl`.
  * @param {string} request
- * @param {string} args those of the request, digit by digit as they were typed
+ * @param {string} args the request's args as typed, so that long numbers stay exact
  */
 export const commandsOf = (request, args) => {
   const asked = JSON.parse(request);

@@ -1,10 +1,10 @@
-// What came out of a job, for the clipboard: a table for spreadsheets where it went over the rows of a file, and else the
-// values as JSON.
+// Copying of a job's result to the clipboard: as a table for spreadsheets if the job ran over the rows of a file, else
+// as JSON.
 
 import { ask, explain } from '{{sibling:calls.js}}';
 import { copy } from '{{sibling:copying.js}}';
 
-/** What is longer belongs into a file. */
+/** Longer results must be downloaded instead. */
 const MAX_CHARS = 8 * 1024 * 1024;
 const TOO_LONG = 'This is too long for the clipboard. Download it instead.';
 
@@ -22,8 +22,10 @@ const textOf = async ({ body }) => {
   }
 };
 
-/** Of a run what it returned, or why it did not.
- * @param {any} result */
+/**
+ * Unwraps a run result into its return value or error.
+ * @param {any} result
+ */
 const valueOf = (result) => {
   if (result?.returnType === undefined) return result;
   return result.ok ? result.returnValue : { error: result.error };
@@ -36,12 +38,14 @@ const valuesOf = (answer) => {
   return JSON.stringify(Array.isArray(known) ? known.map(valueOf) : valueOf(known), null, 2);
 };
 
-/** Spreadsheets part cells at tabs where a text is pasted.
- * @param {string} csv */
+/**
+ * Converts CSV to tab-separated text, which spreadsheets split into cells when it is pasted.
+ * @param {string} csv
+ */
 const tabbed = (csv) => csv.replaceAll('\t', ' ').replace(/"(?:[^"]|"")*"|,/g, (it) => (it === ',' ? '\t' : it));
 
 /**
- * Resolves with what to tell where it could not be copied.
+ * Copies a job's result. Resolves with an error message, or with an empty string on success.
  * @param {string} job
  * @param {string} key
  * @param {boolean} isTable

@@ -1,4 +1,4 @@
-// Putting a text into the clipboard, also where the browser offers none: over http.
+// Copying to the clipboard, with a fallback for plain HTTP, where browsers have no Clipboard API.
 
 import { make } from '{{sibling:dom.js}}';
 
@@ -15,8 +15,8 @@ const byHand = (text) => {
 };
 
 /**
- * Resolves with whether the browser took it. It does so only after somebody has pressed something, and some forget that
- * while a text is still to come.
+ * Copies a text, and resolves with whether that worked. Browsers require a recent user gesture, so a pending text is
+ * passed as a promise instead of being awaited first.
  * @param {string | Promise<string>} text
  * @returns {Promise<boolean>}
  */

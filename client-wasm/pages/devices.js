@@ -1,4 +1,4 @@
-// Who computes, what they have done, and what can be ordered of them.
+// The "Devices" view: the workers, their statistics, and admin actions.
 
 import { call, explain, follow } from '{{sibling:calls.js}}';
 import { deviceOffers } from '{{sibling:device-offers.js}}';
@@ -14,28 +14,34 @@ const ORDERS = [
   { id: 'ban', name: 'Ban', says: 'The device is disconnected and cannot join again, even with an invite.' },
 ];
 
-/** What is known of a device in a few words.
- * @param {any} worker */
+/**
+ * Summarizes a device's platform, cores, memory and battery.
+ * @param {any} worker
+ */
 const facts = ({ capabilities: of }) => {
   if (!of) return '';
   const battery = of.batteryLevel === null ? null : `${Math.round(100 * of.batteryLevel)} %${of.charging ? ', charging' : ''}`;
   const cores = of.hardwareConcurrency ? counted(of.hardwareConcurrency, 'core') : null;
   const memory = of.deviceMemoryGB === null ? null : `${of.deviceMemoryGB} GB`;
-  // A stranger's word must not turn around what stands behind it.
+  // The platform comes from an untrusted device, whose bidirectional controls could reorder the text after it.
   const platform = of.platform?.replace(/[\p{Cc}\p{Cf}]/gu, '');
   return [platform, cores, memory, battery, of.visibility === 'hidden' ? 'tab hidden' : null].filter(Boolean).join(' · ');
 };
 
-/** How long an answer of it takes: as measured, or before that as the browser guesses, to 25 ms.
- * @param {any} worker */
+/**
+ * Formats the measured round-trip time, or until there is one the browser's estimate, which has steps of 25 ms.
+ * @param {any} worker
+ */
 const roundTrip = ({ roundTripMs: measured, capabilities }) => {
   const guessed = capabilities?.rttMs ?? null;
   if (measured !== undefined) return `${count(Math.max(1, measured))} ms`;
   return guessed === null ? '–' : `about ${count(Math.max(25, guessed))} ms`;
 };
 
-/** What others found of its results.
- * @param {any} worker */
+/**
+ * Summarizes a worker's outvoted and confirmed results.
+ * @param {any} worker
+ */
 const reputation = ({ refuted = 0, confirmed = 0 }) => {
   if (refuted > 0) return `outvoted in ${counted(refuted, 'job')}`;
   return confirmed > 0 ? `${count(confirmed)} confirmed` : '–';
@@ -80,7 +86,7 @@ export default (root, host) => {
     cells[1].append(job, noJob);
     const [shards, each] = [make('span'), make('span.hint')];
     cells[3].append(shards, each);
-    // Where the figures go, from the slots on.
+    // The elements for the columns from "Slots" on, in the order in which `update` fills them.
     const figures = [cells[2], shards, each, ...cells.slice(4)];
     const device = make('span.hint');
     const menu = make('details.menu', {},

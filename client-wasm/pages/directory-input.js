@@ -71,7 +71,7 @@ const cancel = () => {
  */
 export const chooseDirectory = async (host, directory, all) => {
   cancel();
-  // Otherwise the form would run over the earlier input, and be replaced while somebody fills it in.
+  // Otherwise the form would run over the earlier input, and be replaced while the user fills it in.
   clear_input();
   current = new AbortController();
   const own = current;
@@ -101,7 +101,7 @@ export const chooseDirectory = async (host, directory, all) => {
   };
   await Promise.all(Array.from({ length: PARALLEL_UPLOADS }, uploadSome));
   if (own.signal.aborted) return undefined;
-  // The form knows a directory by the slash at the end of its name.
+  // The form recognizes a directory by the slash at the end of its name.
   chooseFile('file', new File(items, `${directory}/`));
   const hidden = all.length - entries.length;
   return put(state, hidden > 0 ? `Left out: ${counted(hidden, 'hidden file')}.` : '');

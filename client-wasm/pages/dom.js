@@ -1,10 +1,10 @@
-// Making elements, and keeping them in step with what is known.
+// Helpers that create DOM elements and update them in place.
 
 /** @typedef {Node | string | null | undefined | false} Child */
 
 /**
- * An element: `make('p.hint', { id: 'x' }, 'text')`. Members are properties where the element has them, and else
- * attributes; what begins with `on` listens.
+ * Creates an element: `make('p.hint', { id: 'x' }, 'text')`. A member becomes an event listener if its name begins with
+ * `on`, a property if the element has it, and else an attribute.
  * @param {string} kind its name, with classes after dots
  * @param {Record<string, unknown>} [members]
  * @param {...Child} children
@@ -24,7 +24,7 @@ export const make = (kind, members = {}, ...children) => {
 };
 
 /**
- * Changes a text only where it differs, so that what is selected or read aloud stays.
+ * Sets an element's text only if it differs, so that selections and screen readers are not disturbed.
  * @param {Node} element
  * @param {string} text
  */
@@ -33,7 +33,7 @@ export const put = (element, text) => {
 };
 
 /**
- * Keeps an element for each item, in their order. Those that stay keep focus and whatever is open in them.
+ * Returns a function that renders a list, with one element for each key. Reused elements keep their focus and state.
  * @template Item
  * @param {Element} parent
  * @param {(item: Item) => string} keyOf
@@ -60,7 +60,7 @@ export const keyed = (parent, keyOf, create) => {
 };
 
 /**
- * Colours of the page's style as a canvas needs them, which change with the scheme.
+ * Resolves CSS custom properties to colours that a canvas accepts. They change with the colour scheme.
  * @template {string} Name
  * @param {HTMLElement} element
  * @param {readonly Name[]} names of custom properties
@@ -78,7 +78,7 @@ export const colorsOf = (element, names) => {
 };
 
 /**
- * Draws anew when there is more or less room, or the scheme changes.
+ * Calls `draw` whenever the element is resized or the colour scheme changes.
  * @param {HTMLElement} element
  * @param {AbortSignal} signal
  * @param {() => void} draw
@@ -90,20 +90,20 @@ export const redrawn = (element, signal, draw) => {
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', draw, { signal });
 };
 
-// Of the client page; the plain ones say where that is.
+// The dashboard's address. The plain pages name it in `data-client`.
 const here = document.body.dataset.client ?? location.pathname + location.search;
 
 /**
- * The address of a view, whatever the page's base is.
+ * Returns the URL of a view, independent of the page's `<base>`.
  * @param {string} place
  */
 export const to = (place) => `${here}#${place}`;
 
 /**
- * Asks before something is lost. Resolves with whether to go on.
+ * Shows a confirmation dialog for a destructive action. Resolves with whether the user has confirmed.
  * @param {string} question
  * @param {string} detail
- * @param {string} deed what the button says
+ * @param {string} deed the label of the confirming button
  * @returns {Promise<boolean>}
  */
 export const confirmed = (question, detail, deed) =>

@@ -1,5 +1,4 @@
-// The gallery: jobs that run as they are, each a click away. What is in it comes from `examples/`, by way of the builder
-// of the pages.
+// The gallery of example jobs. The page builder generates its content from `examples/`.
 
 import { chooseDirectory, chooseFile } from '{{sibling:directory-input.js}}';
 import { make } from '{{sibling:dom.js}}';
@@ -7,10 +6,10 @@ import { make } from '{{sibling:dom.js}}';
 /**
  * @typedef {object} Example
  * @property {string} title
- * @property {string} says what it does
+ * @property {string} says its description
  * @property {string | null} sign
  * @property {string} [picture]
- * @property {{ field: string, name: string, url: string }} [file] what goes into a field for files
+ * @property {{ field: string, name: string, url: string }} [file] the file for one of the form's file fields
  * @property {{ name: string, files: { name: string, url: string }[] }} [directory] its input
  * @property {string} [command] how to run an example that is too large for the page
  * @property {{ code?: string, language?: string }} request a body of `POST /api/jobs/run`
@@ -29,7 +28,7 @@ const examples = fetch(here('{{later:gallery.json}}')).then((answer) => answer.j
 const languageOf = ({ request }) => request.language ?? 'javascript';
 
 /**
- * A picture of what comes out, or a sign.
+ * Returns an example's thumbnail, or else its symbol.
  * @param {Example} example
  */
 const front = ({ picture, sign }) =>
@@ -60,7 +59,7 @@ const tagOf = (example) => {
 };
 
 /**
- * A card for each example. `take` gets the request of the one that is chosen, as JSON.
+ * Creates a card for each example. `take` gets the chosen example's request, as JSON.
  * @param {import('{{sibling:parts.js}}').Host} host
  * @param {(request: string) => void} take
  * @returns {Promise<HTMLElement[]>}
@@ -87,8 +86,8 @@ export const cards = async (host, take) => {
 };
 
 /**
- * What somebody begins with in `language`, as the JSON of a request. Nothing where `code` is their own, or is in that
- * language already.
+ * Returns the starter example for `language`, as the JSON of a request. Returns nothing if `code` is the user's own, or
+ * is already an example in that language.
  * @param {string} language
  * @param {string} code
  */

@@ -1,4 +1,4 @@
-// The cluster at a glance.
+// The home view: the cluster's totals and its latest jobs.
 
 import { explain, follow } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
@@ -6,11 +6,11 @@ import { ago, brief, count, counted, left, nameOf, standing, waitReason } from '
 import { sparkline } from '{{sibling:sparkline.js}}';
 
 const ROWS = 8;
-/** A speed is taken over so long at least, and from anew after so long, in milliseconds. */
+/** A job's speed is measured over at least `WATCHED_MS`. A new measurement starts every `WINDOW_MS`. */
 const [WATCHED_MS, WINDOW_MS] = [3000, 60000];
 
 /**
- * A figure with its name, and something below it.
+ * Creates a tile with a title, a large value and a line of detail.
  * @param {string} id
  * @param {string} name
  */
@@ -26,7 +26,7 @@ const row = (first) => {
   const state = make('span.state');
   const bar = make('progress', { 'aria-label': 'Shards done' });
   const said = make('span.hint');
-  /** @type {{ at: number, completed: number }[]} since when it is watched, and since when the next speed will be */
+  /** @type {{ at: number, completed: number }[]} the starts of the current and the next speed measurement */
   let marks = [];
   const timeLeft = (/** @type {any} */ { seenAt, completedShards: completed, totalShards, controlState }) => {
     if (controlState !== 'running') marks = [];
@@ -109,7 +109,7 @@ export default (root, host) => {
 
   follow(host, root, `metrics/cluster?limit=${ROWS}`, ({ now, workers, runtime, activity }) => {
     const { totals } = workers;
-    // Where nobody computes, how to add a device comes first. Nothing moves away from under a pointer later.
+    // Without devices, the invite comes first. It is only added at the start, so that the layout never shifts later.
     if (isFirst && totals.workersConnected === 0) firstDevice(root, host);
     isFirst = false;
     const { counters } = runtime;
@@ -121,7 +121,7 @@ export default (root, host) => {
     busy.value = totals.slotsBusy;
     const seconds = activity.everyMs / 1000;
     const rates = activity.completed.map((/** @type {number} */ it) => it / seconds);
-    // The last one is not over yet.
+    // The last interval is incomplete.
     put(speed.value, brief(rates.at(-2) ?? 0));
     put(speed.more, `Last ${Math.max(1, Math.round((rates.length * seconds) / 60))} min`);
     line.show(rates.slice(0, -1));

@@ -1,4 +1,4 @@
-// Making an invite, and passing it on: the QR code, links, and words to say aloud.
+// The creation and display of an invite: its QR code, links and phrase.
 
 import { ask, call, explain } from '{{sibling:calls.js}}';
 import { copy } from '{{sibling:copying.js}}';
@@ -7,20 +7,21 @@ import { counted } from '{{sibling:words.js}}';
 
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
 
-/** What is kept of it over a reload, as long as the tab. */
+/** The `sessionStorage` key under which the latest invite survives a reload. */
 const KEPT = 'cluster_client_invite';
-/** The highest limit that the server takes. */
+/** The highest `maxUses` that the server accepts. */
 const MAX_USES = 10000;
 
 /**
  * The invite made last.
- * @typedef {{ label: string, endsAt: number, created: any }} Made `endsAt` is by this device's clock, which may be wrong
+ * @typedef {{ label: string, endsAt: number, created: any }} Made `endsAt` counts from receipt, as this device's clock
+ * may be wrong
  */
 
 /** @type {Made | null} */
 let made = null;
 
-/** Whoever signs out has the storage emptied. Where that is blocked, an invite lasts until the page is left. */
+/** Loads the latest invite. Signing out clears the storage. If storage is blocked, the invite lasts until a reload. */
 const recall = () => {
   try {
     made = JSON.parse(sessionStorage.getItem(KEPT) ?? 'null');
@@ -50,7 +51,7 @@ const create = async (host, options) => {
  * @param {Host} host
  */
 export const joinHere = async (host) => {
-  // A group's invite is for the machines that it was made for.
+  // A group's invite is not reused, since it would put this browser into the group.
   const token = recall()?.created.group ? undefined : made?.created.inviteToken;
   const entry = token && await (await ask(host, 'worker/entry', {}, { 'x-worker-token': token })).json();
   if (entry?.refusal !== null && !(await create(host, { onlyIfNone: true }))) {
@@ -63,30 +64,34 @@ export const joinHere = async (host) => {
   open(`worker?invite=${made?.created.inviteToken}`, '_blank', 'noopener');
 };
 
-/** `1 hour`, `90 minutes`, in the largest unit that is exact.
- * @param {number} seconds */
+/**
+ * Formats a duration in the largest unit that is exact: `1 hour`, `90 minutes`.
+ * @param {number} seconds
+ */
 const lifetime = (seconds) => {
   const [size, unit] = /** @type {const} */ ([[86400, 'day'], [3600, 'hour'], [60, 'minute']]).find(([size]) => seconds % size === 0) ?? [1, 'second'];
   return counted(seconds / size, unit);
 };
 
 /**
- * An invite as devices of one network can open it.
+ * The links to an invite for the devices of one network.
  * @typedef {object} Links
- * @property {string} host the server's, with its port
- * @property {string} handy the handiest to send
- * @property {string | null} short the fewest characters to type
- * @property {string} full the one that needs no memory of the server
- * @property {string} typedAt where the words are typed
+ * @property {string} host the server's host name and port
+ * @property {string} handy the best link to send: the phrase link, if there is one
+ * @property {string | null} short the shortest link
+ * @property {string} full the link that contains the token itself
+ * @property {string} typedAt the page on which the phrase is typed
  * @property {string | null} words
- * @property {string | null} qr a picture
- * @property {boolean} isOnlyHere it leads nowhere but on this computer
+ * @property {string | null} qr the QR code, as a data URL
+ * @property {boolean} isOnlyHere whether the links are on loopback, and so work only on this computer
  * @property {number} endsAt
  */
 
-/** One for each network that the server's computer is in, the likeliest in front.
+/**
+ * Returns the links for each network of the server's machine, the likeliest first.
  * @param {Made} made
- * @returns {Links[]} */
+ * @returns {Links[]}
+ */
 const linksOf = ({ created, endsAt }) => {
   const networks = [created.network, ...(created.otherNetworks ?? [])].filter(Boolean);
   return (networks.length > 0 ? networks : [created]).map((links) => {
@@ -105,22 +110,24 @@ const linksOf = ({ created, endsAt }) => {
   });
 };
 
-/** The one to show to a room; `null` for none. */
+/** Returns the links of the latest invite, or `null`. */
 export const latest = () => {
   const invite = recall();
   return invite && linksOf(invite)[0];
 };
 
-/** A text to be taken elsewhere, with a button that copies it.
+/**
+ * Creates a read-only text field with a button that copies it.
  * @param {string} id
  * @param {string} label
- * @param {string} text */
+ * @param {string} text
+ */
 const copied = (id, label, text) => {
   const field = make('textarea', { id, readOnly: true, rows: 1, spellcheck: false, onfocus: () => field.select() }, text);
   const said = make('span', { 'aria-live': 'polite' }, 'Copy');
   const take = async () => {
     const isDone = await copy(text);
-    // Who has to press keys does so in the field.
+    // Selects the text, so that the user can press Ctrl+C.
     if (!isDone) field.focus();
     put(said, isDone ? 'Copied' : 'Press Ctrl+C');
   };
@@ -166,8 +173,10 @@ const card = (invite) => {
     make('p.hint', {}, `By default, the next invite ${group ? 'to this group' : 'without a group'} replaces this one.`));
 };
 
-/** `59:32`, `1:02:03`
- * @param {number} ms */
+/**
+ * Formats a countdown: `59:32`, `1:02:03`.
+ * @param {number} ms
+ */
 const clock = (ms) => {
   const seconds = Math.ceil(ms / 1000);
   const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60];
@@ -176,8 +185,8 @@ const clock = (ms) => {
 };
 
 /**
- * The form of an invite, and the invite made last. With `isAtOnce` one is made without being asked for, unless there is
- * one already: it might take the place of what others were sent.
+ * Creates the invite form, with the latest invite below it. With `isAtOnce`, an invite is created automatically, unless
+ * one is active: a new one might replace the one that others were sent.
  * @param {Host} host
  * @param {boolean} isAtOnce
  * @param {() => void} [onMade] called when one was made
@@ -211,7 +220,7 @@ export const inviting = (host, isAtOnce, onMade) => {
   };
   const show = () => {
     place.replaceChildren(...(made ? [card(made)] : []));
-    // Who has none yet wants to see it, and not to be asked about it.
+    // An automatically created invite needs no form.
     form.hidden = isAtOnce && made !== null;
     tell();
   };
@@ -226,7 +235,7 @@ export const inviting = (host, isAtOnce, onMade) => {
       };
       if (await create(host, options)) onMade?.();
     } catch (thrown) {
-      // Who may not do it is told once they ask for it.
+      // An automatic attempt fails silently. A key that may not invite gets the error when the user tries.
       if (!onlyIfNone) put(wrong, explain(thrown));
     }
     button.ariaDisabled = 'false';
@@ -242,8 +251,10 @@ export const inviting = (host, isAtOnce, onMade) => {
   return make('div', {}, form, place);
 };
 
-/** What is told of an invite that ends at a time.
- * @param {number} endsAt */
+/**
+ * Describes how long an invite remains valid.
+ * @param {number} endsAt
+ */
 export const openFor = (endsAt) => {
   const minutes = Math.ceil((endsAt - Date.now()) / 60000);
   return minutes > 0 ? `Open for another ${counted(minutes, 'minute')}` : 'This invite has expired. Create a new one.';

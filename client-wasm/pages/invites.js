@@ -1,4 +1,4 @@
-// Making invites, how much is left of those that were made, and withdrawing one.
+// The "Invites" view: creating, listing and revoking invites.
 
 import { call, explain, now, watch } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put } from '{{sibling:dom.js}}';

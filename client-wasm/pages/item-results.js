@@ -1,4 +1,4 @@
-// What has come of the items of a job, as a table that fills while it runs.
+// The table of a job's item results, which fills while the job runs.
 
 import { archiveForm } from '{{sibling:archive.js}}';
 import { ask, call, watch } from '{{sibling:calls.js}}';
@@ -7,12 +7,12 @@ import { isOutput, preview, textPreview } from '{{sibling:previews.js}}';
 import { count, counted } from '{{sibling:words.js}}';
 
 const ROWS = 20;
-/** Rows that are shown of one generator. */
+/** The most rows that are shown for one generator. */
 const MAX_GENERATED = 5;
 const MAX_COLUMNS = 30;
 const MAX_CELL_CHARS = 200;
 const ASK_EVERY_MS = 1000;
-/** What has ended may go on, when failed items are tried again. */
+/** A finished job is still polled, because its failed items may be retried. */
 const ENDED_EVERY_MS = 3000;
 
 /** @typedef {{ index: number, value?: any, rows?: any[], error?: { type: string, message: string, line?: number } }} Line */
@@ -99,7 +99,7 @@ const tables = (host) => {
 
 /** @type {import('{{sibling:parts.js}}').Part} */
 export default (root, host) => {
-  /** Where each page begins, up to the one that is shown. */
+  /** The first index of each page, up to the one that is shown. */
   const pages = [0];
   /** @type {Line[]} */
   let lines = [];
@@ -117,7 +117,7 @@ export default (root, host) => {
     const { status, task: { items, shards = { total: 1, completed: 1, failed: 0 } } } = await call(host, `jobs/${host.about}?result=none`);
     const isOver = status === 'done' || status === 'failed';
     const from = pages.at(-1) ?? 0;
-    // A full page changes only by what is tried again.
+    // A full page changes only when failed items are retried.
     const standing = `${from} ${isOver} ${shards.failed}`;
     if (standing !== known || (lines.length < ROWS && !isOver)) {
       const text = await (await ask(host, `jobs/${host.about}/results?from=${from}&limit=${ROWS}`)).text();

@@ -1,11 +1,11 @@
-// All jobs, a page at a time: filter, search, and what can be done to those that are chosen.
+// The "Jobs" view: a paginated list with filters, search, and actions on the selected jobs.
 
 import { call, explain, now, watch } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
 import { ago, count, counted, duration, nameOf, standing, waitReason } from '{{sibling:words.js}}';
 
 const EVERY_MS = 2000;
-/** The server looks through many jobs for the few that match. */
+/** A filtered list is polled less often, because the server scans many jobs for it. */
 const SEARCH_EVERY_MS = 10000;
 const PAGE = 25;
 const TYPING_MS = 300;
@@ -17,15 +17,17 @@ const FILTERS = [
 const isOver = (/** @type {any} */ job) => job.status === 'done' || job.status === 'failed';
 const isSharded = (/** @type {any} */ job) => job.executionModel === 'sharded';
 
-/** `sum of hits, samples`
- * @param {{ type: string, fields?: string[], field?: string } | undefined} reducer */
+/**
+ * Describes a reducer: `sum of hits, samples`.
+ * @param {{ type: string, fields?: string[], field?: string } | undefined} reducer
+ */
 const reducerOf = (reducer) => {
   if (!reducer) return '';
   const fields = reducer.fields ?? (reducer.field === undefined ? [] : [reducer.field]);
   return fields.length > 0 ? `${reducer.type} of ${fields.join(', ')}` : reducer.type;
 };
 
-/** What can be done to jobs. `can` says to which; `loss` is what to know before it is done. */
+/** The actions on jobs. `can` tells whether one applies to a job, and `loss` gives the text of its confirmation. */
 const DEEDS = [
   { id: 'pause', name: 'Pause', can: (/** @type {any} */ job) => !isOver(job) && isSharded(job) && job.controlState !== 'paused' },
   { id: 'resume', name: 'Resume', can: (/** @type {any} */ job) => !isOver(job) && job.controlState === 'paused' },

@@ -1,4 +1,4 @@
-// The picture of a job, where its results are tiles of one.
+// The live picture of a job whose results are image tiles.
 
 import { Picture, paintJob } from '{{sibling:picture.js}}';
 import { Refusal, ask } from '{{sibling:calls.js}}';
@@ -17,14 +17,14 @@ export default (root, host) => {
     const { size } = picture.painted;
     figure.hidden = size === 0;
     put(standing, size < (shards?.total ?? 0) ? `${size} of ${shards.total} tiles` : 'Complete');
-    // Other results than tiles are not for here: the first one tells.
+    // Stops following if the first results were not tiles.
     return !host.signal.aborted && (place.after === 0 || size > 0);
   };
   const look = async () => {
     try {
       await paintJob({ id: host.about, picture, ask: (path) => ask(host, path), tell, place });
     } catch (thrown) {
-      // What the server refuses it refuses again.
+      // A 4xx other than 429 is permanent.
       if (host.signal.aborted || (thrown instanceof Refusal && thrown.status < 500 && thrown.status !== 429)) return;
       setTimeout(look, 2000);
     }

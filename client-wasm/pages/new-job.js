@@ -1,6 +1,6 @@
-// What stands around the form of a new job: examples, a trial on this device, and the commands that do the same.
+// The additions to the new-job form: examples, a trial run on this device, and the equivalent commands.
 //
-// What is in the form, and what it asks for, is the program's (`src/components/form_exports.rs`).
+// The form itself, and the request that it builds, are in Rust (`src/components/form_exports.rs`).
 
 import { ask, call, explain } from '{{sibling:calls.js}}';
 import { current_request, check_args, load_request, show_code_error } from '{{sibling:client.js}}';
@@ -16,7 +16,7 @@ import { count, duration } from '{{sibling:words.js}}';
 
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
 
-/** Whoever stops typing for so long is told what is wrong. */
+/** Input is validated after this pause in typing. */
 const REST_MS = 500;
 const MAX_SHOWN = 4000;
 
@@ -34,7 +34,7 @@ const type = (id, text) => {
 };
 
 /**
- * Calls `then` once nobody has typed into the element `id` for a while.
+ * Calls `then` after each pause in typing into the element `id`.
  * @param {string} id
  * @param {Host} host
  * @param {() => void} then
@@ -75,7 +75,7 @@ const program = (host) => {
 const beginning = (text) => (text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}\n…` : text);
 
 /**
- * What a run gave, printed, and says of the whole job.
+ * Renders a trial run: its result or error, its console output, and the estimate for the whole job.
  * @param {any} run
  * @param {any} request
  * @param {number} slots
@@ -119,7 +119,7 @@ const trial = (host) => {
 // ---- Commands ----------------------------------------------------------------------------------
 
 /**
- * A text that can be copied.
+ * Creates a titled text block with a button that copies it.
  * @param {string} name
  */
 const copied = (name) => {
@@ -148,11 +148,11 @@ const commands = (host) => {
     make('p.hint', {}, 'Both read your API key from the variable CLIENT_API_KEY.'), none, ...texts.map((it) => it.element));
   element('commands').append(fold);
   const form = /** @type {HTMLFormElement} */ (fold.closest('form'));
-  // The program hears of it first.
+  // Deferred, so that the Rust form handles the event first.
   for (const kind of ['input', 'change']) form.addEventListener(kind, () => setTimeout(() => host.signal.aborted || show()));
 };
 
-// ---- What the words of the form mean -------------------------------------------------------------
+// ---- Explanations of the form's terms ----------------------------------------------------------
 
 const MEANINGS = [
   'Units are the size of the work, in whatever the program counts: samples, numbers, tiles. Each shard finds its share in __BRAIN__.units and __BRAIN__.offset, or as arguments in Python.',

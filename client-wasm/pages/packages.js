@@ -34,7 +34,7 @@ export const packagesOf = async ({ language, code = '', files = {} }, key) => {
 };
 
 /**
- * A body of `POST /api/jobs/run` with those packages added. It is edited as text, which keeps long numbers exact.
+ * Adds the imported packages to a body of `POST /api/jobs/run`. It is edited as text, which keeps long numbers exact.
  * @param {string} body
  * @param {string} key
  */
@@ -44,7 +44,7 @@ export const withPackages = async (body, key) => {
   if (names.length === 0) return body;
   const field = `"packages":${JSON.stringify([...new Set([...(request.packages ?? []), ...names])])}`;
   if (!request.packages) return `${body.slice(0, -1)},${field}}`;
-  // Those of an earlier job come after the args, which may have a field of that name too.
+  // The last match is the real field: a copied job's packages follow its args, which may have a field of that name.
   const start = body.lastIndexOf('"packages":');
   return body.slice(0, start) + field + body.slice(body.indexOf(']', start) + 1);
 };

@@ -1,15 +1,15 @@
-// Views of the client page that scripts draw. Each loads when it is first shown; Home comes with the page.
+// The dashboard's views that are written in JavaScript. Each loads when it is first shown; Home comes with the page.
 //
-// A part is a function that fills an element until its signal says that it is over. Not here: which view is shown, the
-// forms and the followed job, which are the program's (`client-wasm/src`).
+// A part is a function that fills an element until its signal is aborted. Routing, the forms and the job's status are
+// in Rust (`client-wasm/src`).
 
 import home from '{{sibling:home.js}}';
 
 /**
- * What a part is given.
+ * The context of a part.
  * @typedef {object} Host
  * @property {string} key the client key
- * @property {string} about which job, or what else the view is about
+ * @property {string} about the view's subject, such as a job id
  * @property {AbortSignal} signal aborted once the part is not shown any more
  */
 
@@ -30,7 +30,7 @@ const PARTS = {
 };
 
 /**
- * Called by the program.
+ * Shows a part in `root`. The Rust side calls this.
  * @param {string} name
  * @param {HTMLElement} root
  * @param {string} key
@@ -42,10 +42,10 @@ globalThis.showPart = async (name, root, key, about, signal) => {
     const part = await PARTS[name]();
     if (signal.aborted) return;
     await part.default(root, { key, about, signal });
-    // The keyboard goes on where the view begins, unless it is at work there already.
+    // Moves the keyboard focus to the view's heading, unless it is already in the main area.
     if (!document.activeElement?.closest('main')) /** @type {HTMLElement | null} */ (root.querySelector('h2[tabindex]'))?.focus();
   } catch {
-    // The server has other pages by now, or is gone.
+    // The server was upgraded and no longer has this script, or is unreachable.
     root.textContent = 'This part of the page could not be loaded. Reload the page.';
   }
 };

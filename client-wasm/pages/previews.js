@@ -10,7 +10,7 @@ import { counted } from '{{sibling:words.js}}';
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
 /** @typedef {{ $bytes: string } | { $file: string }} Binary */
 
-/** Bytes that are read to find the type, and shown of a text. */
+/** The bytes that are read to detect a file's type, and that are shown of a text. */
 const HEAD_BYTES = 2048;
 const MAX_IMAGE_BYTES = 8 * 1024 * 1024;
 /** A small file can declare a huge image. Its size is known before it is decoded. */
@@ -52,7 +52,7 @@ const isLarge = (value) => isObject(value) && value.json === true && typeof valu
 export const isOutput = (value) => isBinary(value) || isLarge(value) || filesOf(value) !== undefined;
 
 /**
- * Up to `most` bytes of a value, and the size of all.
+ * Reads up to `most` bytes of a value. Returns them with the value's full size.
  * @param {Host} host
  * @param {Binary} value
  */

@@ -1,4 +1,4 @@
-// An invite for a whole room: the QR code and the words as large as the screen allows, and who has joined, live.
+// The "Show to a room" view: an invite's QR code and phrase in large type, and a live list of the devices that join.
 
 import { follow } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
@@ -29,8 +29,10 @@ export default (root, host) => {
       make('div.actions', {}, whole, make('a.button', { href: to('invites'), id: 'leave-room' }, 'Back'))),
   );
 
-  /** Those who were there before the room opened are counted, and not greeted.
-   * @type {Set<string> | undefined} */
+  /**
+   * The workers that were connected when the view opened. They are listed after the new ones.
+   * @type {Set<string> | undefined}
+   */
   let before;
   const fill = keyed(list, (/** @type {string} */ it) => it, (name) => ({ element: make('li', {}, name), update: () => {} }));
   follow(host, root, 'metrics/cluster?limit=500', ({ workers }) => {

@@ -1,11 +1,11 @@
-// The servers that share the jobs, where there is a database that several may use.
+// The list of nodes, if several servers can share the database.
 
 import { call, now } from '{{sibling:calls.js}}';
 import { keyed, make, put } from '{{sibling:dom.js}}';
 import { ago, count } from '{{sibling:words.js}}';
 
 const ASK_EVERY_MS = 2000;
-/** A server that is silent for longer has missed a beat. */
+/** A node that is silent for longer has missed a heartbeat. */
 const SILENT_MS = 2000;
 
 const { compare } = new Intl.Collator('en', { numeric: true });
@@ -13,13 +13,17 @@ const { compare } = new Intl.Collator('en', { numeric: true });
 /** @param {any} node */
 const stateOf = ({ silentMs, draining }) => (silentMs > SILENT_MS ? 'silent' : draining ? 'draining' : 'active');
 
-/** By what stays the same when a server starts anew; `node-2` is before `node-10`.
+/**
+ * Orders nodes by name, which survives a restart, and numerically: `node-2` is before `node-10`.
  * @param {any} a
- * @param {any} b */
+ * @param {any} b
+ */
 const inOrder = (a, b) => compare(a.name, b.name) || compare(a.url, b.url) || compare(a.id, b.id);
 
-/** A section that is hidden as long as there are none.
- * @param {import('{{sibling:parts.js}}').Host} host */
+/**
+ * Creates the section, which is hidden while there are no nodes.
+ * @param {import('{{sibling:parts.js}}').Host} host
+ */
 export const servers = (host) => {
   const heads = ['Server', 'State', 'Devices', 'Slots', 'Version', 'Started'];
   const body = make('tbody');
@@ -43,10 +47,10 @@ export const servers = (host) => {
     };
   });
   const look = async () => {
-    // What cannot be asked for is not shown: the list of devices says why.
+    // A failure only hides the section. The list of devices shows the reason.
     const answer = await call(host, 'nodes').catch(() => null);
     section.hidden = !answer?.nodes.length;
-    // Which of them answers is up to the proxy.
+    // The responding node comes first, and depends on the load balancer, so the list is sorted.
     fill((answer?.nodes ?? []).sort(inOrder));
     const isAlone = answer?.nodes.length === 0;
     if (!isAlone && !host.signal.aborted) setTimeout(look, ASK_EVERY_MS);

@@ -1,7 +1,7 @@
-// The shards of a job as a field of cells: from one to thousands of millions, on one canvas.
+// A job's shards as a grid of cells on one canvas.
 //
-// Up to 10,000 shards have a cell each. More share cells, which are as full as their shards are done. Not here: asking
-// the server (`shards.js`).
+// Up to 10,000 shards have a cell each. More share cells, which fill up as their shards finish. `shards.js` fetches the
+// data.
 
 import { colorsOf, make, put, redrawn } from '{{sibling:dom.js}}';
 import { count, counted, duration } from '{{sibling:words.js}}';
@@ -33,7 +33,7 @@ export const shardMap = (signal) => {
     return [cell * per, Math.min(seen.shards.total, (cell + 1) * per)];
   };
 
-  /** The field is as wide as there is room, and its cells as large as its height allows. */
+  /** Lays out the grid at the full width, with the largest cells that keep it within its maximum height. */
   const layOut = () => {
     const width = field.clientWidth;
     cells = Math.ceil(seen.shards.total / seen.tally.map.shardsPerCell);
@@ -59,7 +59,7 @@ export const shardMap = (signal) => {
     brush.setTransform(scale, 0, 0, scale, 0, 0);
     brush.clearRect(0, 0, width, height);
     const gap = side > 5 ? 1 : 0;
-    // On whole pixels, or neighbours would run into each other.
+    // Edges are rounded to whole pixels, or adjacent cells would blur into each other.
     const edge = (/** @type {number} */ place) => Math.round(place * side);
     for (let cell = 0; cell < cells; cell += 1) {
       const [column, line] = [cell % columns, Math.floor(cell / columns)];

@@ -1,5 +1,5 @@
-// What became of the shards of a job: a map of them, the result as it took shape, who did what, what takes long and why
-// some failed.
+// The statistics of a job's shards: the shard map, the aggregate over time, each worker's share, the longest-running
+// shards, and errors.
 
 import { call, explain, follow } from '{{sibling:calls.js}}';
 import { keyed, make, put } from '{{sibling:dom.js}}';
@@ -8,9 +8,9 @@ import { chart } from '{{sibling:chart.js}}';
 import { shardMap } from '{{sibling:shard-map.js}}';
 
 const MAX_ROWS = 20;
-/** Labels below the columns of run times. */
+/** The most labels below the run-time histogram. */
 const MAX_LABELS = 5;
-/** What runs for less is not worth a look, in milliseconds. */
+/** Shorter runs are not listed as long-running. */
 const LONG_MS = 1000;
 
 /**
@@ -22,9 +22,11 @@ const LONG_MS = 1000;
 const card = (id, title, ...children) =>
   make('section', { id, 'aria-labelledby': `${id}-title` }, make('div.heading', {}, make('h2', { id: `${id}-title` }, title)), ...children);
 
-/** The run time that a share of the shards does not exceed, as far as the doublings tell.
+/**
+ * Returns an upper bound in ms for a quantile of the run times, from a histogram whose buckets double.
  * @param {number[]} runTimes
- * @param {number} share */
+ * @param {number} share
+ */
 const quantile = (runTimes, share) => {
   const all = runTimes.reduce((sum, it) => sum + it, 0);
   let below = 0;
@@ -32,15 +34,17 @@ const quantile = (runTimes, share) => {
   return place < 0 ? Infinity : 2 ** place;
 };
 
-/** Twice a millisecond, and that twice, and so on, in few letters.
- * @param {number} times */
+/**
+ * Formats 2 to the power of `times` milliseconds as a short axis label.
+ * @param {number} times
+ */
 const doublings = (times) => {
   const [seconds, unit] = times < 10 ? [2 ** times, 'ms'] : [2 ** (times - 10), 's'];
   return unit === 'ms' || seconds < 60 ? `${seconds}${unit}` : seconds < 3600 ? `${Math.round(seconds / 60)}min` : `${Math.round(seconds / 3600)}h`;
 };
 
 /**
- * How much of the time that devices were there for the job went into computing it.
+ * Describes the share of the workers' slot time that was spent computing.
  * @param {{ runMs: number, slotMs?: number }[]} workers
  */
 const efficiencyOf = (workers) => {
@@ -51,7 +55,7 @@ const efficiencyOf = (workers) => {
 };
 
 /**
- * A row with a bar: a name, how much, and words.
+ * Creates a list row with a name, a bar and a text.
  * @param {Element} name
  */
 const barred = (name) => {
@@ -61,7 +65,7 @@ const barred = (name) => {
 };
 
 /**
- * Runs a shard in a sandbox of this page, and tells what came of it.
+ * Runs a shard in this page's sandbox, and returns its output and its result or error as text.
  * @param {import('{{sibling:parts.js}}').Host} host
  * @param {number} shard
  */
@@ -88,7 +92,7 @@ export default (root, host) => {
   const running = make('ul.plain', { id: 'stragglers' });
   const errors = make('ul.plain', { id: 'job-errors' });
   const otherErrors = make('p.hint');
-  // What a card says as long as it has nothing to show.
+  // The placeholder of each card that has no data yet.
   const instead = { history: make('p.hint'), workers: make('p.hint'), times: make('p.hint') };
   const cards = {
     map: card('map', 'Shards', map.element),
@@ -101,7 +105,7 @@ export default (root, host) => {
   cards.history.querySelector('.heading').append(choice);
   const forgotten = make('p.hint', { id: 'forgotten', hidden: true }, 'The server no longer has a record of which devices computed this job.');
   const drawings = make('div.drawings', { hidden: true }, cards.map, cards.history, cards.workers, cards.times);
-  // What comes up later is last, so that nothing moves away from under a pointer.
+  // Cards that appear later come last, so that the layout above them does not shift.
   root.append(forgotten, drawings, make('div.findings', {}, cards.errors, cards.running));
   for (const it of [cards.errors, cards.running]) it.hidden = true;
 
@@ -165,7 +169,7 @@ export default (root, host) => {
     history.show(points.map((/** @type {any} */ point) => [point.atMs, valueOf(point)]), names[at] === 'piEstimate' ? Math.PI : null);
     const most = Math.max(...runTimes, 1);
     const first = Math.max(0, runTimes.findIndex((/** @type {number} */ it) => it > 0));
-    // As many as a phone has room for.
+    // Labels are thinned out to fit a phone's width.
     const every = Math.ceil((runTimes.length - first) / MAX_LABELS);
     const bars = runTimes.slice(first).map((/** @type {number} */ number, /** @type {number} */ place) => {
       const bar = make('span', { title: `under ${duration(2 ** (first + place))}: ${counted(number, 'shard')}` });
@@ -183,7 +187,7 @@ export default (root, host) => {
     instead.history.hidden = !history.element.hidden;
     instead.times.hidden = !times.hidden;
     instead.workers.hidden = tally.workers.length > 0;
-    // A server that has started anew has not seen the earlier ones.
+    // After a restart, the server has no statistics of the shards completed before it.
     const awaited = `Waiting for the ${shards.completed > 0 ? 'next' : 'first'} result.`;
     for (const it of Object.values(instead)) put(it, endedAt === null ? awaited : 'There is no result to show.');
   };

@@ -1,4 +1,4 @@
-// A small line without axes: how something went lately.
+// A sparkline: a small chart of recent values, without axes.
 
 const SVG = 'http://www.w3.org/2000/svg';
 

@@ -1,4 +1,4 @@
-// Functions that load when they are used: `late('edit', …)` calls that one once its module is there.
+// Lazily loaded functions: `late('edit', …)` imports the module that exports `edit`, and calls it.
 
 /** @type {[() => Promise<any>, ...string[]][]} */
 const MODULES = [

@@ -1,21 +1,21 @@
-// Runs one shard or item of a job on this device, in the sandbox that volunteers' pages have.
+// Trial runs: one shard or item of a job, run on this device in the same sandbox that volunteers use.
 //
-// Lives here: a frame with one executor for one run, which end together. What crosses their ports is agreed on in
-// `worker-wasm/sandbox/`. Not here: what a run looks like (`components/envelope.rs`).
+// Each run gets its own frame and executor. Their protocol is defined in `worker-wasm/sandbox/`, and
+// `components/envelope.rs` renders the result.
 
 import { readBlob } from '{{sibling:blobs.js}}';
 import { packagesOf } from '{{sibling:packages.js}}';
 
 const LONGEST_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
-// Python is 9 MB, on the first time.
+// Allows for the first download of Python, which has 9 MB.
 const LONGEST_START_MS = 60000;
 const MAX_RESULT_BYTES = 1048576;
 
-// ---- What an executor is told ------------------------------------------------------------------
+// ---- Input of the executor ---------------------------------------------------------------------
 
-// Where a number of state goes that is drawn from seed and shard, as `shared/src/rng.rs` has it. Without https there is
-// no digest, and the shard draws other numbers than its job will.
+// Derives the random generator's state from the seed and shard, as `shared/src/rng.rs` does. Without HTTPS there is no
+// `crypto.subtle`, so the trial draws other numbers than the job will.
 /** @type {(seed: string | null, shard: number) => Promise<number[]>} */
 const randomState = async (seed, shard) => {
   if (!crypto.subtle || seed === null) return [1, 2, 3, 4];
@@ -29,7 +29,7 @@ const randomState = async (seed, shard) => {
   return [0, 4, 8, 12].map((at) => digest.getUint32(at, true));
 };
 
-// Which part of the work a shard has.
+// Computes a shard's range of units.
 const partOf = (/** @type {any} */ { units, unitsPerShard, shardConfig }, /** @type {number} */ shard) => {
   const total = units ?? shardConfig?.totalUnits;
   if (total === undefined) return { isShard: false, units: 1, offset: 0, totalUnits: 1, totalShards: 1 };
@@ -46,15 +46,15 @@ const download = async (path, key) => {
   return readBlob(answer);
 };
 
-// The page's one policy of Trusted Types, which knows no other address.
+// The page's only Trusted Types policy, which permits this one script URL.
 const UNPACKER = new URL('{{later:unpack.js}}', import.meta.url).href;
 const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy('worker', { createScriptURL: () => UNPACKER });
 
-// What runs a language, unpacked as on the devices of volunteers.
+// Downloads a language's runtime bundle, and unpacks it as volunteers' devices do.
 /** @type {(language: string) => Promise<Blob>} */
 const runtimeOf = async (language) => {
   const packed = await download(`assets/${language}.pack`);
-  // By its hash it is kept for the next time, where browsers can tell that: over https, and on this device.
+  // The unpacked bundle is cached by its hash. Hashing needs a secure context: HTTPS or localhost.
   const digest = await crypto.subtle?.digest('SHA-256', await packed.arrayBuffer());
   const bytes = digest && Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0'));
   const worker = new Worker(policy?.createScriptURL('') ?? UNPACKER, { type: 'module' });
@@ -66,7 +66,7 @@ const runtimeOf = async (language) => {
   });
 };
 
-// WebKit lets no executor read a blob.
+// WebKit's executors cannot read a Blob.
 const isWebKit = /AppleWebKit/.test(navigator.userAgent) && !/Chrome\//.test(navigator.userAgent);
 const forExecutors = async (/** @type {Blob} */ blob) => (isWebKit ? blob.arrayBuffer() : blob);
 
@@ -77,7 +77,7 @@ const storedFiles = async (stored, key) => {
   return (await Promise.all(list)).flat();
 };
 
-// Those that an item names, by their hashes.
+// Downloads the files that an item names by their hashes.
 const filesOfItem = (/** @type {string | undefined} */ item, /** @type {string | undefined} */ key) => {
   /** @type {Record<string, string>} */
   const stored = {};
@@ -98,9 +98,9 @@ const filesOf = async ({ language = 'javascript', program, files = {} }, key) =>
 const codeOfCompiled = (/** @type {any} */ { language, argv, argv0, stdin, env, okExit, collect }) =>
   (language === 'wasm' ? `\n${JSON.stringify({ argv, argv0, stdin, env, okExit, collect: collect && [collect].flat() })}` : '');
 
-// ---- What it answers ---------------------------------------------------------------------------
+// ---- Replies of the executor -------------------------------------------------------------------
 
-// The run as the API tells of it, as JSON: the value stays as it was printed.
+// Converts a reply to the JSON of the API's run result. The value's text is kept as it is.
 /** @type {(reply: { status?: string, us?: string, value?: string, fields?: string[] }) => string} */
 const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
   const texts = (/** @type {string} */ letter) =>
@@ -127,14 +127,14 @@ const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
 
 const failed = (/** @type {string} */ message) => told({ fields: [`m${JSON.stringify(message)}`] });
 
-// The program is not at fault (`NOT_RUN` in `src/local_run.rs`).
+// A result for a run that could not start, through no fault of the program (`NOT_RUN` in `src/local_run.rs`).
 const notRun = (/** @type {string} */ message) => told({ status: '69', fields: [`m${JSON.stringify(message)}`] });
 
 const UNSAFE = 'This browser failed the sandbox self-test, so no code runs here. Use another browser.';
 
 // ---- One run -----------------------------------------------------------------------------------
 
-// Resolves with the text of `told`. With no rows nothing runs: only a compile error is told then, and else `null`.
+// Resolves with a run result as JSON. Without a row, the code is only compiled, and success gives `null`.
 /**
  * @typedef {{ load: object, row: number[] | null, item?: string, files?: (string | Blob | ArrayBuffer)[], longestMs: number,
  *   startMs?: number }} Asked
@@ -168,14 +168,14 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
   executor.port1.onmessage = ({ data }) => {
     if (!hasLoad) {
       hasLoad = true;
-      // Globals that could not be taken away.
+      // The first message lists the globals that the sandbox could not remove.
       if (data.includes('\t-')) return end(failed(UNSAFE));
       const table = Float64Array.from(row ?? []);
       return executor.port1.postMessage({ load, count: isCheck ? 0 : 1, table, items: item ?? null, files });
     }
     if (typeof data !== 'string') return undefined;
     if (data.startsWith('ready')) {
-      // What runs its language has started, or has not.
+      // The language's runtime has started, or reports why it could not.
       const [, fault] = data.split('\t-');
       if (fault !== undefined) return end(failed(JSON.parse(fault)));
       clearTimeout(watch);
@@ -198,7 +198,7 @@ const run = ({ load, row, item, files = [], longestMs, startMs = longestMs }) =>
   document.body.append(frame);
 });
 
-// What was computed here last, as members of the request that it was computed for.
+// The latest trial's request, and the JSON fields that add its result to that request.
 /** @type {{ asked: string, members: string } | null} */
 let computed = null;
 
@@ -211,8 +211,8 @@ const remember = (asked, shard, outcome, drawn) => {
 };
 
 /**
- * A body of `POST /api/jobs/run` with what was computed here for the same one, which devices are held to then. Once, as
- * it comes with a seed: jobs that run again draw other numbers.
+ * Adds the trial's result to the same body of `POST /api/jobs/run`, as a known result that devices must match. It is
+ * used only once, because it fixes the seed, and a repeated job should draw other numbers.
  * @param {string} body
  */
 export const withKnown = (body) => {
@@ -223,11 +223,12 @@ export const withKnown = (body) => {
 };
 
 /**
- * Runs a shard of `request`, a body of `POST /api/jobs/run` as a text or an object, and resolves with its run as the API
- * tells of it, as JSON.
+ * Runs a shard of `request`, a body of `POST /api/jobs/run` as a text or an object, and resolves with the run result as
+ * JSON.
  * @param {any} request
- * @param {{ shard?: number, item?: string, key?: string, longestMs?: number, allowsGpu?: boolean }} more which shard; the JSON text of its item;
- *   the client key, for what is named by its hash; when to stop it; whether a GPU job runs all the same
+ * @param {{ shard?: number, item?: string, key?: string, longestMs?: number, allowsGpu?: boolean }} more which shard;
+ * the JSON text of its item;
+ *   the client key, to download stored files; the time limit; whether a GPU job may run
  * @returns {Promise<string>}
  */
 export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS, allowsGpu = false } = {}) => {
@@ -259,7 +260,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
     const startMs = isForeign ? LONGEST_START_MS : longestMs;
     const files = await filesOfItem(item, key);
     const outcome = /** @type {string} */ (await run({ load, row, item, files, longestMs, startMs }));
-    // Devices draw the same numbers only where the seed became some here.
+    // The result can be known only if the random state was derived from the seed, as on devices.
     if (typeof request === 'string' && !isRandom && crypto.subtle) remember(request, shard, outcome, drawn);
     return outcome;
   } catch (thrown) {
@@ -268,7 +269,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
 };
 
 /**
- * Why no device could even compile `code`, as the run that it would be; `null` where nothing is known against it.
+ * Compiles `code`. Resolves with a failed run result if it has a compile error, else with `null`.
  * @param {string} code
  */
 export const checkCode = (code) => {

@@ -1,24 +1,32 @@
-// Figures and states as people read them.
+// Formatting of numbers, durations and job states.
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const three = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
-/** `1,234,567`
- * @param {number} number */
+/**
+ * Formats an integer: `1,234,567`.
+ * @param {number} number
+ */
 export const count = (number) => whole.format(number);
 
-/** `1.23M`
- * @param {number} number */
+/**
+ * Formats a number with three significant digits: `1.23M`.
+ * @param {number} number
+ */
 export const brief = (number) => (Math.abs(number) < 10000 ? three.format(number) : short.format(number));
 
-/** `1 device`, `2 devices`
+/**
+ * Formats a count with its noun: `1 device`, `2 devices`.
  * @param {number} number
- * @param {string} singular */
+ * @param {string} singular
+ */
 export const counted = (number, singular) => `${count(number)} ${singular}${number === 1 ? '' : 's'}`;
 
-/** `850 ms`, `12.3 s`, `3 min 20 s`, `2 h 5 min`, `3 d 4 h`
- * @param {number} ms */
+/**
+ * Formats a duration: `850 ms`, `12.3 s`, `3 min 20 s`, `2 h 5 min`, `3 d 4 h`.
+ * @param {number} ms
+ */
 export const duration = (ms) => {
   const seconds = ms / 1000;
   if (ms < 1000) return `${Math.round(ms)} ms`;
@@ -28,8 +36,10 @@ export const duration = (ms) => {
   return `${Math.floor(seconds / big)} ${units[0]} ${Math.floor(seconds / small) % per} ${units[1]}`;
 };
 
-/** `just now`, `5 min ago`, `3 h ago`, `2 d ago`
- * @param {number} ms */
+/**
+ * Formats an age: `just now`, `5 min ago`, `3 h ago`, `2 d ago`.
+ * @param {number} ms
+ */
 export const ago = (ms) => {
   const minutes = Math.floor(ms / 60000);
   if (minutes < 1) return 'just now';
@@ -37,15 +47,19 @@ export const ago = (ms) => {
   return minutes < 1440 ? `${Math.floor(minutes / 60)} h ago` : `${Math.floor(minutes / 1440)} d ago`;
 };
 
-/** How long something may take, no more exactly than anyone can know: `20 s left`, `3 min left`
- * @param {number} ms */
+/**
+ * Formats an estimate of the time left, coarsely: `20 s left`, `3 min left`.
+ * @param {number} ms
+ */
 export const left = (ms) => {
   const [per, unit] = ms < 90000 ? [10000, '0 s'] : ms < 5400000 ? [60000, ' min'] : ms < 129600000 ? [3600000, ' h'] : [86400000, ' d'];
   return `${count(Math.max(1, Math.round(ms / per)))}${unit} left`;
 };
 
-/** A job's status in one word.
- * @param {{ status: string, controlState: string, waiting?: string, task?: any, totalShards?: number, failedShards?: number }} job */
+/**
+ * Returns a job's status in one word.
+ * @param {{ status: string, controlState: string, waiting?: string, task?: any, totalShards?: number, failedShards?: number }} job
+ */
 export const standing = ({ status, controlState, waiting, task, totalShards, failedShards }) => {
   const { total, failed } = task?.shards ?? { total: totalShards, failed: failedShards };
   if (status === 'done' && failed > 0 && failed === total) return 'failed';
@@ -61,8 +75,10 @@ export const waitReason = (job) => {
   return `Waiting for ${job.waiting === 'no worker' ? 'a device: none is connected' : job.waiting}`;
 };
 
-/** What people call a job.
- * @param {{ jobId: string, name?: string, op?: string, a?: number, b?: number, task?: any }} job */
+/**
+ * Returns a job's display name.
+ * @param {{ jobId: string, name?: string, op?: string, a?: number, b?: number, task?: any }} job
+ */
 export const nameOf = (job) => {
   const task = job.task ?? job;
   if (task.op === 'add') return `${task.a} + ${task.b}`;
