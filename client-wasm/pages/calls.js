@@ -3,7 +3,7 @@
 /** @typedef {import('{{sibling:parts.js}}').Host} Host */
 
 /** An error response of the server, with its status and message. */
-export class Refusal extends Error {
+export class ApiError extends Error {
   /**
    * @param {number} status
    * @param {string} text
@@ -15,14 +15,14 @@ export class Refusal extends Error {
 }
 
 /** The polling interval if there is no event stream. */
-const ASK_EVERY_MS = 2000;
+const POLL_MS = 2000;
 /** The interval for reopening a stream that has ended, since a finished job may be retried. */
-const ENDED_EVERY_MS = 5000;
+const ENDED_POLL_MS = 5000;
 /** A stream that is silent for longer is buffered by a proxy, or broken. */
 const SILENCE_MS = 5000;
 
 /**
- * Sends a request to a path below `api/`, and returns the response. Throws a `Refusal`, or the error of `fetch`.
+ * Sends a request to a path below `api/`, and returns the response. Throws a `ApiError`, or the error of `fetch`.
  * @param {Host} host
  * @param {string} path
  * @param {RequestInit} [more]
@@ -30,13 +30,13 @@ const SILENCE_MS = 5000;
  */
 export const ask = async (host, path, more = {}, headers = {}) => {
   const init = { cache: /** @type {RequestCache} */ ('no-store'), signal: host.signal, ...more };
-  const answer = await fetch(new Request(`api/${path}`, { ...init, headers: { 'x-client-token': host.key, ...headers } }));
-  if (answer.ok) return answer;
-  const { error } = await answer.json().catch(() => ({}));
-  const refusal = new Refusal(answer.status, error ?? `The server responded with status ${answer.status}.`);
+  const response = await fetch(new Request(`api/${path}`, { ...init, headers: { 'x-client-token': host.key, ...headers } }));
+  if (response.ok) return response;
+  const { error } = await response.json().catch(() => ({}));
+  const apiError = new ApiError(response.status, error ?? `The server responded with status ${response.status}.`);
   // The Rust side then asks for the key again, and keeps the user's input.
-  if (answer.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
-  throw refusal;
+  if (response.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
+  throw apiError;
 };
 
 /** The server's clock minus this device's, in milliseconds. This device's may be a day off. */
@@ -55,17 +55,17 @@ export const now = () => Date.now() + ahead;
  */
 export const call = async (host, path, method = 'GET', body) => {
   const sent = body && { body: JSON.stringify(body) };
-  const answer = await ask(host, path, { method, ...sent }, sent && { 'content-type': 'application/json' });
-  const date = Date.parse(answer.headers.get('date') ?? '');
+  const response = await ask(host, path, { method, ...sent }, sent && { 'content-type': 'application/json' });
+  const date = Date.parse(response.headers.get('date') ?? '');
   if (!Number.isNaN(date)) ahead = date - Date.now();
-  return answer.status === 204 ? null : answer.json();
+  return response.status === 204 ? null : response.json();
 };
 
 /**
  * Returns the message to show for a failed request.
  * @param {unknown} thrown
  */
-export const explain = (thrown) => (thrown instanceof Refusal ? thrown.message : 'The server cannot be reached.');
+export const explain = (thrown) => (thrown instanceof ApiError ? thrown.message : 'The server cannot be reached.');
 
 /**
  * Resolves after `ms`, or as soon as the view is closed.
@@ -101,14 +101,14 @@ export const watch = (host, root, look) => {
     for (;;) {
       await isSeen(host);
       if (host.signal.aborted) return;
-      let wait = ASK_EVERY_MS;
+      let wait = POLL_MS;
       try {
         wait = await look();
         delete root.dataset.stale;
       } catch (thrown) {
         if (host.signal.aborted) return;
         // A 404 is permanent, and the Rust side reports it.
-        if (thrown instanceof Refusal && thrown.status === 404) return;
+        if (thrown instanceof ApiError && thrown.status === 404) return;
         root.dataset.stale = explain(thrown);
       }
       await Promise.race([pause(host, wait), new Promise((resolve) => { hurry = () => resolve(undefined); })]);
@@ -135,10 +135,10 @@ export const follow = (host, root, path, show) => {
         delete root.dataset.stale;
         show(body);
       });
-      if (hasStream) return document.hidden ? 0 : ENDED_EVERY_MS;
+      if (hasStream) return document.hidden ? 0 : ENDED_POLL_MS;
     }
     show(await call(host, path));
-    return ASK_EVERY_MS;
+    return POLL_MS;
   });
 };
 
@@ -155,13 +155,13 @@ const stream = async (host, path, show) => {
   const endIfHidden = () => document.hidden && end();
   host.signal.addEventListener('abort', end, { signal: own.signal });
   document.addEventListener('visibilitychange', endIfHidden, { signal: own.signal });
-  let isHeard = false;
+  let hasReceived = false;
   let silence = setTimeout(end, SILENCE_MS);
   try {
-    const answer = await ask(host, path, { signal: own.signal }, { accept: 'text/event-stream' });
+    const response = await ask(host, path, { signal: own.signal }, { accept: 'text/event-stream' });
     // An older server ignores `Accept`, and sends a single response.
-    if (!answer.body || !answer.headers.get('content-type')?.includes('event-stream')) return false;
-    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    if (!response.body || !response.headers.get('content-type')?.includes('event-stream')) return false;
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let text = ''; ;) {
       const { done, value } = await reader.read();
       if (done) return true;
@@ -169,17 +169,17 @@ const stream = async (host, path, show) => {
       text = events.pop() ?? '';
       const latest = events.findLast((event) => event.includes('data:'));
       if (latest === undefined) continue;
-      isHeard = true;
+      hasReceived = true;
       clearTimeout(silence);
       silence = setTimeout(end, SILENCE_MS);
       show(JSON.parse(latest.slice(latest.indexOf('data:') + 5)));
     }
   } catch (thrown) {
     // A working stream is closed when the page is hidden or it falls silent, and is reopened later.
-    if (own.signal.aborted && isHeard) return true;
+    if (own.signal.aborted && hasReceived) return true;
     if (own.signal.aborted) return document.hidden;
     // The server has reached its limit of streams.
-    if (thrown instanceof Refusal && thrown.status === 503) return false;
+    if (thrown instanceof ApiError && thrown.status === 503) return false;
     throw thrown;
   } finally {
     clearTimeout(silence);

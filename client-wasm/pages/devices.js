@@ -8,7 +8,7 @@ import { ago, brief, count, counted, duration, nameOf } from '{{sibling:words.js
 
 const MAX_ROWS = 500;
 
-const ORDERS = [
+const ACTIONS = [
   { id: 'drain', name: 'Drain', says: 'The device finishes its running shards and gets no new ones.' },
   { id: 'disconnect', name: 'Disconnect', says: 'Its running shards go to other devices. It can join again with an invite.' },
   { id: 'ban', name: 'Ban', says: 'The device is disconnected and cannot join again, even with an invite.' },
@@ -66,7 +66,7 @@ export default (root, host) => {
     make('div.scroll', { id: 'device-list', tabIndex: 0, role: 'region', 'aria-label': 'List of devices' }, table),
     make('label.check', {}, isAll, 'Show devices that have left')), servers(host));
 
-  const order = async (/** @type {typeof ORDERS[number]} */ { id, name, says }, /** @type {string} */ worker) => {
+  const act = async (/** @type {typeof ACTIONS[number]} */ { id, name, says }, /** @type {string} */ worker) => {
     if (!(await confirmed(`${name} ${worker}?`, says, name))) return;
     put(wrong, '');
     try {
@@ -91,7 +91,7 @@ export default (root, host) => {
     const device = make('span.hint');
     const menu = make('details.menu', {},
       make('summary', { 'aria-label': `Actions for ${workerId}` }, '⋯'),
-      make('div', {}, ...ORDERS.map((it) => make('button', { type: 'button', onclick: () => { menu.open = false; order(it, workerId); } }, it.name))));
+      make('div', {}, ...ACTIONS.map((it) => make('button', { type: 'button', onclick: () => { menu.open = false; act(it, workerId); } }, it.name))));
     menu.addEventListener('keydown', (/** @type {KeyboardEvent} */ event) => { if (event.key === 'Escape') menu.open = false; });
     menu.addEventListener('focusout', (/** @type {FocusEvent} */ event) => {
       if (!menu.contains(/** @type {Node | null} */ (event.relatedTarget))) menu.open = false;

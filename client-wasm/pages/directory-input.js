@@ -1,7 +1,7 @@
 // @ts-check
 // A directory as a job's input. Its files are uploaded, and the list of them goes into the form's file field.
 
-import { Refusal, ask, explain } from '{{sibling:calls.js}}';
+import { ApiError, ask, explain } from '{{sibling:calls.js}}';
 import { clear_input } from '{{sibling:client.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { count, counted } from '{{sibling:words.js}}';
@@ -48,7 +48,7 @@ const upload = async (host, file, state) => {
     try {
       return (await (await ask(host, 'files', { method: 'POST', body: file })).json()).hash;
     } catch (thrown) {
-      if (!(thrown instanceof Refusal && thrown.status === 429)) throw thrown;
+      if (!(thrown instanceof ApiError && thrown.status === 429)) throw thrown;
       put(state, 'The server is rate limiting this address. The upload continues shortly.');
       await new Promise((resolve) => { setTimeout(resolve, RATE_LIMIT_PAUSE_MS); });
     }

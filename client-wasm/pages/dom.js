@@ -103,10 +103,10 @@ export const to = (place) => `${here}#${place}`;
  * Shows a confirmation dialog for a destructive action. Resolves with whether the user has confirmed.
  * @param {string} question
  * @param {string} detail
- * @param {string} deed the label of the confirming button
+ * @param {string} action the label of the confirming button
  * @returns {Promise<boolean>}
  */
-export const confirmed = (question, detail, deed) =>
+export const confirmed = (question, detail, action) =>
   new Promise((resolve) => {
     const dialog = make(
       'dialog',
@@ -115,7 +115,7 @@ export const confirmed = (question, detail, deed) =>
         make('h2', { id: 'question' }, question),
         make('p', {}, detail),
         make('div.actions', {},
-          make('button.danger', { value: 'yes' }, deed),
+          make('button.danger', { value: 'yes' }, action),
           make('button', { value: 'no', autofocus: true }, 'Keep'))),
     );
     document.body.append(dialog);

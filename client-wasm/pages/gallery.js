@@ -22,7 +22,7 @@ const LANGUAGES = { javascript: 'JavaScript', python: 'Python', wasm: 'Compiled'
 const here = (name) => new URL(name, import.meta.url).href;
 
 /** @type {Promise<Example[]>} */
-const examples = fetch(here('{{later:gallery.json}}')).then((answer) => answer.json());
+const examples = fetch(here('{{later:gallery.json}}')).then((response) => response.json());
 
 /** @param {Example} example */
 const languageOf = ({ request }) => request.language ?? 'javascript';

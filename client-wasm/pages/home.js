@@ -2,7 +2,7 @@
 
 import { explain, follow } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, brief, count, counted, left, nameOf, standing, waitReason } from '{{sibling:words.js}}';
+import { ago, brief, count, counted, left, nameOf, statusOf, waitReason } from '{{sibling:words.js}}';
 import { sparkline } from '{{sibling:sparkline.js}}';
 
 const ROWS = 8;
@@ -40,8 +40,8 @@ const row = (first) => {
     element: make('li', {}, make('span.first', {}, name, state), bar, said),
     update: (job) => {
       put(name, nameOf(job));
-      put(state, standing(job));
-      state.dataset.is = standing(job);
+      put(state, statusOf(job));
+      state.dataset.is = statusOf(job);
       const has = job.totalShards !== undefined;
       bar.hidden = !has || job.status === 'done' || job.status === 'failed';
       if (has) {

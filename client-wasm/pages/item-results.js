@@ -11,9 +11,9 @@ const ROWS = 20;
 const MAX_GENERATED = 5;
 const MAX_COLUMNS = 30;
 const MAX_CELL_CHARS = 200;
-const ASK_EVERY_MS = 1000;
+const POLL_MS = 1000;
 /** A finished job is still polled, because its failed items may be retried. */
-const ENDED_EVERY_MS = 3000;
+const ENDED_POLL_MS = 3000;
 
 /** @typedef {{ index: number, value?: any, rows?: any[], error?: { type: string, message: string, line?: number } }} Line */
 /** @typedef {{ index: number, name?: string, value?: any, error?: Line['error'], note?: string }} Row */
@@ -118,12 +118,12 @@ export default (root, host) => {
     const isOver = status === 'done' || status === 'failed';
     const from = pages.at(-1) ?? 0;
     // A full page changes only when failed items are retried.
-    const standing = `${from} ${isOver} ${shards.failed}`;
-    if (standing !== known || (lines.length < ROWS && !isOver)) {
+    const current = `${from} ${isOver} ${shards.failed}`;
+    if (current !== known || (lines.length < ROWS && !isOver)) {
       const text = await (await ask(host, `jobs/${host.about}/results?from=${from}&limit=${ROWS}`)).text();
       lines = text.split('\n').filter(Boolean).map(lineOf);
       const names = items && lines.length > 0 ? await fileNames(host, items, from) : [];
-      known = standing;
+      known = current;
       table.replaceChildren(tableOf(lines, (index) => names[index - from]));
     }
     const failed = shards.failed > 0 ? `; ${count(shards.failed)} failed` : '';
@@ -135,7 +135,7 @@ export default (root, host) => {
     paging.hidden = shards.total <= ROWS;
     earlier.disabled = from === 0;
     later.disabled = lines.length < ROWS || lines[ROWS - 1].index + 1 >= shards.total;
-    return isOver ? ENDED_EVERY_MS : ASK_EVERY_MS;
+    return isOver ? ENDED_POLL_MS : POLL_MS;
   });
   const turn = (/** @type {number} */ by) => {
     if (by < 0) pages.pop();

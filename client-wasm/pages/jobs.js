@@ -2,7 +2,7 @@
 
 import { call, explain, now, watch } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, count, counted, duration, nameOf, standing, waitReason } from '{{sibling:words.js}}';
+import { ago, count, counted, duration, nameOf, statusOf, waitReason } from '{{sibling:words.js}}';
 
 const EVERY_MS = 2000;
 /** A filtered list is polled less often, because the server scans many jobs for it. */
@@ -28,7 +28,7 @@ const reducerOf = (reducer) => {
 };
 
 /** The actions on jobs. `can` tells whether one applies to a job, and `loss` gives the text of its confirmation. */
-const DEEDS = [
+const ACTIONS = [
   { id: 'pause', name: 'Pause', can: (/** @type {any} */ job) => !isOver(job) && isSharded(job) && job.controlState !== 'paused' },
   { id: 'resume', name: 'Resume', can: (/** @type {any} */ job) => !isOver(job) && job.controlState === 'paused' },
   {
@@ -59,10 +59,10 @@ export default (root, host) => {
 
   const search = make('input', { id: 'search', type: 'search', placeholder: 'Name or id', autocomplete: 'off', spellcheck: false });
   const filters = FILTERS.map(([value, name]) => make('a.chip', { 'data-status': value }, name));
-  const deeds = DEEDS.map((deed) => make('button', { type: 'button', id: `${deed.id}-chosen`, onclick: () => act(deed) }, deed.name));
+  const actionButtons = ACTIONS.map((action) => make('button', { type: 'button', id: `${action.id}-chosen`, onclick: () => act(action) }, action.name));
   const change = make('a.button', { id: 'change-chosen' }, 'Change and run');
   const said = make('p', { role: 'status' });
-  const bar = make('div.chosen', { hidden: true }, said, make('div.actions', {}, change, ...deeds));
+  const bar = make('div.chosen', { hidden: true }, said, make('div.actions', {}, change, ...actionButtons));
   const all = make('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
     chosen.clear();
     if (all.checked) for (const job of shown) chosen.set(job.jobId, job);
@@ -102,7 +102,7 @@ export default (root, host) => {
     put(said, `${counted(jobs.length, 'job')} chosen`);
     change.hidden = jobs.length !== 1 || jobs[0].task.op === 'add';
     if (!change.hidden) change.href = to(`new/${jobs[0].jobId}`);
-    deeds.forEach((button, at) => { button.hidden = !jobs.some(DEEDS[at].can); });
+    actionButtons.forEach((button, at) => { button.hidden = !jobs.some(ACTIONS[at].can); });
     all.checked = shown.length > 0 && shown.every((job) => chosen.has(job.jobId));
     all.indeterminate = !all.checked && jobs.length > 0;
   };
@@ -129,8 +129,8 @@ export default (root, host) => {
         box.checked = chosen.has(job.jobId);
         if (box.checked) chosen.set(job.jobId, job);
         put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job)].filter(Boolean).join(' · '));
-        put(state, standing(job));
-        state.dataset.is = standing(job);
+        put(state, statusOf(job));
+        state.dataset.is = statusOf(job);
         const counts = job.task.shards;
         progress.hidden = (!counts && job.progress === undefined) || isOver(job);
         progress.max = counts?.total ?? 1;
@@ -163,28 +163,28 @@ export default (root, host) => {
     if (document.activeElement !== search) search.value = query.get('q') ?? '';
     const isSearch = query.has('q') || query.has('status');
     query.set('limit', String(PAGE));
-    const answer = await call(host, `jobs?${query}`);
+    const response = await call(host, `jobs?${query}`);
     const seenAt = now();
-    show(answer.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt })));
-    none.hidden = answer.jobs.length > 0;
+    show(response.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt })));
+    none.hidden = response.jobs.length > 0;
     table.hidden = !none.hidden;
     put(none, isSearch ? 'No job matches.' : 'No job yet.');
     newest.hidden = !query.has('after');
     newest.href = place({});
-    older.hidden = answer.next === null;
-    older.href = place({ after: answer.next ?? '' });
+    older.hidden = response.next === null;
+    older.href = place({ after: response.next ?? '' });
     return isSearch ? SEARCH_EVERY_MS : EVERY_MS;
   });
 
-  const act = async (/** @type {typeof DEEDS[number]} */ deed) => {
-    const jobs = [...chosen.values()].filter(deed.can);
+  const act = async (/** @type {typeof ACTIONS[number]} */ action) => {
+    const jobs = [...chosen.values()].filter(action.can);
     const what = jobs.length === 1 ? nameOf(jobs[0]) : counted(jobs.length, 'job');
-    if (deed.loss && !(await confirmed(`${deed.name} ${what}?`, deed.loss(jobs), deed.name))) return;
+    if (action.loss && !(await confirmed(`${action.name} ${what}?`, action.loss(jobs), action.name))) return;
     put(wrong, '');
     for (const { jobId } of jobs) {
       try {
-        if (deed.id === 'delete') await call(host, `jobs/${jobId}`, 'DELETE');
-        else await call(host, `jobs/${jobId}/${deed.id}`, 'POST');
+        if (action.id === 'delete') await call(host, `jobs/${jobId}`, 'DELETE');
+        else await call(host, `jobs/${jobId}/${action.id}`, 'POST');
         chosen.delete(jobId);
       } catch (thrown) {
         put(wrong, explain(thrown));

@@ -4,7 +4,7 @@ import { call, now } from '{{sibling:calls.js}}';
 import { keyed, make, put } from '{{sibling:dom.js}}';
 import { ago, count } from '{{sibling:words.js}}';
 
-const ASK_EVERY_MS = 2000;
+const POLL_MS = 2000;
 /** A node that is silent for longer has missed a heartbeat. */
 const SILENT_MS = 2000;
 
@@ -48,12 +48,12 @@ export const servers = (host) => {
   });
   const look = async () => {
     // A failure only hides the section. The list of devices shows the reason.
-    const answer = await call(host, 'nodes').catch(() => null);
-    section.hidden = !answer?.nodes.length;
+    const response = await call(host, 'nodes').catch(() => null);
+    section.hidden = !response?.nodes.length;
     // The responding node comes first, and depends on the load balancer, so the list is sorted.
-    fill((answer?.nodes ?? []).sort(inOrder));
-    const isAlone = answer?.nodes.length === 0;
-    if (!isAlone && !host.signal.aborted) setTimeout(look, ASK_EVERY_MS);
+    fill((response?.nodes ?? []).sort(inOrder));
+    const isAlone = response?.nodes.length === 0;
+    if (!isAlone && !host.signal.aborted) setTimeout(look, POLL_MS);
   };
   look();
   return section;

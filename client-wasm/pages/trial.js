@@ -41,9 +41,9 @@ const partOf = (/** @type {any} */ { units, unitsPerShard, shardConfig }, /** @t
 
 /** @type {(path: string, key?: string) => Promise<Blob>} */
 const download = async (path, key) => {
-  const answer = await fetch(path, { headers: key ? { 'x-client-token': key } : {} });
-  if (!answer.ok) throw new Error(`Cannot download ${path}.`);
-  return readBlob(answer);
+  const response = await fetch(path, { headers: key ? { 'x-client-token': key } : {} });
+  if (!response.ok) throw new Error(`Cannot download ${path}.`);
+  return readBlob(response);
 };
 
 // The page's only Trusted Types policy, which permits this one script URL.

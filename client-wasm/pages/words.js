@@ -60,7 +60,7 @@ export const left = (ms) => {
  * Returns a job's status in one word.
  * @param {{ status: string, controlState: string, waiting?: string, task?: any, totalShards?: number, failedShards?: number }} job
  */
-export const standing = ({ status, controlState, waiting, task, totalShards, failedShards }) => {
+export const statusOf = ({ status, controlState, waiting, task, totalShards, failedShards }) => {
   const { total, failed } = task?.shards ?? { total: totalShards, failed: failedShards };
   if (status === 'done' && failed > 0 && failed === total) return 'failed';
   if (status === 'failed' && controlState === 'cancelled') return 'stopped';
@@ -71,7 +71,7 @@ export const standing = ({ status, controlState, waiting, task, totalShards, fai
 /** Why a job is labelled `waiting`; empty for any other job.
  * @param {{ status: string, controlState: string, waiting?: string }} job */
 export const waitReason = (job) => {
-  if (standing(job) !== 'waiting') return '';
+  if (statusOf(job) !== 'waiting') return '';
   return `Waiting for ${job.waiting === 'no worker' ? 'a device: none is connected' : job.waiting}`;
 };
 
