@@ -11,7 +11,7 @@ const CACHE_DATABASE = 'file-cache';
 const CACHE_TOTAL_KEY = 0;
 const CACHE_MAX_BYTES = 2 ** 30;
 const CACHE_MAX_AGE_MS = 7 * 24 * 3600 * 1000;
-// Browsers can leave a request unanswered, for example while a frozen tab holds a transaction.
+// Browsers can leave a request pending for ever, for example while a frozen tab holds a transaction.
 const CACHE_READ_TIMEOUT_MS = 3000;
 const CACHE_WRITE_TIMEOUT_MS = 30000;
 
@@ -28,7 +28,7 @@ function requestResult(request) {
 }
 
 /**
- * Runs `action` in one transaction, and gives its result after the commit. The connection is closed afterwards, so
+ * Runs `action` in one transaction, and returns its result after the commit. The connection is closed afterwards, so
  * that it never blocks another tab, and storage that the user cleared is created again.
  *
  * @template T
@@ -54,7 +54,7 @@ async function cacheTransaction(action) {
 }
 
 /**
- * The promise's value, or `undefined` if it is rejected or takes too long.
+ * Resolves with the promise's value, or `undefined` if it is rejected or takes too long.
  *
  * @template T
  * @param {number} timeoutMs
@@ -103,7 +103,7 @@ let areExpiredFilesDeleted = false;
  */
 async function cacheGet(key) {
   const reading = cacheTransaction(async (blobs, entries) => {
-    // Once per visit, for devices that only read.
+    // Expired files are deleted once per visit, since some devices only read.
     if (!areExpiredFilesDeleted) await evictFiles(blobs, entries, 0, Infinity);
     areExpiredFilesDeleted = true;
     /** @type {Blob | undefined} */

@@ -8,7 +8,7 @@ const source = readFileSync(new URL('file-cache.js', import.meta.url), 'utf8');
 const DAY = 24 * 3600 * 1000;
 let now = 0;
 
-/** The script's globals in a new tab. */
+/** Runs the script as a new tab would, and returns its globals. */
 function tab(indexedDB, globals = {}) {
   const scope = { indexedDB, navigator: {}, Date: { now: () => ++now }, setTimeout, clearTimeout, ...globals };
   runInNewContext(source, scope);

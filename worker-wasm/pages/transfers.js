@@ -2,13 +2,16 @@
 // Transfers of checkpoints and of results that are too large for a frame, and native hashing. The page builder puts it in front of
 // `worker-runtime.js`.
 
-/** Smaller buffers stay in the JSON as base64, in bytes. */
+/** Smaller buffers stay in the JSON as base64. */
 const MIN_FILE_BYTES = 65536;
 /** `crypto.subtle` cannot hash in parts, so it gets only what fits in memory easily. */
 const MAX_NATIVE_HASH_BYTES = 128 * 2 ** 20;
 const FIRST_BACKOFF_MS = 250;
 const MAX_BACKOFF_MS = 10000;
-/** Too large, and over the storage quota. After other errors the server may be restarting. */
+/**
+ * Statuses that are not retried: too large, and over the storage quota. After other errors the server may be
+ * restarting.
+ */
 const FINAL_STATUSES = [413, 507];
 const BUFFER_REFERENCE = /\{"\$bytes":(\d+)\}/g;
 
@@ -80,7 +83,8 @@ async function sendCheckpoint(url, token, signal, body) {
 }
 
 /**
- * Tries for about as long as a server takes to restart. After that the shard starts from its beginning.
+ * Downloads a shard's checkpoint. Retries for about as long as a server takes to restart; after that the shard starts
+ * from its beginning.
  * @param {string} url
  * @param {string} token
  * @param {AbortSignal} signal

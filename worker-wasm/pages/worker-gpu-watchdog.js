@@ -14,7 +14,7 @@ const COPY_DST = 8;
 export function watchGpu(signal, onOverrun) {
   /** @type {any} */
   let device = null;
-  /** @type {number | null} The age of the unfinished task. */
+  /** @type {number | null} The age of the unfinished probe. */
   let ticks = null;
 
   async function probe() {

@@ -18,7 +18,7 @@ let isWorking = false;
 let hasOverrun = false;
 /** Why the GPU cannot be offered; empty as long as no reason is known. */
 let problem = browserProblem();
-/** @type {Promise<void> | null} It starts when the switch goes on, since asking for an adapter can wake a graphics card. */
+/** @type {Promise<void> | null} Starts only with the switch, since requesting an adapter can wake a graphics card. */
 let adapterCheck = null;
 let isAdapterChecked = false;
 /** @type {AbortController | null} The request for the device's lock. */
@@ -64,7 +64,7 @@ function setOffered(offers) {
   refresh();
 }
 
-/** Offers the GPU from when no other tab of this device does until `signal` aborts. @param {AbortSignal} signal */
+/** Waits until no other tab offers the GPU, then offers it until `signal` aborts. @param {AbortSignal} signal */
 function offerUntil(signal) {
   const hold = async () => {
     if (signal.aborted) return;
@@ -74,7 +74,7 @@ function offerUntil(signal) {
     await aborted;
     setOffered(false);
   };
-  // It rejects if it is aborted while it waits.
+  // The request rejects if it is aborted while waiting for the lock.
   navigator.locks.request(SWITCH_KEY, { signal }, hold).catch(() => {});
 }
 
@@ -110,7 +110,7 @@ function refresh() {
 function stopAfterOverrun() {
   hasOverrun = true;
   overrunNotice.hidden = false;
-  // Other tabs follow, so that none of them takes over.
+  // The stored setting switches the other tabs off too, so that none of them takes over.
   box.checked = false;
   remember();
   refresh();

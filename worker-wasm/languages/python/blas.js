@@ -65,7 +65,7 @@ function routinesByErrorText(module) {
 }
 
 /**
- * The texts whose offsets a function adds to something, as it does to get their addresses.
+ * Returns the texts whose offsets a function adds to a base, which is how it computes their addresses.
  * @param {Uint8Array} body
  * @param {Map<number, string>} texts by their offset in the static data
  */

@@ -1,4 +1,4 @@
-"""The bytes of a checkpoint: the Python client's closed value format, with the names of its classes.
+"""Encoding of checkpoints: the Python client's closed value format, plus the names of the classes.
 
 docs/PYTHON_VALUES.md specifies the format.
 """
@@ -24,7 +24,7 @@ class CheckpointError(ValueError):
 
 
 def dumps(value: object, context: Sequence[object], classes: Mapping[str, type]) -> bytes:
-    """`context` is the runtime's own state. `classes` are those whose instances may occur, by name."""
+    """Encodes a checkpoint. `context` is the runtime's own state, and `classes` may have instances in `value`."""
     encoder = _Encoder(list(classes.values()))
     try:
         nodes = [encoder.attempt(tuple(context)), encoder.attempt(value)]
@@ -38,7 +38,7 @@ def dumps(value: object, context: Sequence[object], classes: Mapping[str, type])
 
 
 def loads(data: bytes, resume: Callable[..., None], classes: Mapping[str, type]) -> Any:
-    """Returns the value, and calls `resume` with the context."""
+    """Decodes a checkpoint and returns its value. Calls `resume` with the context."""
     message = data[8:]
     try:
         if data[:8] != _MAGIC + _checksum(message):

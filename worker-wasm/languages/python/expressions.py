@@ -14,7 +14,7 @@ type Kind = Literal['constant', 'variable', 'attribute', 'item', 'operator', 'up
 
 class Expression(NamedTuple):
     kind: Kind
-    #: Of a variable or an attribute; the value of a string constant.
+    #: The name of a variable or an attribute, or the value of a string constant.
     name: str = ''
     #: For a call, the callee and then the arguments; for an attribute or an item, its owner.
     operands: tuple[Expression, ...] = ()
@@ -32,7 +32,7 @@ class Expressions:
     """The expressions of one code object."""
 
     def __init__(self, code: CodeType) -> None:
-        #: By the offset of the instruction that evaluates them. An assignment to an item is listed as that item.
+        #: The expressions by instruction offset. An assignment to an item is listed as that item.
         self.at: dict[int, Expression] = {}
         #: All values that are assigned to each variable.
         self.assigned: dict[str, list[Expression]] = defaultdict(list)

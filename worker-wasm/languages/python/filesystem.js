@@ -56,7 +56,7 @@ function removeTree(python, path) {
 }
 
 /**
- * The memory that the files below `node` occupy.
+ * Returns the memory that the files below `node` occupy, in bytes.
  * @param {FileNode} node
  * @returns {number}
  */

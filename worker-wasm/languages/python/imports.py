@@ -108,7 +108,7 @@ def import_packages(source: str) -> None:
 
 
 def _sibling(name: str) -> tuple[str, str] | None:
-    """The source and package of a module among the job's files."""
+    """Returns the source and package of a module among the job's files."""
     stem = Path(DATA, *name.split('.'))
     for path, package in (stem / '__init__.py', name), (stem.with_suffix('.py'), name.rpartition('.')[0]):
         if path.is_file():

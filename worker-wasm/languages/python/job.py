@@ -1,4 +1,4 @@
-"""The `job` that a program may ask for: the progress and the checkpoints of one shard."""
+"""The `job` parameter of a program, for the progress and the checkpoints of one shard."""
 
 import numbers
 import sys
@@ -19,7 +19,7 @@ class ShardHost(Protocol):
 
 
 def load_format() -> ModuleType:
-    """The checkpoint format is not in the snapshot, since most programs never need it."""
+    """Imports the checkpoint format, which is not in the snapshot since most programs never need it."""
     from . import checkpoints
 
     return checkpoints

@@ -36,7 +36,7 @@ class Program:
         self.wants_job = False
         self.yields_rows = False
         self.depends_on_seed = False
-        #: The answer to every shard, if the top level has failed.
+        #: The reply for every shard, if the top level has failed.
         self.failure: str | None = None
 
     def is_reusable(self, seed: int) -> bool:

@@ -22,7 +22,7 @@ _FLOAT_UFUNCS = (
 )
 _CASTS = ('Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
 
-#: The name of a function of the library, and its arguments but the last.
+#: The name of a function of the library, and all its arguments except the last.
 type Hook = tuple[str, *tuple[Any, ...]]
 
 #: The groups of hooks that are in place.
@@ -122,7 +122,7 @@ def _sort_hooks(numpy: Any) -> list[Hook]:
 
 
 def _checked_einsum(numpy: Any, c_einsum: Callable[..., Any]) -> Callable[..., Any]:
-    """The loops of `einsum` cannot be replaced, so a result of 32-bit integers is computed again with 64."""
+    """Wraps `einsum`, whose loops cannot be replaced, to repeat a 32-bit integer computation with 64 bits."""
 
     @functools.wraps(c_einsum)
     def einsum(*operands: Any, **options: Any) -> Any:

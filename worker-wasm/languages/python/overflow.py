@@ -23,13 +23,13 @@ _SITE = site.getsitepackages()[0]
 _CODES = [order + code for order in ('', '<', '>', '=') for code in ('i', 'I', 'i4', 'u4')]
 _EXPLICIT_TYPES = {'int32', 'uint32', 'intc', 'uintc', 'Int32', 'UInt32', *_CODES}
 _DEFAULT_TYPES = {'int', 'int_', 'intp', 'long', 'uint', 'uintp', 'ulong'}
-#: These widen their operands to the default integer.
+#: Functions that widen their operands to the default integer.
 _SUMS = {
     *('sum', 'cumsum', 'nansum', 'nancumsum', 'cumulative_sum', 'trace'),
     *('prod', 'cumprod', 'nanprod', 'nancumprod', 'cumulative_prod'),
 }
 _REDUCTIONS = {'reduce', 'accumulate', 'reduceat'}
-#: The type of their result follows from the types of their operands.
+#: Functions whose result type follows from the types of their operands.
 _PRESERVING = {
     *('add', 'subtract', 'multiply', 'power', 'pow', 'square', 'negative', 'abs', 'absolute', 'left_shift', 'lcm'),
     *('dot', 'matmul', 'inner', 'outer', 'einsum', 'diff', 'copy', 'reshape', 'ravel', 'flatten', 'max', 'min', 'T'),
@@ -115,14 +115,14 @@ def _names(expression: Expression, names: set[str]) -> bool:
 
 
 def _was_received(value: object) -> bool:
-    """Whether an array lies in a buffer of bytes. It was then unpickled or read, with a type that was spelt out."""
+    """Whether an array is backed by a bytes object. It was then unpickled or read, with an explicit type."""
     while isinstance(value, sys.modules['numpy'].ndarray):
         value = value.base
     return isinstance(value, bytes | bytearray | memoryview)
 
 
 def _package(frame: FrameType) -> str | None:
-    """The installed or standard package that a frame belongs to; `None` for the user's code."""
+    """Returns the installed or standard package of a frame, or `None` for the user's code."""
     path = frame.f_code.co_filename
     name = str(frame.f_globals.get('__name__')).partition('.')[0]
     is_standard = name in sys.stdlib_module_names and not path.startswith('/data/')

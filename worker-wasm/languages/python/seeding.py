@@ -7,7 +7,7 @@ from typing import Any
 NUMPY = 'numpy.random'
 
 _seed = 0
-#: From a checkpoint, for a NumPy that may not be imported yet.
+#: The generator state from a checkpoint, kept because NumPy may not be imported yet.
 _numpy_state: dict[str, Any] | None = None
 
 
@@ -19,7 +19,7 @@ def reseed(seed: int) -> None:
 
 
 def seed_numpy() -> None:
-    """Also called when NumPy's generator is imported, so that cold and warm interpreters draw the same numbers."""
+    """Seeds NumPy's generator. Also called on its import, so that cold and warm interpreters draw the same numbers."""
     if numpy := sys.modules.get(NUMPY):
         numpy.seed(_seed % 2**32)
         if _numpy_state is not None:
@@ -27,7 +27,7 @@ def seed_numpy() -> None:
 
 
 def state() -> tuple[Any, Any]:
-    """The arguments for `restore`. They have no arrays, so that reading them does not import NumPy."""
+    """Returns the arguments for `restore`. They have no arrays, so that decoding them does not import NumPy."""
     numpy = sys.modules.get(NUMPY)
     return random.getstate(), _plain(numpy.get_state(legacy=False)) if numpy else _numpy_state
 

@@ -11,7 +11,10 @@ const I32 = 0x7f;
 const FUNCTION_TYPE = 0x60;
 const WASM_HEADER = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 
-/** The bytes are not a module of the kind that Emscripten makes. Unlike other errors, this is the same on every device. */
+/**
+ * The bytes are not a module of the kind that Emscripten emits. Unlike other errors, this one is the same on every
+ * device.
+ */
 class UnknownModule extends Error {}
 
 /** @type {(condition: unknown) => asserts condition} */

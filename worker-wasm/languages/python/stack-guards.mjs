@@ -3,7 +3,7 @@
 //
 // CPython watches its stack in linear memory, but each C call also takes space on the engine's own stack, which is a
 // twentieth as large and whose overflow is fatal. So every function that has CPython's recursion check gets a guard in
-// front: once the stack pointer is below a boundary, it passes its call to `stack.js`, which finds room for it.
+// front: once the stack pointer is below a boundary, it passes its call to `stack.js`, which finds stack space for it.
 
 const [TYPE, FUNCTION, GLOBAL, EXPORT, CODE] = [1, 3, 6, 7, 10];
 const [I32, I64, VOID] = [0x7f, 0x7e, 0x40];
@@ -13,9 +13,9 @@ const [I32_EQ, I32_LT_U, I32_ADD, I32_SUB, I64_ADD, I64_XOR] = [0x46, 0x49, 0x6a
 
 /** `i32.load` of the thread state's `c_stack_soft_limit`, which every inlined check has. */
 const READS_LIMIT = Buffer.from([0x28, 2, 0xc8, 0x05]);
-/** These check and return at once, so their callers are guarded instead. */
+/** These functions only check and return, so their callers are guarded instead. */
 const CHECKS = ['Py_EnterRecursiveCall', '_Py_CheckRecursiveCall', '_Py_ReachedRecursionLimitWithMargin'];
-/** So do the copies of the inline check that the compiler has left as functions, which are no longer than this. */
+/** The maximum size of an out-of-line copy of the inline check. The callers of such copies are guarded too. */
 const MAX_CHECK_BYTES = 80;
 const EVAL = '_PyEval_EvalFrameDefault';
 const DEALLOCATE = '_Py_Dealloc';
@@ -24,7 +24,7 @@ const PADDING_BYTES = 64;
 const MAX_ARGUMENTS = 8;
 /** Values of `stack_status`, as in `stack.js`. */
 const [RUNNING, RETURNED] = [1, 2];
-/** In each frame of the probe, these many 64-bit values are live across its call, whatever the engine optimises. */
+/** In each frame of the probe, this many 64-bit values are live across its call, whatever the engine optimises. */
 const PROBE_VALUES = 16;
 
 /** A text of `pyodide.asm.mjs` and its replacement, which lets `stack.js` choose the trampoline again. */
@@ -168,7 +168,7 @@ export function withStackGuards(binary) {
   const callOf = (/** @type {number} */ at) => Buffer.from([CALL, ...leb(importedFunctions + at)]);
   const patterns = [READS_LIMIT, ...checks.map(callOf)];
   const guarded = [...bodies.keys()].filter((at) => !checks.includes(at) && patterns.some((it) => bodies[at].includes(it)));
-  // Those that are only called through pointers, such as methods, always have the interpreter in their cycle.
+  // Functions that are only called through pointers, such as methods, always have the interpreter in their cycle.
   const padded = guarded.filter((at) => frameBytes(bodies[at], stackPointer) < PADDING_BYTES
     && guarded.some((caller) => bodies[caller].includes(callOf(at))));
   if (!guarded.includes(position(EVAL)) || !padded.includes(position(DEALLOCATE))) {

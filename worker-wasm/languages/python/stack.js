@@ -1,9 +1,9 @@
 // @ts-check
-// Room on the engine's stack for Python's deep recursion through C, as under `lru_cache`.
+// Engine stack space for Python's deep recursion through C, as under `lru_cache`.
 //
 // The guards of `stack-guards.mjs` hand a call over when it leaves the current segment of CPython's stack. With stack
 // switching (JSPI), each segment gets a new stack of the engine. Without it, segments share the one stack for as long
-// as a probe finds room, and then CPython is made to raise `RecursionError`.
+// as a probe finds free space, and then CPython is made to raise `RecursionError`.
 
 /**
  * @typedef {object} StackExports
@@ -17,18 +17,18 @@
  * @property {(frames: number) => bigint} stack_probe recurses, with more than 128 bytes in each frame
  */
 
-// Bytes of linear memory. Each takes up to 6 on the engine's stack, which has 500 KB in a worker of Chromium, and 1 MB
-// when it is a new one.
+// Segment sizes, in bytes of linear memory. Each such byte takes up to 6 on the engine's stack, which has 500 KB in a
+// Chromium worker, and 1 MB if it is newly created.
 const FIRST_SEGMENT_BYTES = 48 << 10;
 const SWITCHED_SEGMENT_BYTES = 96 << 10;
 const PROBED_SEGMENT_BYTES = 2 << 10;
 /** About 96 KB: a probed segment, and a reserve at its end. V8 needs 40 KB to compile a function at its first call. */
 const PROBE_FRAMES = 600;
-/** CPython raises `RecursionError` this far above the start of the stack that it is told of. */
+/** CPython raises `RecursionError` this far above the start of the stack that it was given. */
 const SOFT_LIMIT_BYTES = 16 << 10;
-/** With no more than this left, CPython puts off the deallocation of a container, so that long chains need no stack. */
+/** With no more than this left, CPython defers the deallocation of a container, so that long chains need no stack. */
 const TRASHCAN_BYTES = 12 << 10;
-/** The number under which the guard of `_Py_Dealloc` calls. */
+/** The function number that the guard of `_Py_Dealloc` passes. */
 const DEALLOCATION = 0;
 /** Values of `stack_status`. */
 const [NOT_STARTED, RUNNING, RETURNED] = [0, 1, 2];
@@ -99,8 +99,8 @@ function guardStack({ _module: module }, wasm) {
     return wasm.stack_result.value;
   }
 
-  // The snapshot has restored the choice of the Node that built it. An old one sends CPython's calls of C functions through
-  // JavaScript, which is slow, and returns to the engine's first stack.
+  // The snapshot has restored the trampoline that was chosen under the Node that built it. An old Node's sends
+  // CPython's calls of C functions through JavaScript, which is slow, and returns to the engine's first stack.
   module.setTrampoline();
   wasm.stack_handler.value = module.addFunction(handle, 'i'.repeat(10));
   startSegment(FIRST_SEGMENT_BYTES);

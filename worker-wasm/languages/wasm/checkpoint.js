@@ -14,7 +14,7 @@ const MAX_CHECKPOINT_MIB = 16;
 class CheckpointFile {
   /** @type {RegularFile | undefined} The file that was last saved or restored. */
   file;
-  /** @type {RegularFile | undefined} A restored file that the program has not looked at. */
+  /** @type {RegularFile | undefined} A restored file that the program has not accessed yet. */
   #unread;
 
   /** @param {CheckpointHost} host */

@@ -5,12 +5,12 @@ const APPEND_FLAG = 1;
 const READ_RIGHT = 1n << 1n;
 const WRITE_RIGHT = 1n << 6n;
 const ALL_RIGHTS = (1n << 30n) - 1n;
-// Without those for reading, seeking, writing and resizing.
+// All rights except those for reading, seeking, writing and resizing.
 const DIRECTORY_RIGHTS = [1n, 2n, 5n, 6n, 8n, 19n, 22n].reduce((rights, bit) => rights & ~(1n << bit), ALL_RIGHTS);
 const DIRENT_BYTES = 24;
 
 /**
- * A file position or size from a 64-bit parameter.
+ * Converts a 64-bit parameter to a file position or size.
  * @param {bigint} value
  */
 function fileOffset(value) {
@@ -64,7 +64,7 @@ function putFileStat(process, node, at) {
 
 /** @type {(node: Inode, accessTime: bigint, modifyTime: bigint, flags: number) => void} */
 function setFileTimes(node, accessTime, modifyTime, flags) {
-  // Two bits for each: use the given time, or use the current time.
+  // Each time has two flag bits: use the given time, or use the current time.
   const [access, modify] = [flags & 3, (flags >> 2) & 3];
   if (access === 3 || modify === 3) throw Errno.INVAL;
   const now = () => BigInt(Date.now()) * 1_000_000n;
@@ -177,7 +177,7 @@ const DESCRIPTOR_CALLS = {
 };
 
 /**
- * Most programs ask at start-up, so this does not build the file system.
+ * Does not build the file system, because most programs query their preopens at start-up.
  * @type {(process: WasiProcess, fd: number) => boolean}
  */
 function isPreopen(process, fd) {

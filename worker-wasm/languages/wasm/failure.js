@@ -1,7 +1,7 @@
 // @ts-check
 // The error of a program that failed: the end of what it printed, and its command line.
 
-// Together they stay below the 4,096 characters of an error message.
+// Together, these limits stay below the 4,096 characters of an error message.
 const ERROR_LINES = 10;
 const ERROR_LINE_CHARS = 280;
 const COMMAND_LINE_CHARS = 600;
@@ -10,7 +10,8 @@ const COMMAND_LINE_CHARS = 600;
 const shortened = (text, max) => (text.length > max ? `${text.slice(0, max - 1).replace(/[\ud800-\udbff]$/, '')}…` : text);
 
 /**
- * The last lines. A long usage text can follow the error, so the likeliest of the earlier lines is kept too.
+ * Returns the last lines of the output. A long usage text can follow the error, so the earlier line that most likely
+ * states the cause is kept too.
  * @param {string} printed
  */
 function lastLines(printed) {
@@ -27,7 +28,7 @@ function lastLines(printed) {
 const shellQuoted = (word) => (/^[\w./:=,+@%-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
 
 /**
- * The runtime's reply for a failure. A Rust panic also gets its source position.
+ * Returns the runtime's reply for a failure. A Rust panic also gets its source position.
  * @param {{ name?: string, message?: string, stack?: string }} error
  * @param {string} printed The end of standard error.
  * @param {ShardInvocation | null} command `null` in JSON mode.

@@ -26,7 +26,7 @@ class Quota {
     this.message = message;
   }
 
-  /** @param {number} amount Negative to give some back. */
+  /** @param {number} amount Negative to release quota. */
   charge(amount) {
     if (this.used + amount > this.max) throw new ShardError(this.name, this.message);
     this.used += amount;
@@ -117,7 +117,10 @@ class RegularFile extends Inode {
 class Directory extends Inode {
   /** @type {Map<string, Inode>} */
   #entries = new Map();
-  /** @type {{ prefix: string, load: () => void } | null} Job files that are added when the program first looks inside. */
+  /**
+   * @type {{ prefix: string, load: () => void } | null} Job files that are added when the program first accesses the
+   * directory.
+   */
   unread = null;
   /** @type {Directory} The root is its own parent. */
   parent = this;
@@ -185,7 +188,7 @@ class MemoryFileSystem {
   }
 
   /**
-   * What a name means that has no entry: `/dev`, or a file in it.
+   * Resolves a name without a directory entry: `/dev`, or a file in it.
    * @type {(parent: Directory, name: string) => Inode | undefined}
    */
   #unlisted(parent, name) {
@@ -324,7 +327,7 @@ class MemoryFileSystem {
   }
 
   /**
-   * Adds those inputs whose paths are free. A shard pays only for the directories that it looks into.
+   * Adds those inputs whose paths are free. Subdirectories are populated on first access.
    * @param {InputTree} tree
    * @param {Directory} directory
    * @param {string} prefix The path of `directory`, ending with a slash unless it is the root.
@@ -347,7 +350,7 @@ class MemoryFileSystem {
     }
   }
 
-  /** The regular files that the program created, changed or moved, by path. */
+  /** Returns the regular files that the program created, changed or moved, by path. */
   outputs() {
     /** @type {Map<string, RegularFile>} */
     const files = new Map();

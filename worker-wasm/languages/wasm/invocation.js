@@ -66,8 +66,8 @@ function treeOf(names, files) {
 }
 
 /**
- * The value of `{seed}`: from 1 to 2³¹ − 1, because programs read it as an `int`, and often take 0 for "use the time".
- * It is a permutation of the indices, so no two of a job's first 2³¹ − 1 shards have the same.
+ * Returns the value of `{seed}`: from 1 to 2³¹ − 1, because programs read it as an `int`, and often take 0 for "use the
+ * time". It is a permutation of the indices, so no two of a job's first 2³¹ − 1 shards have the same seed.
  * @type {(jobSeed: number, index: number) => number}
  */
 function shardSeed(jobSeed, index) {
@@ -91,7 +91,7 @@ function hashOf(text) {
 }
 
 /**
- * The variable for a number, string or boolean; none for other values.
+ * Returns `NAME=VALUE` for a number, string or boolean, and nothing for other values.
  * @type {(name: string, json: string | null | undefined) => string[]}
  */
 function variableOf(name, json) {
@@ -100,11 +100,11 @@ function variableOf(name, json) {
 }
 
 /**
- * Adds the job's files, and those that the item names. Where two want the same path, the earlier directory wins.
+ * Adds the job's files, and those that the item names. If two have the same path, the earlier directory wins.
  * @type {(fileSystem: MemoryFileSystem, job: WasiJob, item: string | null, directories: string[]) => MemoryFileSystem}
  */
 function addInputs(fileSystem, job, item, directories) {
-  // Not all of `itemFiles`, which has the files of the other items in the batch too.
+  // `itemFiles` also has the files of the other items in the batch, which this shard must not get.
   for (const [, hash] of item?.matchAll(FILE_REFERENCE) ?? []) {
     const file = job.itemFiles()[hash];
     if (file !== undefined) fileSystem.addInput(`items/${hash}`, readOnce(file));

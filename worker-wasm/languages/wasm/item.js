@@ -8,7 +8,7 @@ const FILE_REFERENCE = /"\$file"\s*:\s*"([0-9a-f]{64})"/g;
 const STORED_BYTES = /\{\s*"\$bytes"\s*:\s*\{\s*"\$file"\s*:\s*"([0-9a-f]{64})"\s*\}\s*\}/g;
 
 /**
- * The JSON text of each field of an object, or of each element of an array. Empty for other values.
+ * Returns the JSON text of each field of an object, or of each element of an array. Empty for other values.
  * @param {string} json
  */
 function fieldsOf(json) {
@@ -32,7 +32,7 @@ function fieldsOf(json) {
 }
 
 /**
- * A file that is read at most once.
+ * Wraps a file so that it is read at most once.
  * @param {InputFile} file
  * @returns {InputFile}
  */
@@ -43,7 +43,7 @@ function readOnce(file) {
 }
 
 /**
- * The content of `{"$file": …}` or `{"$bytes": …}`; `undefined` for other values.
+ * Returns the content of `{"$file": …}` or `{"$bytes": …}`; `undefined` for other values.
  * @param {string | undefined} json
  * @param {InputFiles} stored
  * @returns {InputFile | undefined}
@@ -61,7 +61,7 @@ function fileInValue(json, stored) {
 }
 
 /**
- * The path that a table's cell had before it became `{"$file": …, "name": PATH}`; `undefined` for other values.
+ * Returns the path that a table's cell had before it became `{"$file": …, "name": PATH}`; `undefined` for other values.
  * @param {string | undefined} json
  * @returns {string | undefined}
  */
@@ -72,7 +72,7 @@ function pathInCell(json) {
 }
 
 /**
- * The item with all bytes as base64, however they travelled.
+ * Returns the item's JSON with all stored bytes inlined as base64.
  * @param {string} json
  * @param {() => InputFiles} stored
  */

@@ -2,7 +2,7 @@
 // A standard stream that goes to the shard's log while the program runs.
 
 const LOG_TAIL_BYTES = 256 * 1024;
-// Lines are passed on at once, up to this many in an interval. More than a result's log keeps.
+// Up to this many lines in an interval are forwarded immediately. That is more than a result's log keeps.
 const LINES_PER_INTERVAL = 256;
 const LOG_INTERVAL_MS = 250;
 const WRITES_PER_CLOCK_READ = 32;
@@ -15,7 +15,7 @@ const lenientUtf8 = new TextDecoder();
 const realTime = Performance.prototype.now.bind(performance);
 
 /**
- * Decodes UTF-8 for a person to read. A byte that is not part of a valid sequence becomes `\xNN`.
+ * Decodes UTF-8 for display. A byte that is not part of a valid sequence becomes `\xNN`.
  * @param {Uint8Array} bytes
  */
 function readableText(bytes) {
@@ -35,7 +35,7 @@ function readableText(bytes) {
 }
 
 /**
- * The length of the UTF-8 sequence at a position; 0 if it is invalid.
+ * Returns the length of the UTF-8 sequence at a position; 0 if it is invalid.
  * @type {(bytes: Uint8Array, at: number) => number}
  */
 function sequenceLength(bytes, at) {
@@ -50,14 +50,14 @@ function sequenceLength(bytes, at) {
 }
 
 /**
- * The lines of a text that are not empty.
+ * Returns the non-empty lines of a text.
  * @param {string} text
  */
 const linesOf = (text) => text.split('\n').filter((line) => line !== '');
 
-/** Only the end of the stream is kept. */
+/** A stream that forwards its lines to the log, and keeps only its end. */
 class LogFile extends RegularFile {
-  /** The end of what has been printed. */
+  /** The offset up to which the content has been printed. */
   #printed = 0;
   /** The end of the last complete line. */
   #complete = 0;
@@ -96,7 +96,7 @@ class LogFile extends RegularFile {
     this.#complete = Math.max(this.#complete - dropped, 0);
   }
 
-  /** Prints the complete lines, unless this interval has had its share. */
+  /** Prints the complete lines, unless this interval has reached its limit. */
   flush() {
     if (this.#complete <= this.#printed) return;
     const time = realTime();

@@ -5,12 +5,12 @@
 
 // A result's log keeps its last 160 lines, and standard output must leave some of them to standard error.
 const LATE_STDOUT_LINES = 100;
-// A result's note has 280 characters, and may have to make other points too.
+// A result's note has 280 characters, and may contain other warnings too.
 const LISTED_NAMES_CHARS = 70;
 const CACHE_PATH = /(?:^|\/)(?:__pycache__|\.cache)\//;
 
 /**
- * The end of a stream, for the log.
+ * Returns the end of a stream, for the log.
  * @param {RegularFile} stream
  */
 const streamTail = (stream) => (stream.size === 0 ? '' : readableText(stream.content().subarray(-LOG_TAIL_BYTES)));
@@ -97,7 +97,8 @@ function takeMatching(outputs, globs) {
 }
 
 /**
- * The note on files that are in no result. It leaves out caches, and files in `/tmp` that no argument points to.
+ * Returns the note on files that are in no result. It leaves out caches, and files in `/tmp` that no argument points
+ * to.
  * @type {(paths: string[], invocation: ShardInvocation) => string[]}
  */
 function uncollectedNote(paths, invocation) {
@@ -111,7 +112,7 @@ function uncollectedNote(paths, invocation) {
 }
 
 /**
- * Exactly the text of a stream; `null` if it is not UTF-8.
+ * Decodes a stream losslessly. Returns `null` if it is not UTF-8.
  * @param {RegularFile} stream
  */
 function exactText(stream) {
@@ -123,7 +124,7 @@ function exactText(stream) {
 }
 
 /**
- * The runtime's reply for a program that succeeded.
+ * Returns the runtime's reply for a program that succeeded.
  * @param {WasiProcess} process
  * @param {WasiJob} job
  * @param {ShardInvocation} invocation

@@ -21,7 +21,7 @@ function existingNode({ node, hasSlash }) {
 }
 
 /**
- * The node that a call reads.
+ * Like `existingNode`, but also finds the implied `/dev`. For calls that only read.
  * @param {ResolvedPath} path
  */
 const visibleNode = (path) => path.node === undefined && path.implied !== undefined ? path.implied : existingNode(path);

@@ -25,7 +25,7 @@ function putStrings(process, strings, pointers, at) {
 }
 
 /**
- * The `performance.now()` at which a clock subscription expires.
+ * Returns the `performance.now()` at which a clock subscription expires.
  * @type {(view: DataView, subscription: number) => number}
  */
 function deadlineOf(view, subscription) {
@@ -55,7 +55,7 @@ const PROCESS_CALLS = {
 
   random_get: (process, at, length) => fillRandom(process.slice(at, length)),
 
-  // Files are always ready, so it only waits if all subscriptions are clocks. An executor cannot block: it spins.
+  // Files are always ready, so the call only waits if all subscriptions are clocks. An executor cannot block: it spins.
   poll_oneoff(process, subscriptions, events, count, countAt) {
     if (count === 0) throw Errno.INVAL;
     const { view } = process;

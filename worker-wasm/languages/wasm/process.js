@@ -35,7 +35,7 @@ class Descriptor {
 }
 
 /**
- * The inputs of a program. Each is computed only if the program asks for it.
+ * The inputs of a program. Each is computed only if the program uses it.
  * @typedef {object} Invocation
  * @property {() => string[]} args
  * @property {() => string[]} env
@@ -72,7 +72,7 @@ class WasiProcess {
     this.stdout = invocation.resultIsFiles ? new LogFile(2, stdoutQuota, host.console.log) : new RegularFile(2, stdoutQuota);
     this.stderr = new LogFile(3, new Quota(MAX_STDERR_BYTES, 'OutputTooLarge', STDERR_FULL), host.console.warn);
     this.stdout.buffer = stdoutBuffer;
-    // They outlive their descriptors.
+    // The streams outlive their descriptors.
     this.stdout.links = this.stderr.links = 1;
   }
 
@@ -80,12 +80,14 @@ class WasiProcess {
     return (this.#fileSystem ??= this.checkpoint.mount(this.invocation.fileSystem()));
   }
 
-  /** The files that the program created, changed or moved. Most programs never need a file system to be built. */
+  /**
+   * Returns the files that the program created, changed or moved. Most programs never need a file system to be built.
+   */
   outputs() {
     return this.#fileSystem?.outputs() ?? /** @type {Map<string, RegularFile>} */ (new Map());
   }
 
-  /** Prints lines that a burst has left waiting. */
+  /** Prints the lines that the rate limit has held back. */
   flushLogs() {
     if (this.stdout instanceof LogFile) this.stdout.flush();
     this.stderr.flush();
@@ -108,7 +110,7 @@ class WasiProcess {
   }
 
   /**
-   * A range of the memory. Throws a RangeError, which ends the program like a trap, if it is out of bounds.
+   * Returns a range of the memory. Throws a RangeError, which ends the program like a trap, if it is out of bounds.
    * @type {(at: number, length: number) => Uint8Array}
    */
   slice(at, length) {
@@ -156,7 +158,7 @@ class WasiProcess {
   }
 
   /**
-   * The descriptor of a regular file or a device.
+   * Returns the descriptor of a regular file or a device.
    * @param {number} fd
    * @param {'canRead' | 'canWrite'} [access]
    */
@@ -184,7 +186,7 @@ class WasiProcess {
     return descriptor;
   }
 
-  /** The lowest descriptor number that is not in use. */
+  /** Returns the lowest descriptor number that is not in use. */
   freeDescriptor() {
     const free = this.descriptors.indexOf(undefined);
     if (free >= 0) return free;

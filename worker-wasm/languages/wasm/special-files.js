@@ -4,7 +4,7 @@
 const DEVICE_DIRECTORY = 'dev';
 
 /**
- * `Math.random` follows the job's seed.
+ * Fills a buffer from `Math.random`, which follows the job's seed.
  * @param {Uint8Array} bytes
  */
 function fillRandom(bytes) {

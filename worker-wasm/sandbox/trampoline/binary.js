@@ -1,7 +1,7 @@
 // @ts-check
 // Binary parts of results. Each buffer is a message of its own, ahead of the reply that refers to it by index.
 
-/** Smaller buffers stay in the JSON as base64, in bytes. */
+/** Smaller buffers stay in the JSON as base64. */
 const MIN_BINARY_BYTES = 4096;
 const MAX_BUFFERS = 1000;
 
@@ -10,7 +10,7 @@ const viewBuffer = getter(/** @type {Function} */ (TypedArray).prototype, 'buffe
 // The buffers posted for the running shard, and their size.
 let bufferCount = 0;
 let bufferBytes = 0;
-/** How they go on: `b` in a frame, `u` as files, `j` as files of which the last has the JSON. */
+/** How the buffers reach the server: `b` in a frame, `u` as files, `j` as files of which the last has the JSON. */
 let delivery = 'b';
 
 /** The limit of a result with its files. Hosts that take no binary data set no `maxOutput`. */
@@ -35,7 +35,7 @@ function postBuffer(bytes) {
 }
 
 /**
- * The value of `$bytes` for these bytes: an index or base64.
+ * Returns the value of `$bytes` for these bytes: an index or base64.
  * @param {Uint8Array} bytes
  * @returns {number | string}
  */
@@ -43,7 +43,7 @@ function referenceTo(bytes) {
   const length = byteLength(bytes);
   if (job.maxOutput === undefined || length < MIN_BINARY_BYTES || bufferCount === MAX_BUFFERS) return toBase64(bytes);
   bufferBytes += length;
-  // Beyond the limit they are only counted, for the error.
+  // Beyond the limit buffers are only counted, for the error.
   if (bufferBytes <= maxOutputBytes()) postBuffer(bytes);
   return bufferCount - 1;
 }
@@ -69,7 +69,7 @@ function deliverResult(json) {
 
 const resultEncoder = new TextEncoder();
 
-/** The field of a reply that claims the buffers. The next shard starts without any. */
+/** Returns the reply field that refers to the posted buffers, and resets them for the next shard. */
 function takeBuffers() {
   const field = bufferCount === 0 ? '' : '\t' + delivery + bufferCount;
   bufferCount = bufferBytes = 0;

@@ -1,8 +1,9 @@
 // @ts-check
-// The exact, closed format of JavaScript checkpoints: the length of a JSON text in four bytes, that text, and raw buffers.
+// The exact, closed format of JavaScript checkpoints: the length of a JSON text in four bytes, that text, and raw
+// buffers.
 //
-// Whatever JSON has no form for is a list that starts with its type. This runs on job code's behalf and handles only its
-// data, so it may use built-ins that job code can replace.
+// A value that JSON cannot represent becomes a list that starts with its type. This runs on job code's behalf and
+// handles only its data, so it may use built-ins that job code can replace.
 
 const BINARY_TYPE = /^(ArrayBuffer|(Uint8Clamped|(Big)?(Ui|I)nt\d+|Float\d+)Array)$/;
 

@@ -7,7 +7,8 @@ const HEADER_BYTES = 40;
 const Doubles = Float64Array;
 const copyBytes = uncurry(/** @type {any} */ (TypedArray).prototype.set);
 
-// In bytes. A loop that saves more often than this allows loses a moment's work, and spends little time on saving.
+// The rate limit of checkpoints, in bytes. A loop that saves more often loses a moment's work, and spends little time
+// on saving.
 const checkpointBucket = tokenBucket(32e6, 4e3);
 const MIN_CHECKPOINT_COST = 4e5;
 
@@ -55,7 +56,7 @@ function saveCheckpoint(encodeState) {
   postLive('c0');
 }
 
-/** The first call also makes random numbers and the clock continue from the checkpoint. */
+/** Returns the restored checkpoint. The first call also restores the random generator and the clock. */
 function restoredBytes() {
   if (resumedFrom === null) return undefined;
   if (!isRestored) restoreHeader(new Doubles(resumedFrom, 0, 5));

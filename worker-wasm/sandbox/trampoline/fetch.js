@@ -6,8 +6,8 @@
 const { Request: NativeRequest, Response: NativeResponse } = G;
 
 /**
- * The first byte of a `Range` header and the one after its last. `null` for several ranges or an invalid header, which a
- * server may ignore.
+ * Returns the start and the exclusive end of a `Range` header. Returns `null` for several ranges or an invalid header,
+ * which a server may ignore.
  * @type {(header: string, size: number) => [number, number] | null}
  */
 function parseRange(header, size) {
@@ -18,7 +18,7 @@ function parseRange(header, size) {
 }
 
 /**
- * Answers a request; `null` stands for a network error. Only the requested bytes are read.
+ * Returns the response to a request; `null` stands for a network error. Only the requested bytes are read.
  * @type {(method: string, url: string, resource: Resource | undefined, range: string | null) => FileResponse | null}
  */
 function respond(method, url, resource, range) {
@@ -50,7 +50,7 @@ function asFetched(response, url) {
 }
 
 /**
- * `fetch` and `Request` for code whose relative addresses refer to `base`.
+ * Returns `fetch` and `Request` for code whose relative addresses refer to `base`.
  * @param {string} base
  */
 function fetchGlobals(base) {

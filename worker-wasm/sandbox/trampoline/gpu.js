@@ -11,13 +11,13 @@
  * @typedef {(native: Function, receiver: any, list: any[]) => unknown} GpuGuard
  */
 
-// Taken before `harden` removes them.
+// The WebGPU globals are captured before `harden` removes them.
 const nativeNavigator = /** @type {any} */ (G.navigator);
 /** @type {Record<string, any>} */
 const gpuGlobals = Object.create(null);
 for (const name of ownKeys(G)) if (typeof name === 'string' && name.startsWith('GPU')) gpuGlobals[name] = Reflect.get(G, name);
 
-// The same on every device: a job has one thread here.
+// `hardwareConcurrency` is the same on every device: a job has one thread here.
 let jobNavigator = freeze({ __proto__: null, hardwareConcurrency: 1 });
 let isGpuInstalled = false;
 
@@ -122,11 +122,11 @@ function guardGpu() {
     }
     return queueOf(device);
   };
-  // An inherited `then` could intercept the news.
+  // An inherited `then` could intercept the notification.
   define(LostInfo, 'then', undefined, false);
   guardGpuMember(Device, 'queue', (_, device) => watchedQueue(device));
 
-  // All methods, so that those of later browsers are metered too.
+  // All methods are guarded, so that those of later browsers are metered too.
   for (const name of keys(Queue)) {
     if (name === 'onSubmittedWorkDone' || typeof getOwnPropertyDescriptor(Queue, name)?.value !== 'function') continue;
     guardGpuMember(Queue, name, (native, queue, list) => {
@@ -161,7 +161,7 @@ function guardGpu() {
     return apply(native, gpu, [{ __proto__: null, powerPreference: options?.powerPreference }]);
   });
 
-  // As in idle.js: these keep job code or the GPU going after the shard has ended.
+  // As in idle.js: these methods keep job code or the GPU running after the shard has ended.
   const wakers = {
     '': ['requestAdapter'], Adapter: ['requestDevice'], Buffer: ['mapAsync'], ShaderModule: ['getCompilationInfo'],
     Device: ['popErrorScope', 'createComputePipelineAsync', 'createRenderPipelineAsync'], Queue: ['submit', 'onSubmittedWorkDone'],
@@ -176,7 +176,7 @@ function guardGpu() {
   }
 }
 
-/** The first call comes before any job code has run in this executor; later ones do nothing. */
+/** Exposes WebGPU. The first call comes before any job code has run in this executor; later ones do nothing. */
 function installGpu() {
   if (isGpuInstalled) return;
   isGpuInstalled = true;

@@ -1,5 +1,5 @@
 // @ts-check
-// Detection of job code that goes on while its executor has no work.
+// Detection of job code that keeps running while its executor has no work.
 //
 // Code that never yields misses the runtime's ping. Code that does yield must ask the browser to wake it again, so
 // those requests are counted, and the response to a ping has their number.
@@ -23,10 +23,10 @@ const WAKERS = {
   'WritableStreamDefaultWriter.prototype': ['write'],
 };
 
-/** Growth of a runtime's memory that is worth a message, in bytes. */
+/** The growth of a runtime's memory after which it is reported again. */
 const MEMORY_STEP_BYTES = 16e6;
 
-/** A longer timer is taken for a timeout that is not meant to expire, in milliseconds. */
+/** A longer timer is treated as a timeout that is not meant to expire. */
 const MAX_AWAITED_TIMER_MS = 60000;
 
 let idleWakeups = 0;

@@ -1,5 +1,5 @@
 // @ts-check
-// The job's files by address, `data:` and `blob:` URLs, and the record of the files that a program asked for in vain.
+// The job's files by address, `data:` and `blob:` URLs, and the record of missing files that a program requested.
 
 /** @typedef {{ content: Blob | ArrayBuffer, type: string }} Resource */
 
@@ -17,14 +17,14 @@ const HTTP_TOKEN = /^[-!#$%&'*+.^\x60|~\w]+$/;
 const PACKAGE_FILE = /node_modules\/|^https:..(?:\w+.jsdelivr.net|unpkg.com)\/|^https:.*@v?\d[^/]*\//;
 const MAX_REQUESTS_LISTED = 20000;
 const MAX_MISSING_NAMED = 3;
-// For each shard. Its log has room for 160 lines.
+// The limit per shard, whose log holds 160 lines.
 const MAX_MISSING_LOGGED = 50;
 
 /** Names and contents, alternating. @type {any[]} */
 let jobFileList = [];
 /** @type {{ contents: Record<string, Blob | ArrayBuffer>, aliases: Record<string, string> } | null} */
 let jobFileIndex = null;
-/** The addresses that this job has asked for, and whether each was found. @type {Map<string, boolean> | null} */
+/** The addresses that this job has requested, and whether each was found. @type {Map<string, boolean> | null} */
 let webRequests = null;
 /** The addresses without a file since the last result, as keys. @type {Record<string, true> | null} */
 let newlyMissing = null;
@@ -44,7 +44,7 @@ const addressOf = (/** @type {string} */ name) => new URL(name.replace(/[%?#]/g,
 const withoutFragment = (/** @type {string} */ url) => url.replace(/#[^]*/, '');
 
 /**
- * An address without query and fragment, and relative if it is below `JOB_URL`.
+ * Returns an address without query and fragment, and relative if it is below `JOB_URL`.
  * @param {string} url
  */
 function shortAddress(url) {
@@ -137,7 +137,7 @@ function findFile(url) {
 
 /** @param {Blob} blob */
 function createObjectUrl(blob) {
-  // Throws unless it is a blob.
+  // Throws unless the argument is a blob.
   blobSize(blob);
   objectUrlCount += 1;
   const url = 'blob:' + JOB_URL + objectUrlCount;
@@ -145,7 +145,7 @@ function createObjectUrl(blob) {
   return url;
 }
 
-// For the message of a failed shard, since libraries rarely say which file they lacked.
+// Returns a suffix for the message of a failed shard, since libraries rarely name the missing file.
 function missingFiles() {
   if (webRequests === null) return '';
   try {

@@ -17,7 +17,7 @@ let nextModule = 0;
 const isPacked = (content) => getPrototypeOf(content) === null;
 
 /**
- * The position in its pack at which reading a packed file ends.
+ * Returns the position in its pack at which reading a packed file ends.
  * @type {(content: { from: number, size: number }, to?: number) => number}
  */
 const endInPack = ({ from, size }, to = size) => from + (to < size ? to : size);
@@ -93,7 +93,7 @@ async function loadProgram() {
     linesWritten = 0;
     return;
   }
-  // A fresh executor would meet the same trap, as in a test for a feature.
+  // A fresh executor would hit the same trap, for example in feature detection.
   trapMessage = null;
   const hasDrawn = rng[1] !== 1 || rng[2] !== 2 || rng[3] !== 3;
   loadedModules[nextModule] = { code: job.code, fileList: job.fileList, main, seed: hasDrawn ? job.seed : null };

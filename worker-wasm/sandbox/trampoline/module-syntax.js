@@ -14,8 +14,9 @@ const BEFORE_CONDITION = /^(?:catch|for|if|switch|while|with)$/;
 const IDENTIFIER = /^[a-zA-Z_$\u0080-\uffff]/;
 
 /**
- * The tokens outside all braces, brackets and parentheses (these included), and the offsets of `import` in `import(...)`
- * and `import.meta`. For scripts, also the words outside all function bodies, and those that are assigned to anywhere.
+ * Returns the tokens outside all braces, brackets and parentheses (these included), and the offsets of `import` in
+ * `import(...)` and `import.meta`. For scripts, also the words outside all function bodies, and those that are assigned
+ * to anywhere.
  * @param {string} code
  */
 function scanSource(code) {
@@ -91,7 +92,7 @@ const IMPORTER = '$mport';
 const importEdits = (imports, nameAt) => Array.from(imports, (at) => [at, at + IMPORTER.length, nameAt(at)]);
 
 /**
- * A script or program whose `import(...)` and `import.meta` use the global `$mport`.
+ * Rewrites `import(...)` and `import.meta` in a script or program to use the global `$mport`.
  * @param {string} code
  */
 function withLocalImports(code) {
@@ -114,7 +115,7 @@ const aliasesIn = (list) => list.split(',').filter((entry) => entry.trim() !== '
 });
 
 /**
- * The variables of the `var`, `let` or `const` declaration whose keyword is `top[first]`.
+ * Returns the variables of the `var`, `let` or `const` declaration whose keyword is `top[first]`.
  * @type {(code: string, top: Token[], first: number) => string[]}
  */
 function declaredNames(code, top, first) {

@@ -14,7 +14,7 @@
  */
 
 /**
- * The function that stands for `import` in the file at `url`.
+ * Returns the function that replaces `import` in the file at `url`.
  * @param {Realm} realm
  * @param {string} url
  */
@@ -25,7 +25,7 @@ function importerOf(realm, url) {
   };
   const importer = async (/** @type {unknown} */ specifier) => {
     const record = linkModule(realm, resolve(specifier));
-    // The importing code runs on first.
+    // The importing code continues first.
     await undefined;
     await evaluateModule(record);
     return record.namespace;
@@ -77,7 +77,7 @@ function instantiateModule(realm, url, { content, type }) {
 }
 
 /**
- * The getters of all that a module exports. Its own names win over those of `export *`.
+ * Returns the getters of a module's exports. Its own names win over those of `export *`.
  * @type {(record: ModuleRecord, recordAt: (url: string) => ModuleRecord, visited?: Set<ModuleRecord>) => Map<string, () => unknown>}
  */
 function exportsOf(record, recordAt, visited = new Set()) {

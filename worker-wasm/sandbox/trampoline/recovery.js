@@ -6,11 +6,11 @@
 
 /** @typedef {{ message: string, stack?: unknown }} ShardError */
 
-// A shard that has done nothing for so many ticks after an error waits in vain. Ticks are counted rather than time, which
+// A shard that has been idle for this many ticks after an error has stalled. Ticks are counted rather than time, which
 // also passes during a long computation.
 const STALL_TICKS = 10;
 const STALL_TICK_MS = 500;
-// A trap as libraries pass it on, in an error of their own or in a string.
+// Matches a trap that a library has rethrown, in an error of their own or in a string.
 const TRAP_MESSAGE = /RuntimeError|Aborted\(|memory access out of bounds/;
 
 /** Fails the running shard, or else the next one. @type {ShardError | null} */
@@ -81,7 +81,10 @@ const supervised = (promise) => awaitable(new NativePromise((resolve, reject) =>
   else if (suspectedError !== null) watchForStall();
 }));
 
-/** The next job of a session is not blamed for an error that came after the last one's end, and reuses no module of it. */
+/**
+ * Clears errors that came after the last job's end, so that the session's next job neither fails nor reuses its
+ * modules.
+ */
 function forgetFailures() {
   if (fatalError !== null) for (let i = 0; i < MAX_MODULES; i += 1) loadedModules[i] = undefined;
   fatalError = suspectedError = abortShard = null;

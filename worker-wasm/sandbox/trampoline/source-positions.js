@@ -24,7 +24,7 @@ const positionAt = ({ positions }, line, column) =>
   positions.findLast((position) => position[0] < line || (position[0] === line && position[1] <= column));
 
 /**
- * A stack with the file, line and column of each frame's source.
+ * Maps each frame of a stack to the file, line and column of its source.
  * @param {string} stack
  */
 function sourceStack(stack) {
@@ -46,7 +46,7 @@ function sourceStack(stack) {
 }
 
 /**
- * The position of an error that the user's own imported code has thrown, in parentheses. An error's `line` and
+ * Returns the position of an error that the user's own imported code has thrown, in parentheses. An error's `line` and
  * `column` fields cannot name a file.
  * @param {{ stack?: unknown }} thrown
  */

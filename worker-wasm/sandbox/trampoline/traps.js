@@ -33,7 +33,7 @@ function watchTraps() {
       try {
         return value(...given);
       } catch (thrown) {
-        // The engine has refused a wrapper as a `funcref` argument, before the function ran.
+        // The engine has rejected a wrapper as a `funcref` argument, before the function ran.
         if (thrown instanceof NativeTypeError && given.some((it) => unwrap(it) !== it)) return wrapper(...given.map(unwrap));
         if (isTrap(thrown)) noteTrap(thrown);
         throw thrown;

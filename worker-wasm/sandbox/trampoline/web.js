@@ -18,12 +18,12 @@ for (const name of ('Headers Response FormData File FileList FileReader FileRead
 }
 const nativeCreateImageBitmap = G.createImageBitmap?.bind(G);
 
-// The same on every device, so that results are, and so that they say nothing about the volunteer.
+// The same on every device, so that results are reproducible and reveal nothing about the volunteer.
 const NAVIGATOR = {
   appCodeName: 'Mozilla', appName: 'Netscape', appVersion: '5.0 (compatible; Cluster)', userAgent: 'Mozilla/5.0 (compatible; Cluster)',
   product: 'Gecko', platform: '', language: 'en-US', languages: freeze(['en-US']), onLine: true,
 };
-// These change with the job or the shard, so workers read the program's.
+// These globals change with the job or the shard, so workers read the program's.
 const SHARD_GLOBALS = ['item', 'index', 'files', 'job', '__BRAIN__'];
 
 /** The globals from before any job code ran, with which each worker starts. @type {Record<string, any>} */
@@ -82,7 +82,7 @@ function defineRealmGlobals(scope, url, worker, timers, more) {
 }
 
 function defineWebGlobals() {
-  // A URL, so that it can be passed wherever one can, but a constant one.
+  // A subclass of `URL`, so that it is accepted in place of one, but read-only.
   class WorkerLocation extends URL {}
   for (const name of 'href protocol host hostname port pathname search hash'.split(' ')) {
     defineProperty(WorkerLocation.prototype, name, { ...getOwnPropertyDescriptor(URL.prototype, name), set() {} });
@@ -97,7 +97,7 @@ function defineWebGlobals() {
 
   for (const name of [...ALLOWED, ...keys(G)]) if (name in G && !SHARD_GLOBALS.includes(name)) standardGlobals[name] = Reflect.get(G, name);
   standardGlobals.WorkerNavigator = WorkerNavigator;
-  // A call through `with` would pass the worker's global object as `this`, which these refuse.
+  // A call through `with` would pass the worker's global object as `this`, which these functions reject.
   for (const name of ['atob', 'btoa', 'structuredClone']) standardGlobals[name] = standardGlobals[name]?.bind(G);
 
   const importer = (/** @type {unknown} */ specifier) => importerOf(programRealm(), JOB_URL)(specifier);
@@ -112,7 +112,7 @@ function defineWebGlobals() {
     [IMPORTER]: importer,
     importScripts: (/** @type {unknown[]} */ ...addresses) => importScriptsInto(programRealm(), addresses),
     reportError: (/** @type {unknown} */ thrown) => queueMicrotask(() => { throw thrown; }),
-    // The program has no parent to talk to. It gets no `name` and `close`, which would hide a forgotten variable.
+    // The program has no parent to post to. It gets no `name` and `close`, which would hide a forgotten variable.
     postMessage: () => void (hasPostedInVain = true),
   });
 }

@@ -35,7 +35,7 @@ function runInWorker(worker, callback) {
   }
 }
 
-/** The frames of an error that are in job files, innermost first. @param {any} thrown */
+/** Returns the frames of an error that are in job files, innermost first. @param {any} thrown */
 const framesOf = (thrown) => Array.from(textOf(thrown?.stack).matchAll(/job-file-(\d+):(\d+):(\d+)/g), ([, index, line, column]) =>
   ({ index: +index, filename: loadedScripts[+index]?.url, lineno: +line - 1, colno: +column }));
 
@@ -84,8 +84,8 @@ function reportLoadFailure(worker, thrown) {
 }
 
 /**
- * Takes an uncaught error or unhandled rejection that the browser has reported for the whole executor, if it is a
- * worker's. Its promise or its stack tells.
+ * Handles an uncaught error or unhandled rejection that the browser has reported for the whole executor, if its promise
+ * or its stack shows that it is a worker's.
  * @type {(event: Event, isRejection: boolean) => boolean}
  */
 function claimForWorker(event, isRejection) {

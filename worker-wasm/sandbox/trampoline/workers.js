@@ -15,7 +15,7 @@
  * @property {boolean} isReporting Its own error listeners are running.
  */
 
-/** Weak, since programs drop workers without terminating them. @type {Set<WeakRef<WorkerState>>} */
+/** The references are weak, since programs drop workers without terminating them. @type {Set<WeakRef<WorkerState>>} */
 const workerRefs = new Set();
 /** Globals that worker scripts have put on the real global object, through `this` in a plain call or `Function`. @type {Set<string>} */
 const escapedGlobals = new Set();
@@ -44,7 +44,7 @@ function closeWorker(worker, isTerminated) {
   worker.children.forEach((child) => closeWorker(child, true));
 }
 
-/** The event for the arguments of a `postMessage` call. @param {any[]} given */
+/** Creates the event for the arguments of a `postMessage` call. @param {any[]} given */
 function messageEventOf(given) {
   if (given.length === 0) throw new NativeTypeError('postMessage() takes a message');
   const [message, options] = given;
@@ -57,7 +57,7 @@ function messageEventOf(given) {
 }
 
 /**
- * Timers that end with the worker, and whose errors are its own.
+ * Returns timer functions whose timers end with the worker, and report their errors to it.
  * @param {WorkerState} worker
  */
 function workerTimers(worker) {
@@ -95,7 +95,7 @@ function createWorkerRealm(url) {
   const realm = createRealm(url, scope);
   const isProgramVariable = (/** @type {string} */ name) => !(name in standardGlobals || SHARD_GLOBALS.includes(name) || escapedGlobals.has(name));
   const hidden = new Set(Object.getOwnPropertyNames(G).filter(isProgramVariable));
-  // Stands before the real global object. Names that it does not claim either cause a `ReferenceError`.
+  // Shadows the real global object. A name that neither has causes a `ReferenceError`.
   const undeclared = new Proxy(Object.create(null), {
     has: (_, name) => hidden.has(textOf(name)) || realm.claimed.has(textOf(name)),
     get: (_, name) => (hidden.has(textOf(name)) ? undefined : Reflect.get(G, name)),

@@ -21,7 +21,7 @@ function decodeBody(bytes, charset) {
 }
 
 /**
- * The classes for code whose relative addresses refer to `base`.
+ * Returns the classes for code whose relative addresses refer to `base`.
  * @param {string} base
  * @param {WorkerState | null} owner
  */
@@ -43,7 +43,7 @@ function xhrGlobals(base, owner) {
     #overriddenType;
     #withCredentials = false;
     #upload = new XMLHttpRequestUpload();
-    // Files are read at once, so it never expires.
+    // Files are read at once, so the timeout never expires.
     #timeout = 0;
 
     get readyState() { return this.#state; }
