@@ -1,8 +1,8 @@
-// Looks for the number that takes longest to come down to 1: halve it if it is even, else triple it and add 1.
+// Finds the number that takes the most steps to reach 1: halve it if it is even, else triple it and add 1.
 //
 //   cluster run examples/collatz.js --units 5000000 --units-per-shard 100000 --reducer max:steps
 //
-// Nobody knows whether every number does come down.
+// Nobody knows whether every number reaches 1 (the Collatz conjecture).
 const { offset, units } = globalThis.__BRAIN__;
 
 let [steps, number] = [0, 1];

@@ -1,8 +1,8 @@
-// Searches for texts whose SHA-256 begins with as many zeros as possible, as miners of Bitcoin do.
+// Searches for texts whose SHA-256 begins with as many zeros as possible, as Bitcoin miners do.
 //
 //   cluster run examples/hashes.js --units 4000000 --units-per-shard 100000 --reducer collect
 //
-// A unit is one text, made of a word and a number. Each shard tells the best of its own.
+// A unit is one text, made of a word and a number. Each shard returns its best text.
 const word = args?.word ?? 'cluster';
 const { offset, units } = globalThis.__BRAIN__;
 
@@ -16,7 +16,7 @@ const START = Int32Array.from(primes.slice(0, 8), (prime) => fraction(Math.sqrt(
 const turn = (bits, by) => (bits >>> by) | (bits << (32 - by));
 const words = new Int32Array(64);
 
-// Of a text of at most 55 letters, which fits into one block.
+// Hashes a text of at most 55 ASCII characters, which fits into one block.
 const sha256 = (text) => {
   words.fill(0, 0, 16);
   for (let i = 0; i <= text.length; i++) {

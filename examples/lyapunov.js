@@ -1,14 +1,14 @@
-// Paints where a population settles down and where it never does: the picture of Markus and Lyapunov.
+// Draws a Lyapunov fractal, which shows where a population becomes stable and where it stays chaotic.
 //
 //   cluster run examples/lyapunov.js --units 80 --units-per-shard 1 --reducer collect
 //
-// From year to year it grows by a rate that alternates between two values: one for the column, one for the row of the
-// picture. Golden is what comes to rest, and blue what stays in chaos. A unit is a square of the picture.
+// The population's yearly growth rate alternates between two values, given by a pixel's column and row. Stable points
+// are golden, and chaotic ones blue. A unit is a square tile of the picture.
 const [WIDTH, HEIGHT, SIDE] = [800, 640, 80];
 const YEARS = 'BBBBBBAAAAAA';
 const [SETTLING, MEASURED] = [60, 240];
 
-// The mean growth of a small difference: below 0 it dies out.
+// The Lyapunov exponent: the mean growth of a small perturbation. Below 0, the perturbation dies out.
 const exponent = (a, b) => {
   let [x, sum] = [0.5, 0];
   for (let year = 0; year < SETTLING + MEASURED; year++) {

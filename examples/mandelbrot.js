@@ -1,14 +1,14 @@
-// Draws a corner of the Mandelbrot set, called the valley of the seahorses.
+// Draws a detail of the Mandelbrot set, known as Seahorse Valley.
 //
 //   cluster run examples/mandelbrot.js --units 96 --units-per-shard 1 --reducer collect
 //
-// A unit is a square of the picture, and a shard returns its pixels: four bytes each, for red, green, blue and opacity.
+// A unit is a square tile of the picture, and a shard returns its pixels: four bytes each (red, green, blue, opacity).
 const [WIDTH, HEIGHT, SIDE] = [960, 640, 80];
 const PLACE = { re: -0.7453, im: 0.1127, width: 0.0065 };
 const MOST = 1000;
 const GRAIN = 2;
 
-// How soon the point leaves; with a fraction, so that colours run into each other. 0 if it stays.
+// The number of iterations until the point escapes, with a fraction for smooth colours; 0 if it never does.
 const escape = (re, im) => {
   let [x, y] = [0, 0];
   for (let n = 1; n <= MOST; n++) {

@@ -17,7 +17,7 @@ def colour(z):
         z -= (z**5 - 1) / (5 * z**4)
         for root, shade in zip(ROOTS, COLOURS):
             if abs(z - root) < 1e-3:
-                # The longer it took, the darker.
+                # Points that converge slowly are darker.
                 light = 0.93**step
                 return bytes(int(light * part) for part in shade) + b'\xff'
     return b'\0\0\0\xff'

@@ -1,16 +1,16 @@
-// Prices an option on the mean of a share's price: how much the right is worth to buy at 100 a year from now.
+// Prices an Asian option, which pays the amount by which a share's mean price over a year exceeds 100.
 //
 //   cluster run examples/option.js --units 1000000 --units-per-shard 20000 --reducer mean:price \
 //     --args-json '{"start": 100, "strike": 100, "rate": 0.04, "volatility": 0.25, "days": 250}'
 //
-// A unit is one possible year, drawn by lot (geometric Brownian motion). No formula is known for this kind of option,
-// so banks compute it in the same way.
+// A unit is one randomly simulated year (geometric Brownian motion). No exact formula is known for this kind of option,
+// so banks simulate it too.
 const { start, strike, rate, volatility, days } = args;
 const { units } = globalThis.__BRAIN__;
 const drift = (rate - volatility ** 2 / 2) / days;
 const spread = volatility / Math.sqrt(days);
 
-// Two independent draws of the normal distribution (Box and Muller, 1958).
+// Two independent samples of the normal distribution (Box and Muller, 1958).
 const normals = () => {
   const radius = Math.sqrt(-2 * Math.log(1 - Math.random()));
   const angle = 2 * Math.PI * Math.random();

@@ -1,4 +1,4 @@
-// Estimates pi in one run on one device, and tells how far it is.
+// Estimates pi in one run on one device, and logs its progress.
 //
 //   cluster run examples/pi-single.js --arg samples=5000000
 const samples = args?.samples ?? 2_000_000;

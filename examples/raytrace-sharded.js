@@ -1,10 +1,10 @@
 // Renders three spheres on a chequered floor. A unit is a row of pixels, so a shard is a band of the
-// picture, whatever the cut. Watch it come in on the page /raytrace-viewer.
+// picture, of any height. Watch it arrive on the page /raytrace-viewer.
 //
 //   cluster run examples/raytrace-sharded.js --units 400 --units-per-shard 8 --reducer collect \
 //     --args-json '{"width": 640, "height": 400}'
 //
-// args: width, height of the picture in pixels (height = total units), samples a pixel's side.
+// args: width and height of the picture in pixels (height = total units), and samples along each side of a pixel.
 const shard = globalThis.__BRAIN__;
 const width = args?.width ?? 640;
 const height = args?.height ?? shard?.totalUnits ?? args?.units ?? 400;
@@ -70,7 +70,7 @@ const pixel = (column, row) => {
     const ray = unit([(2 * x - width) / height, (height - 2 * y) / height - 0.12, 1.9]);
     sum = add(sum, trace([0, 1.3, -1], ray, 3));
   }
-  // Gamma 2: the square root makes of light what a screen expects.
+  // Gamma correction, with a gamma of 2.
   return scale(sum, 1 / (grain * grain)).map((light) => 255 * Math.sqrt(Math.min(1, light)));
 };
 

@@ -2,7 +2,7 @@
 //
 //   cluster map examples/score.js --input examples/customers.csv --output scored.csv
 //
-// Each row of the table is an item. The result has the columns of the table, and behind them those that are returned.
+// Each row of the table is an item. The result has the columns of the table, followed by the returned ones.
 const DAY = 24 * 60 * 60 * 1000;
 
 export default ({ orders, spent, last_order }, { args }) => {

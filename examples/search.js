@@ -2,7 +2,7 @@
 //
 //   cluster map examples/search.js --input examples/logs --arg "find= 5\d\d "
 //
-// Each file of the folder is an item.
+// Each file of the directory is an item.
 export default ({ name, file }, { args }) => {
   const wanted = new RegExp(args.find, 'i');
   const lines = file.text().split('\n').map((text, index) => ({ line: index + 1, text }));

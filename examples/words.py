@@ -1,4 +1,4 @@
-"""How texts are written: their length, their variety, and their most frequent words.
+"""Measures texts: their length, their vocabulary, and their most frequent words.
 
 cluster map examples/words.py --input examples/logs --output words.csv
 """
