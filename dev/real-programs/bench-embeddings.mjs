@@ -22,7 +22,7 @@ const PROGRAM = `
 const IMPORT = "import { env, pipeline } from '@huggingface/transformers';";
 
 /**
- * The rate while all slots are busy: without the first quarter and the last tenth.
+ * Returns the rate while all slots are busy: without the first quarter and the last tenth.
  * @param {{ finishedAt: number }[]} rows
  */
 function rateOf(rows) {

@@ -11,7 +11,7 @@ const count = Number(process.argv[2] ?? 1000);
 if (!(Number.isInteger(count) && count > 0)) throw new Error(`The number of drawings must be a positive integer, not ${process.argv[2]}`);
 const cores = os.availableParallelism();
 const wasmtime = process.env.WASMTIME ?? 'wasmtime';
-// About 100 ms for a drawing.
+// Rendering a drawing with this many circles takes about 100 ms.
 const CIRCLES = 320;
 
 /** @param {number} number */

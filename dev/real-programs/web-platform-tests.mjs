@@ -2,7 +2,8 @@
 // Runs the web-platform-tests of fetch, XMLHttpRequest and workers that apply to local files, in the sandbox:
 // node dev/real-programs/web-platform-tests.mjs DIRECTORY [PART OF A TEST'S PATH]...
 //
-// The text of a test decides whether it applies, never its result. Each runs in a `Worker`; of a page, only the scripts do.
+// Whether a test applies is decided by its text, never by its result. Each runs in a `Worker`; of an HTML test, only
+// the scripts run.
 import fs from 'node:fs';
 import path from 'node:path';
 
@@ -16,7 +17,7 @@ const NOT_APPLICABLE = [
   ['needs shared or service workers, caches or shared memory', /SharedWorker|[sS]erviceWorker|\bcaches\b|SharedArrayBuffer|global=(?!.*(?:\b|dedicated)worker)/],
   ['is not a standard', /tentative|userAgentData/],
 ];
-/** These never yield, and a worker shares its parent's thread. They count as failed without running. */
+/** These tests never yield, and a worker shares its parent's thread. They count as failed without running. */
 const ENDLESS = /Worker-terminate-forever|Worker_terminate_event_queue|constructors\/Worker\/terminate/;
 /** Some pages are their own worker script. */
 const OWN_WORKER = /Worker\((["'])(?=[#?]|\1)/;

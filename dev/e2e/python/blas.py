@@ -1,6 +1,6 @@
 """A job that calls each redirected BLAS and LAPACK routine with each of its options, and checks it with `einsum`.
 
-It returns the cases that are wrong or have not reached the library, and a digest of all results. `blas.json` has
+It returns the cases that are wrong or did not reach the library, and a digest of all results. `blas.json` has
 the result that every engine must give. A change of its digest means that old and new devices would disagree.
 """
 
@@ -17,7 +17,7 @@ TAKEN_OVER, PROBES_AGREED, PROBES_FAILED = range(3)
 random = np.random.default_rng(1)
 digest = hashlib.sha256()
 problems = []
-# Across tiles, leaves and blocks. The last has vectors longer than a chunk.
+# Shapes that span several tiles, leaves and blocks. The last has vectors longer than a chunk.
 SHAPES = [(37, 35, 18), (3, 70, 261), (1, 50, 50), (50, 1, 50), (4099, 2, 2)]
 FLAGS = 0, 1
 
@@ -28,7 +28,7 @@ def matrix(dtype, *shape):
 
 
 def product(a, b):
-    """Without `optimize`, `einsum` has loops of its own."""
+    """The reference product. Without `optimize`, `einsum` uses its own loops instead of BLAS."""
     return np.einsum('ij,j...->i...', a, b)
 
 
@@ -37,7 +37,7 @@ def op(a, trans):
 
 
 def half(a, lower, outside=np.nan):
-    """With NaN where a routine must not read."""
+    """Returns one triangle of `a`. The rest, which a routine must not read, is NaN by default."""
     mask = np.tri(len(a), dtype=bool)
     return np.where(mask if lower else mask.T, a, outside).astype(a.dtype)
 

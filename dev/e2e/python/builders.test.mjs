@@ -1,4 +1,4 @@
-// The Python bundle is the same, byte for byte, whichever Node makes it. Each comparison takes about half a minute.
+// The Python bundle is the same, byte for byte, whichever Node builds it. Each comparison takes about half a minute.
 //
 // OTHER_NODES lists further `node` programs, separated like PATH. The stand-in for a newer engine always runs.
 import assert from 'node:assert/strict';

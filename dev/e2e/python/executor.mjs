@@ -26,7 +26,7 @@ function filesOf(contents) {
 }
 
 /**
- * Wheels of the test mirror, under the names that the server gives them.
+ * Returns wheels of the test mirror, under the names that the server gives them.
  * @param {string[]} names
  */
 export function wheels(...names) {
@@ -35,7 +35,7 @@ export function wheels(...names) {
 }
 
 /**
- * The source of a job in this directory.
+ * Returns the source of a job in this directory.
  * @param {string} name
  */
 export const program = (name) => readFileSync(join(import.meta.dirname, name), 'utf8');
@@ -73,7 +73,7 @@ export async function startExecutor(cache = {}) {
   const runtime = await start(new Uint8Array(pack.buffer, pack.byteOffset + end, pack.length - end), host);
 
   /**
-   * Loads a job and runs one shard. Gives its value, or `{ error, stack }`.
+   * Loads a job and runs one shard. Returns its value, or `{ error, stack }`.
    * @param {ReturnType<typeof job>} loaded
    * @param {unknown} [item]
    * @param {Contents} named the files that the item names

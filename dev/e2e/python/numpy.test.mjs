@@ -62,7 +62,10 @@ a = np.sin(np.arange(10_000.0) ** 2).reshape(100, 100)
   return (await startExecutor(cache)).call(job(code, { files: installed }));
 }
 
-/** NumPy, and a wheel that replaces its LAPACK with one whose error texts are changed by a Python expression of `text`. */
+/**
+ * Returns NumPy, and a wheel that replaces its LAPACK with one whose error texts are changed by a Python expression of
+ * `text`.
+ */
 async function withErrorTexts(change) {
   const code = `import io, re, zipfile
 original, changed = zipfile.ZipFile('/data/numpy.zip'), io.BytesIO()

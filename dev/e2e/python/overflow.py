@@ -7,7 +7,7 @@ import warnings
 
 import numpy as np
 
-# Each case is the body of a function. In these, the last line differs from a 64-bit machine.
+# Each case is the body of a function. In these cases, the result differs from that on a 64-bit machine.
 REPORTED = """
 big + big
 big - -big

@@ -101,7 +101,7 @@ def outcome(function, n):
 
 
 def run(depth=950):
-    """`depth` must be reached. Only engines that can switch stacks are sure to reach the default."""
+    """Every case must reach `depth`. Only engines that can switch stacks are sure to reach the default."""
     problems = []
 
     def expect(functions, n, *allowed):

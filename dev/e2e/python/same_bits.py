@@ -12,7 +12,7 @@ np = importlib.import_module('numpy')
 
 EDGES = [0, 1, -1, 2, 3, 31, 32, 33, 63, 64, 46341, 65536, 2**31 - 1, -(2**31), -77777]
 SPECIAL = [0.0, -0.0, float('inf'), -float('inf'), float('nan'), 1e-310, 1e-42, 3e38, 1e308]
-# Around the sizes of tiles and blocks.
+# Shapes around the sizes of tiles and blocks.
 SHAPES = [(0, 3, 4), (3, 0, 4), (1, 1, 1), (2, 3, 2), (1, 301, 1), (1, 70, 37), (37, 70, 1), (50, 1, 50), (4, 64, 8)]
 SHAPES += [(13, 17, 19), (67, 9, 33), (5, 515, 9), (3, 5, 1031), (130, 7, 3)]
 
@@ -99,7 +99,7 @@ def product_cases(random):
 
 
 def vectors(random, dtype):
-    """Ordinary numbers, and those for which the order of comparisons could matter."""
+    """Yields vectors of ordinary numbers, and of those for which the order of comparisons could matter."""
     for length in 15, 16, 33, 301:
         if np.dtype(dtype).kind in 'iu':
             limits = np.iinfo(dtype)

@@ -104,7 +104,7 @@ def assert_run_python_script(source: str) -> None:
 
 
 class Case(unittest.TestCase):
-    """`self` on a device."""
+    """The stand-in for a test's `self` on a device."""
 
     protocol = 5
 
@@ -126,7 +126,7 @@ def on_device(text: str) -> None:
 
 
 def rewritten(source: str) -> str:
-    """Calls `on_device` before each round trip."""
+    """Returns the source with a call of `on_device` inserted before each round trip."""
     for pattern, replacement in REPLACED.items():
         source = re.sub(pattern, replacement, source)
     tree = ast.parse(HEADER + source)
@@ -151,7 +151,7 @@ def _has_round_trip(node: ast.AST) -> bool:
 
 
 def fetched(directory: Path) -> Any:
-    """The rewritten module of tests."""
+    """Downloads cloudpickle's tests, and returns their rewritten module."""
     pip = [sys.executable, "-m", "pip", "download", "-q", "--no-deps", "--no-binary", "cloudpickle", "-d"]
     subprocess.run([*pip, str(directory), f"cloudpickle=={VERSION}"], check=True)
     with tarfile.open(directory / f"cloudpickle-{VERSION}.tar.gz") as archive:
@@ -166,7 +166,7 @@ def fetched(directory: Path) -> Any:
 
 
 def outcome(case: unittest.TestCase, name: str) -> tuple[str, str]:
-    """A kind and its details."""
+    """Runs a test, and returns the kind of its outcome and the details."""
     before = calls
     case.setUp()
     try:

@@ -93,7 +93,7 @@ WarmPool = functools.partial(Pool, **_OPTIONS)
 
 
 class WarmExecutor(ClusterExecutor):
-    """The tests need a class."""
+    """`ClusterExecutor` with the shared session. The tests need a class, not a partial function."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         named |= _OPTIONS
@@ -101,7 +101,7 @@ class WarmExecutor(ClusterExecutor):
 
 
 def copy_tests(directory: Path) -> None:
-    """As part of the standard library, the tests' functions would be imported on devices instead of being sent."""
+    """Copies the tests out of the standard library, whose functions devices would import instead of receiving them."""
     source = Path(importlib.import_module("test").__path__[0])
     (directory / "pool_tests.py").write_bytes((source / "_test_multiprocessing.py").read_bytes())
     (directory / "executor_tests").mkdir()
@@ -110,7 +110,7 @@ def copy_tests(directory: Path) -> None:
 
 
 def pool_cases() -> Iterator[type[unittest.TestCase]]:
-    """The variants for processes of the classes that test `multiprocessing.Pool`."""
+    """Yields the process variants of the classes that test `multiprocessing.Pool`."""
     setattr(multiprocessing, "Pool", WarmPool)  # noqa: B010
     module = importlib.import_module("pool_tests")
     for name in _POOL_CLASSES:
@@ -124,7 +124,7 @@ def pool_cases() -> Iterator[type[unittest.TestCase]]:
 
 
 def executor_cases() -> Iterator[type[unittest.TestCase]]:
-    """The variants for `spawn` of the classes that test `ProcessPoolExecutor`."""
+    """Yields the `spawn` variants of the classes that test `ProcessPoolExecutor`."""
     setattr(concurrent.futures, "ProcessPoolExecutor", WarmExecutor)  # noqa: B010
     for module in _EXECUTOR_MODULES:
         for name, case in vars(importlib.import_module(f"executor_tests.{module}")).items():
@@ -135,7 +135,7 @@ def executor_cases() -> Iterator[type[unittest.TestCase]]:
 
 
 def _unbound(case: type, method: str) -> Any:
-    """Some tests send a class method of their own. Without its class, which holds the pool, it can travel."""
+    """Some tests send a class method of their own. Without its class, which holds the pool, it can be pickled."""
     function = getattr(case, method).__func__
     function.__qualname__ = method
     return functools.partial(function, None)

@@ -58,7 +58,7 @@ NOT_APPLICABLE: dict[str, tuple[str, ...]] = {
 }
 TEST_SECONDS = 20
 
-#: Where the batches of the running test have gone.
+# Where the batches of the current test have run.
 places: set[str] = set()
 
 

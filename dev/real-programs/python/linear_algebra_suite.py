@@ -67,14 +67,14 @@ def run_file(path: str) -> list[Any]:
 
 
 def download(requirements: list[str], directory: Path) -> list[Path]:
-    """The wheels of some requirements and of their dependencies."""
+    """Downloads the wheels of some requirements and of their dependencies."""
     options = ["--quiet", "--only-binary=:all:", "--python-version=3.14", "--dest", str(directory)]
     subprocess.run([sys.executable, "-m", "pip", "download", *options, *requirements], check=True)
     return sorted(directory.iterdir())
 
 
 def tests_in(wheels: list[Path]) -> tuple[bytes, list[str]]:
-    """A ZIP archive of the tests with their data, and the paths of the test files."""
+    """Returns a ZIP archive of the tests with their data, and the paths of the test files."""
     content = io.BytesIO()
     with zipfile.ZipFile(content, "w") as tests:
         for wheel in wheels:

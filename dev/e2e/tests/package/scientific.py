@@ -1,4 +1,4 @@
-"""numpy and scikit-learn on a device, from the package source that the server is set to. The release workflow runs it."""
+"""Checks numpy and scikit-learn on a device, from the server's package source. The release workflow runs it."""
 
 import sys
 
