@@ -74,11 +74,19 @@ def check_products(dtype):
         a, x, y = matrix(dtype, m, n), matrix(dtype, 2 * n), matrix(dtype, 3 * m)
         expected = y.copy()
         expected[::3] = alpha * product(a, x[::2]) + 2 * y[::3]
-        check(f'{dtype}gemv {m} {trans}', lambda: gemv(alpha, op(a, trans), x, 2, y, incx=2, incy=3, trans=trans), expected)
+        check(
+            f'{dtype}gemv {m} {trans}',
+            lambda: gemv(alpha, op(a, trans), x, 2, y, incx=2, incy=3, trans=trans),
+            expected,
+        )
         check(f'{dtype}ger {m}', lambda: ger(alpha, y[:m], x[:n], a=a), a + alpha * np.outer(y[:m], x[:n].conj()))
     for lower in FLAGS:
         a, x, y = hermitian(dtype, 101), matrix(dtype, 101), matrix(dtype, 101)
-        check(f'{dtype}symv {lower}', lambda: symv(alpha, half(a, lower), x, 2, y, lower=lower), alpha * product(a, x) + 2 * y)
+        check(
+            f'{dtype}symv {lower}',
+            lambda: symv(alpha, half(a, lower), x, 2, y, lower=lower),
+            alpha * product(a, x) + 2 * y,
+        )
         for (n, k), trans in itertools.product([(70, 5), (6, 261), (1, 300)], (0, 2)):
             a, b, c = matrix(dtype, n, k), matrix(dtype, n, k), hermitian(dtype, n)
             options = {'beta': 2, 'c': half(c, lower, 7), 'trans': trans, 'lower': lower}
@@ -86,7 +94,11 @@ def check_products(dtype):
             check(f'{dtype}syrk {n} {lower} {trans}', lambda: syrk(3, op(a, trans), **options), expected)
             term = alpha * product(a, op(b, 2))
             expected = half(term + op(term, 2) + 2 * c, lower, 7)
-            check(f'{dtype}syr2k {n} {lower} {trans}', lambda: syr2k(alpha, op(a, trans), op(b, trans), **options), expected)
+            check(
+                f'{dtype}syr2k {n} {lower} {trans}',
+                lambda: syr2k(alpha, op(a, trans), op(b, trans), **options),
+                expected,
+            )
 
 
 def check_triangles(dtype):
@@ -111,7 +123,9 @@ def check_triangles(dtype):
 
 
 def check_factorizations(dtype):
-    getrf, getrs, gesv, potrf, trtrs = lapack.get_lapack_funcs(('getrf', 'getrs', 'gesv', 'potrf', 'trtrs'), dtype=dtype)
+    getrf, getrs, gesv, potrf, trtrs = lapack.get_lapack_funcs(
+        ('getrf', 'getrs', 'gesv', 'potrf', 'trtrs'), dtype=dtype
+    )
 
     def from_lu(result):
         lu, pivots, _ = result
@@ -130,7 +144,12 @@ def check_factorizations(dtype):
         check(f'{dtype}getrs {trans}', lambda: getrs(*factors, b, trans), b, lambda it: product(op(a, trans), it[0]))
     a = hermitian(dtype, 70)
     for lower in FLAGS:
-        check(f'{dtype}potrf {lower}', lambda: potrf(half(a, lower), lower), a, lambda it: product(op(it[0], 2 - 2 * lower), op(it[0], 2 * lower)))
+        check(
+            f'{dtype}potrf {lower}',
+            lambda: potrf(half(a, lower), lower),
+            a,
+            lambda it: product(op(it[0], 2 - 2 * lower), op(it[0], 2 * lower)),
+        )
     a[:, 41] = 0
     statuses = [getrf(a)[-1], gesv(a, b)[-1], potrf(a)[-1], trtrs(a, b)[-1]]
     if statuses != [42] * 4:

@@ -7,7 +7,7 @@ import sys
 import warnings
 
 hooks = sys.modules['_cluster.numpy_hooks']
-install, hooks.install = hooks.install, lambda numpy: None
+install, hooks.install = hooks.install, lambda _numpy: None
 np = importlib.import_module('numpy')
 
 EDGES = [0, 1, -1, 2, 3, 31, 32, 33, 63, 64, 46341, 65536, 2**31 - 1, -(2**31), -77777]
@@ -74,7 +74,7 @@ def product_cases(random):
         left, right = matrix(dtype, m, k, special=special), matrix(dtype, k, n, special=special)
         for a, b in itertools.product(layouts(left), layouts(right)):
             yield np.matmul, a, b
-        for a, b in zip(layouts(left), layouts(right)):
+        for a, b in zip(layouts(left), layouts(right), strict=True):
             yield np.dot, a, b
             yield a.dot, b
             yield np.inner, a, b.T
@@ -103,11 +103,18 @@ def vectors(random, dtype):
     for length in 15, 16, 33, 301:
         if np.dtype(dtype).kind in 'iu':
             limits = np.iinfo(dtype)
-            yield np.append(random.integers(limits.min, limits.max, length - 2, dtype), np.array([limits.max, limits.min], dtype))
+            yield np.append(
+                random.integers(limits.min, limits.max, length - 2, dtype), np.array([limits.max, limits.min], dtype)
+            )
             continue
         plain = random.normal(size=length).astype(dtype)
         yield plain
-        for base, extra in (plain, SPECIAL), (plain, [-np.nan, -np.inf]), (abs(plain), [0.0]), (abs(plain), [0.0, -0.0]):
+        for base, extra in (
+            (plain, SPECIAL),
+            (plain, [-np.nan, -np.inf]),
+            (abs(plain), [0.0]),
+            (abs(plain), [0.0, -0.0]),
+        ):
             mixed = np.where(random.random(length) < 0.3, random.choice(extra, length), base).astype(dtype)
             yield from (mixed, -mixed)
         yield from (np.insert(plain, at, np.nan) for at in (0, 9, length))
@@ -158,5 +165,6 @@ def digests():
 def run():
     before = digests()
     install(np)
-    different = [f'case {index}: {old} {new}' for index, (old, new) in enumerate(zip(before, digests())) if old != new]
+    pairs = zip(before, digests(), strict=True)
+    different = [f'case {index}: {old} {new}' for index, (old, new) in enumerate(pairs) if old != new]
     return {'hooks': len(hooks.applied), 'cases': len(before), 'different': different[:5]}

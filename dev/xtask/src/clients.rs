@@ -58,6 +58,10 @@ pub(crate) fn lint() -> Result<()> {
             tools::run(command).with_context(|| program.to_owned())?;
         }
     }
+    // The jobs that test the Python runtime have no type annotations, so mypy does not apply.
+    let mut ruff = Command::new(tools_directory.join("ruff"));
+    ruff.args(["check", "--no-cache"]);
+    tools::run(ruff.current_dir(tools::root().join("dev/e2e/python")))?;
     Ok(())
 }
 
