@@ -13,7 +13,7 @@ const fraction = (root) => Math.floor((root % 1) * 2 ** 32);
 const ROUNDS = Int32Array.from(primes, (prime) => fraction(Math.cbrt(prime)));
 const START = Int32Array.from(primes.slice(0, 8), (prime) => fraction(Math.sqrt(prime)));
 
-const turn = (bits, by) => (bits >>> by) | (bits << (32 - by));
+const rotate = (bits, by) => (bits >>> by) | (bits << (32 - by));
 const words = new Int32Array(64);
 
 // Hashes a text of at most 55 ASCII characters, which fits into one block.
@@ -26,12 +26,12 @@ const sha256 = (text) => {
   for (let t = 16; t < 64; t++) {
     const [near, far] = [words[t - 2], words[t - 15]];
     words[t] = words[t - 16] + words[t - 7]
-      + (turn(far, 7) ^ turn(far, 18) ^ (far >>> 3)) + (turn(near, 17) ^ turn(near, 19) ^ (near >>> 10));
+      + (rotate(far, 7) ^ rotate(far, 18) ^ (far >>> 3)) + (rotate(near, 17) ^ rotate(near, 19) ^ (near >>> 10));
   }
   let [a, b, c, d, e, f, g, h] = START;
   for (let t = 0; t < 64; t++) {
-    const one = (h + (turn(e, 6) ^ turn(e, 11) ^ turn(e, 25)) + ((e & f) ^ (~e & g)) + ROUNDS[t] + words[t]) | 0;
-    const two = (turn(a, 2) ^ turn(a, 13) ^ turn(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
+    const one = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + ((e & f) ^ (~e & g)) + ROUNDS[t] + words[t]) | 0;
+    const two = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
     [h, g, f, e, d, c, b, a] = [g, f, e, (d + one) | 0, c, b, a, (one + two) | 0];
   }
   return [a, b, c, d, e, f, g, h].map((part, i) => (part + START[i]) >>> 0);

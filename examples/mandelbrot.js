@@ -5,13 +5,13 @@
 // A unit is a square tile of the picture, and a shard returns its pixels: four bytes each (red, green, blue, opacity).
 const [WIDTH, HEIGHT, SIDE] = [960, 640, 80];
 const PLACE = { re: -0.7453, im: 0.1127, width: 0.0065 };
-const MOST = 1000;
-const GRAIN = 2;
+const MAX_ITERATIONS = 1000;
+const SUBSAMPLES = 2;
 
 // The number of iterations until the point escapes, with a fraction for smooth colours; 0 if it never does.
 const escape = (re, im) => {
   let [x, y] = [0, 0];
-  for (let n = 1; n <= MOST; n++) {
+  for (let n = 1; n <= MAX_ITERATIONS; n++) {
     [x, y] = [x * x - y * y + re, 2 * x * y + im];
     const distance = x * x + y * y;
     if (distance > 256) return n - Math.log2(Math.log2(distance) / 8);
@@ -31,14 +31,14 @@ export default (item, { offset }) => {
   const rgba = new Uint8ClampedArray(4 * SIDE * SIDE).fill(255);
   for (let pixel = 0; pixel < SIDE * SIDE; pixel++) {
     const sum = [0, 0, 0];
-    for (let part = 0; part < GRAIN * GRAIN; part++) {
-      const x = left + (pixel % SIDE) + (part % GRAIN) / GRAIN;
-      const y = top + Math.floor(pixel / SIDE) + Math.floor(part / GRAIN) / GRAIN;
+    for (let part = 0; part < SUBSAMPLES * SUBSAMPLES; part++) {
+      const x = left + (pixel % SIDE) + (part % SUBSAMPLES) / SUBSAMPLES;
+      const y = top + Math.floor(pixel / SIDE) + Math.floor(part / SUBSAMPLES) / SUBSAMPLES;
       const scale = PLACE.width / WIDTH;
       const light = colour(escape(PLACE.re + (x - WIDTH / 2) * scale, PLACE.im + (HEIGHT / 2 - y) * scale));
       light.forEach((value, channel) => (sum[channel] += value));
     }
-    rgba.set(sum.map((value) => (255 * value) / GRAIN ** 2), 4 * pixel);
+    rgba.set(sum.map((value) => (255 * value) / SUBSAMPLES ** 2), 4 * pixel);
   }
   return { x: left, y: top, width: SIDE, height: SIDE, imageWidth: WIDTH, imageHeight: HEIGHT, rgba: new Uint8Array(rgba.buffer) };
 };

@@ -21,8 +21,8 @@ let sum = 0;
 for (let year = 0; year < units; year++) {
   let [price, total] = [start, 0];
   for (let day = 0; day < days; day += 2) {
-    for (const luck of normals()) {
-      price *= Math.exp(drift + spread * luck);
+    for (const shock of normals()) {
+      price *= Math.exp(drift + spread * shock);
       total += price;
     }
   }

@@ -4,9 +4,9 @@
 //     --reducer '{"type": "histogram", "field": "longest", "from": 12, "to": 36, "bins": 24}'
 //
 // A unit is a million tosses. Most people expect far shorter streaks.
-let [longest, row] = [0, 0];
+let [longest, streak] = [0, 0];
 for (let toss = 0; toss < 1_000_000; toss++) {
-  row = Math.random() < 0.5 ? row + 1 : 0;
-  if (row > longest) longest = row;
+  streak = Math.random() < 0.5 ? streak + 1 : 0;
+  if (streak > longest) longest = streak;
 }
 return { longest };
