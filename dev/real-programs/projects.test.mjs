@@ -291,7 +291,7 @@ test('the PDF example finds its worker, and the photo example its WebAssembly', 
   assert.match(await failureOf(...resize), /mozjpeg_enc\.wasm has the SHA-256 \w{64}, but the lock file \S+ has the hash 0{64}/);
 });
 
-test('a hub that denies or limits a download is reported, and gets no token', async (t) => {
+test('a model hub that denies or rate-limits a download is reported, and gets no token', async (t) => {
   const tokens = new Set();
   const statuses = { '/a/gated': [401], '/a/blocked': [302], '/storage': [403], '/a/busy': [429, 200] };
   const hub = http.createServer(({ url, headers }, response) => {

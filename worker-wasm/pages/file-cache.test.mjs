@@ -24,7 +24,7 @@ async function cached({ cacheGet }, keys) {
   return found;
 }
 
-test('another tab gets the bytes and the type', async () => {
+test('a cached Blob keeps its bytes and type in another tab', async () => {
   const storage = new IDBFactory();
   await tab(storage).cachePut('a', new Blob(['text'], { type: 'application/wasm' }));
   const blob = await tab(storage).cacheGet('a');
@@ -32,7 +32,7 @@ test('another tab gets the bytes and the type', async () => {
   assert.equal(await tab(storage).cacheGet('b'), undefined);
 });
 
-test('the least recently used files go beyond half of the quota', async () => {
+test('least recently used files are evicted above half of the quota', async () => {
   const cache = tab(new IDBFactory(), withQuota(60));
   for (const key of 'abcc') await cache.cachePut(key, bytes(10));
   await cache.cacheGet('a');
@@ -48,13 +48,13 @@ test('without a known quota the limit is 1 GiB', async () => {
   assert.equal(await cached(cache, 'abc'), 'bc');
 });
 
-test('tabs that write at once keep the limit together', async () => {
+test('concurrent writes from several tabs stay within the size limit', async () => {
   const storage = new IDBFactory();
   await Promise.all([...'abcdef'].map((key) => tab(storage, withQuota(60)).cachePut(key, bytes(10))));
   assert.equal((await cached(tab(storage), 'abcdef')).length, 3);
 });
 
-test('files that were not used for seven days go', async () => {
+test('files unused for seven days are evicted', async () => {
   const storage = new IDBFactory();
   for (const key of 'ab') await tab(storage).cachePut(key, bytes(1));
   now += 6 * DAY;
@@ -63,7 +63,7 @@ test('files that were not used for seven days go', async () => {
   assert.equal(await cached(tab(storage), 'ba'), 'a');
 });
 
-test('storage that is missing, forbidden or silent is an empty cache', async () => {
+test('missing, forbidden or unresponsive storage acts as an empty cache', async () => {
   const forbidden = { open: () => assert.fail('SecurityError') };
   const silent = { open: () => ({}) };
   for (const storage of [undefined, forbidden, silent]) {
@@ -73,7 +73,7 @@ test('storage that is missing, forbidden or silent is an empty cache', async () 
   }
 });
 
-test('a write that the browser aborts loses nothing', async (t) => {
+test('an aborted write keeps the existing entries', async (t) => {
   const cache = tab(new IDBFactory(), withQuota(20));
   await cache.cachePut('a', bytes(10));
   const put = t.mock.method(IDBObjectStore.prototype, 'put', function () {
@@ -84,7 +84,7 @@ test('a write that the browser aborts loses nothing', async (t) => {
   assert.equal(await cached(cache, 'ab'), 'a');
 });
 
-test('a Blob whose file is lost is a miss', async (t) => {
+test('a Blob whose file is lost is a cache miss', async (t) => {
   const cache = tab(new IDBFactory());
   await cache.cachePut('a', bytes(1));
   t.mock.method(Blob.prototype, 'arrayBuffer', () => Promise.reject(new Error('NotFoundError')));

@@ -22,19 +22,19 @@ async function target(context, statuses) {
   return { url: `http://127.0.0.1:${server.address().port}`, token: 'token', signal: new AbortController().signal };
 }
 
-test('large buffers become files, also if the server is away at first', async (context) => {
+test('large buffers are uploaded as files, with a retry after 503', async (context) => {
   const [small, large] = [Uint8Array.of(0, 255), new Uint8Array(70000)];
   const json = await uploadResult('[{"$bytes":0},{"$bytes":1}]', [small.buffer, large.buffer], 1000, await target(context, [503]));
   assert.deepEqual(JSON.parse(json), [{ $bytes: 'AP8=' }, { $file: hashOf(large) }]);
 });
 
-test('JSON that is too long becomes a file', async (context) => {
+test('JSON above the size limit is uploaded as a file', async (context) => {
   const text = new TextEncoder().encode(JSON.stringify('x'.repeat(2000)));
   const json = await uploadResult(undefined, [text.buffer], 1000, await target(context, []));
   assert.deepEqual(JSON.parse(json), { $file: hashOf(text), json: true });
 });
 
-test('a full quota ends the upload with the message of the server', async (context) => {
+test('an exceeded quota fails the upload with the error message of the server', async (context) => {
   const upload = uploadResult('{"$bytes":0}', [new ArrayBuffer(70000)], 1000, await target(context, [507]));
   await assert.rejects(upload, { message: 'The quota is reached.' });
 });

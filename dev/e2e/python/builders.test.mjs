@@ -41,7 +41,7 @@ const builders = [
 ];
 
 for (const [name, node, ...flags] of builders) {
-  test(`${name} makes the same bundle`, (t) => {
+  test(`${name} builds an identical bundle`, (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'python-bundle-'));
     t.after(() => rmSync(directory, { recursive: true }));
     for (const input of ['node_modules', 'numpy-loops.wasm', 'numpy-loops-simd.wasm']) {

@@ -83,9 +83,9 @@ export async function startExecutor(cache = {}) {
     const run = await runtime.load(loaded);
     itemFiles = filesOf(named);
     /** @type {string} */
-    const answer = run(item === undefined ? null : JSON.stringify(item), 0, 1, 0);
-    if (answer[0] === '=') return JSON.parse(answer.slice(answer.indexOf('\n')));
-    const [error, stack] = JSON.parse(answer.slice(1));
+    const reply = run(item === undefined ? null : JSON.stringify(item), 0, 1, 0);
+    if (reply[0] === '=') return JSON.parse(reply.slice(reply.indexOf('\n')));
+    const [error, stack] = JSON.parse(reply.slice(1));
     return { error, stack };
   }
   return { runtime, call, lines, buffers };

@@ -18,9 +18,9 @@ async function assertSameBits({ call, lines }) {
   assert.match(lines[0], /^warn: job\.py:2: RuntimeWarning: overflow encountered in add: .* 32 bits .*np\.int64$/);
 }
 
-test('the new loops give the bits of the old ones', () => assertSameBits(first));
+test('the replaced NumPy loops give bit-identical results', () => assertSameBits(first));
 
-test('an engine without SIMD gets the same bits', async (t) => {
+test('the loops give bit-identical results without SIMD', async (t) => {
   const validate = t.mock.method(WebAssembly, 'validate', () => false);
   await assertSameBits(await startExecutor(cache));
   assert.ok(validate.mock.callCount() > 0);
@@ -31,7 +31,7 @@ test('overflow is reported where the default integer would have 64 bits', async 
   assert.deepEqual(await call(job(program('overflow.py'), { files })), []);
 });
 
-test('a build with an unknown structure is left alone, with a warning', async () => {
+test('an unknown NumPy build is not hooked, and causes a warning', async () => {
   const { call, lines } = await startExecutor(cache);
   const code = `import importlib, sys
 hooks = sys.modules['_cluster.numpy_hooks']
@@ -77,12 +77,12 @@ changed.getvalue()`;
   return { ...files, ':wheels/other-lapack.whl': first.buffers[0] };
 }
 
-test('a routine that is not what its name says keeps its own code', async () => {
+test('a BLAS routine that fails its probe is not redirected', async () => {
   const swapped = await withErrorTexts("{b'DTRSM ': b'DTRMM ', b'DTRMM ': b'DTRSM '}.get(text, text)");
   assert.deepEqual(await solveWith(swapped), { isRight: true, isTakenOver: true, failedProbes: 2 });
 });
 
-test('an unknown BLAS and an uploaded one are left alone', async () => {
+test('an unknown or uploaded BLAS is not redirected', async () => {
   const unchanged = { isRight: true, isTakenOver: false, failedProbes: 0 };
   assert.deepEqual(await solveWith(await withErrorTexts('text.lower()')), unchanged);
   assert.deepEqual(await solveWith({ [`:wheels/${'0'.repeat(64)}.whl`]: files[':wheels/numpy.whl'] }), unchanged);

@@ -96,7 +96,7 @@ test('a job directory named data keeps its path in command mode, and /data keeps
   run(jobOf({}, { files }), null, ({ read, open }) => assert.equal(read(open('data/x')), 'top'));
 });
 
-test('a shard sees nothing that an earlier one wrote', () => {
+test('files written by one shard are invisible to the next', () => {
   const job = jobOf({ argv: [] }, { files: { a: 'input' } });
   for (let shard = 0; shard < 2; shard += 1) {
     const stdout = run(job, null, ({ call, must, read, write, open }) => {
@@ -281,7 +281,7 @@ test('lines are logged as they are completed, from standard output only if that 
   }
 });
 
-test('a burst loses no line, and a flood keeps its end', () => {
+test('the log keeps every line of a burst, and the end of a flood', () => {
   const logOf = (count) => {
     const host = hostOf();
     run(jobOf({}), null, ({ write }) => {
@@ -379,7 +379,7 @@ test('an unknown placeholder is passed on with a note', () => {
   assert.equal(noteOf(['{{print}}', '{}', 'x{2}', '{"a":1}', '{seed}'], null), '');
 });
 
-test('files that nothing collected are named, but not scratch files, caches or checkpoints', () => {
+test('the note lists uncollected files, except scratch files, caches and checkpoints', () => {
   const noteOf = (command, paths) => {
     const host = hostOf();
     run(jobOf(command, { files: { 'lib/a': '' } }), fileItem('in.png'), ({ must, open, write, save }) => {
@@ -436,7 +436,7 @@ test('the files of a row are at the paths that its cells name', () => {
   }
 });
 
-test('a shard creates only the job files in directories that it looks into', () => {
+test('job files are mounted lazily, by directory', () => {
   const files = Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`lib/${i % 100}/${i}/a/b/file`, `${i}`]));
   const job = jobOf({ argv: [], collect: ['**'] }, { files });
   assert.ok(invocationOf(job).fileSystem().nextNumber < 20);
