@@ -10,8 +10,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use sdk::{Client, ReadOptions};
-use serde_json::Value;
-use shared::api::{DataFormat, JobCreated, RunRequest};
+use shared::api::{DataFormat, RunRequest};
 
 use crate::browser::Cluster;
 use crate::report::Figure;
@@ -52,7 +51,7 @@ pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
     let mut key = [0; 16];
     getrandom::fill(&mut key)?;
     let key = shared::mnemonic::to_base64url(&key);
-    match client.run::<JobCreated>(request, &key)? {
+    match client.run(request, &key)? {
         sdk::Submission::Accepted(job) => Ok(job.job_id.to_string()),
         sdk::Submission::Missing(hashes) => anyhow::bail!("the server has no {hashes:?}"),
     }
@@ -66,6 +65,8 @@ fn dataset(client: &Client, bytes: &[u8]) -> Result<String> {
         format: Some(DataFormat::Ndjson),
         ..ReadOptions::default()
     };
-    let made: Value = client.create_dataset(&[hash], &reading)?;
-    Ok(made["dataset"].as_str().unwrap_or_default().to_owned())
+    Ok(client
+        .create_dataset(&[hash], &reading)?
+        .dataset
+        .to_string())
 }

@@ -22,20 +22,18 @@ impl ListArgs {
     }
 }
 
-/// Prints the array at a JSON `pointer` of a response. `noun` names its rows.
-pub(crate) fn show(
+/// Prints `rows` as a table, or else the whole `response` as JSON. `noun` names the rows.
+pub(crate) fn show<R>(
     args: &ListArgs,
     noun: &str,
     response: &Value,
-    pointer: &str,
-    columns: impl Fn(&Value) -> Vec<String>,
+    rows: &[R],
+    columns: impl Fn(&R) -> Vec<String>,
 ) {
     if args.is_json() {
         output::json(response);
         return;
     }
-    let rows = response.pointer(pointer).and_then(Value::as_array);
-    let rows = rows.map_or(&[][..], Vec::as_slice);
     if rows.is_empty() {
         output::out(&format!("No {noun}."));
     }
@@ -60,9 +58,4 @@ pub(crate) fn aligned(rows: &[Vec<String>]) -> Vec<String> {
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
     rows.iter().map(padded).collect()
-}
-
-/// Returns a JSON string's text, or "" for any other value.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

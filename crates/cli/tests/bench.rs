@@ -313,7 +313,7 @@ fn sighup_cancels_the_benchmark_job() {
 const WORKERS: &str = r#"{"count": 1, "totalSlots": 2, "workers": []}"#;
 const CREATED: &str = r#"{"jobId": "id-1", "status": "queued"}"#;
 const RUNNING: &str =
-    r#"{"status": "running", "task": {"shards": {"completed": 1, "total": 100}}}"#;
+    r#"{"status": "running", "task": {"shards": {"completed": 1, "failed": 0, "total": 100}}}"#;
 
 /// Starts a benchmark of the cluster only.
 fn cluster_bench(server: &Server, flags: &[&str]) -> Child {

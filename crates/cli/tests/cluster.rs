@@ -632,7 +632,10 @@ fn unreachable_server_error_names_its_address() {
 #[test]
 fn pause_cancel_and_stop_all_control_jobs() {
     let server = Server::responding(&[
-        (200, r#"{"ok":true,"jobId":"j1","controlState":"paused"}"#),
+        (
+            200,
+            r#"{"ok":true,"jobId":"0b1e0000-0000-4000-8000-000000000000","controlState":"paused"}"#,
+        ),
         (400, r#"{"error":"terminal"}"#),
         (200, r#"{"ok":true,"stopped":3}"#),
         (400, r#"{"error":"job_not_found"}"#),
@@ -707,9 +710,9 @@ fn invites_are_listed_in_lines_and_revoked_by_their_id() {
             200,
             r#"{"invites":[
                {"jti":"b2","label":null,"issuedAt":"2026-01-01T00:30:00.000Z","expiresAt":
-                "2026-01-01T01:30:00.000Z","maxUses":null,"uses":4,"state":"open"},
+                "2026-01-01T01:30:00.000Z","maxUses":null,"uses":4,"revoked":false,"latest":true,"state":"open"},
                {"jti":"a1","label":"class 7","issuedAt":"2026-01-01T00:00:00.000Z","expiresAt":
-                "2026-01-01T01:00:00.000Z","maxUses":3,"uses":1,"state":"replaced"}]}"#,
+                "2026-01-01T01:00:00.000Z","maxUses":3,"uses":1,"revoked":false,"latest":false,"state":"replaced"}]}"#,
         ),
         (200, r#"{"ok":true,"jti":"a1","disconnected":2}"#),
         (404, r#"{"error":"Invite not found."}"#),

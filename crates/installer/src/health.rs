@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use sdk::Reply;
-use serde_json::Value;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use shared::api::{Connection, PublicConfig};
 use shared::secrets::PUBLIC_KEY;
 
 use crate::env_file::EnvFile;
@@ -45,10 +46,10 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
     let (key, _) = env.client_key().context("there is no API key")?;
     let bearer = format!("Bearer {key}");
     let ready = site.get("/readyz", &[])?;
-    json_of(&ready, "the server is not ready")?;
+    json_of::<IgnoredAny>(&ready, "the server is not ready")?;
     check_signing_key(site, env)?;
     let accepted = site.get("/api/auth/check", &[("authorization", &bearer)])?;
-    json_of(
+    json_of::<IgnoredAny>(
         &accepted,
         "the API key was rejected; check that the web server forwards the Authorization header",
     )?;
@@ -69,9 +70,9 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
 
 fn check_signing_key(site: &Site, env: &EnvFile) -> Result<()> {
     let config = site.get("/api/public-config", &[])?;
-    let config = json_of(&config, "cannot read the server's public signing key")?;
+    let config: PublicConfig = json_of(&config, "cannot read the server's public signing key")?;
     ensure!(
-        config["jobSigningPublicKeySpkiB64"].as_str() == env.get(PUBLIC_KEY),
+        Some(config.job_signing_public_key_spki_b64.as_str()) == env.get(PUBLIC_KEY),
         "another cluster server answers at {}: its signing key is not the one in .env",
         site.url()
     );
@@ -119,19 +120,19 @@ fn quoted_assets(page: &str) -> Vec<&str> {
 fn check_address(site: &Site, bearer: &str) -> Result<()> {
     let headers = [("authorization", bearer), ("x-forwarded-for", FORGED)];
     let seen = site.get("/api/connection", &headers)?;
-    let seen = json_of(&seen, "cannot read the server's connection report")?;
+    let seen: Connection = json_of(&seen, "cannot read the server's connection report")?;
     if site.is_direct() {
         return Ok(());
     }
     ensure!(
-        seen["client"] != FORGED,
+        seen.client.to_string() != FORGED,
         "clients can spoof their address: make the web server set or append to X-Forwarded-For, and keep TRUST_PROXY=1 for one proxy"
     );
     ensure!(
-        seen["isPeerTrusted"] == true && !seen["forwarded"]["x-forwarded-for"].is_null(),
+        seen.is_peer_trusted && seen.forwarded.contains_key("x-forwarded-for"),
         "the server does not see client addresses: the web server must set X-Forwarded-For, and TRUST_PROXY must be 1"
     );
-    let url = seen["url"].as_str().unwrap_or_default();
+    let url = seen.url.as_str();
     ensure!(
         url == site.url(),
         "invites would lead to {url} instead of {}: make the web server forward Host and X-Forwarded-Proto",
@@ -141,15 +142,12 @@ fn check_address(site: &Site, bearer: &str) -> Result<()> {
 }
 
 /// Returns the JSON body of a 200 response, or an error that starts with `otherwise`.
-fn json_of(response: &Reply, otherwise: &str) -> Result<Value> {
-    match response.json::<Value>() {
-        Some(json) if response.status == 200 => Ok(json),
-        Some(json) if json["error"].is_string() => bail!(
-            "{otherwise} (status {}: {})",
-            response.status.as_u16(),
-            json["error"].as_str().unwrap_or_default()
-        ),
-        Some(_) | None => bail!("{otherwise} ({} came instead)", shown(response)),
+fn json_of<T: DeserializeOwned>(response: &Reply, otherwise: &str) -> Result<T> {
+    let status = response.status.as_u16();
+    match (response.json().filter(|_| status == 200), response.error()) {
+        (Some(parsed), _) => Ok(parsed),
+        (None, Some(error)) => bail!("{otherwise} (status {status}: {error})"),
+        (None, None) => bail!("{otherwise} ({} came instead)", shown(response)),
     }
 }
 

@@ -5,9 +5,13 @@ use std::thread;
 use std::time::Duration;
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde_json::json;
-use shared::api::{KeyRequest, KeyRole, MissingFiles, RunJsRequest, RunRequest};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+use shared::api::{
+    AuthCheck, ClusterMetrics, Controlled, GroupList, InviteCreated, InviteList, InviteRequest,
+    InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole, MissingFiles,
+    PackageList, RunJsRequest, RunRequest, Stopped, WorkerControlled,
+};
 use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
@@ -20,6 +24,9 @@ use crate::http::Http;
 use crate::poll::PollOptions;
 use crate::query::{query, quoted};
 use crate::reply::{Reply, error_text};
+use crate::views::{
+    CreatedView, EventPage, InviteView, JobListView, MetricsView, WithJson, WorkerListView,
+};
 
 /// A stream that is silent for longer counts as broken, since the server sends keep-alive comments.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
@@ -62,8 +69,8 @@ impl StreamHealth {
 
 /// The outcome of submitting a program.
 #[derive(Debug, Clone)]
-pub enum Submission<T> {
-    Accepted(T),
+pub enum Submission {
+    Accepted(JobCreated),
     /// The hashes of files that the server lacks. Upload them and submit again.
     Missing(Vec<String>),
 }
@@ -75,8 +82,6 @@ pub enum JobAction {
     Pause,
     Resume,
     Cancel,
-    /// Run the failed shards or items again.
-    Retry,
 }
 
 /// An operator's action on a worker.
@@ -97,7 +102,6 @@ impl fmt::Display for JobAction {
             Self::Pause => "pause",
             Self::Resume => "resume",
             Self::Cancel => "cancel",
-            Self::Retry => "retry",
         })
     }
 }
@@ -155,25 +159,18 @@ impl Client {
         self.http.host()
     }
 
-    /// Submits an addition (`AddCreated`).
-    pub fn add<T: DeserializeOwned>(&self, a: i64, b: i64) -> Result<T, CallError> {
+    /// Submits an addition.
+    pub fn add(&self, a: i64, b: i64) -> Result<CreatedView, CallError> {
         self.post("/api/jobs", &Operands { a, b })
     }
 
-    /// Submits a script (`JobCreated`).
-    pub fn run_js<T: DeserializeOwned>(
-        &self,
-        request: &RunJsRequest<impl Serialize>,
-    ) -> Result<T, CallError> {
+    /// Submits a script.
+    pub fn run_js(&self, request: &RunJsRequest<impl Serialize>) -> Result<CreatedView, CallError> {
         self.post("/api/jobs/run-js", request)
     }
 
-    /// Submits a program (`JobCreated`). `key` is a random idempotency key: calls with the same one create one job.
-    pub fn run<T: DeserializeOwned>(
-        &self,
-        request: &RunRequest,
-        key: &str,
-    ) -> Result<Submission<T>, CallError> {
+    /// Submits a program. `key` is a random idempotency key: calls with the same one create one job.
+    pub fn run(&self, request: &RunRequest, key: &str) -> Result<Submission, CallError> {
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
         let response = loop {
@@ -197,47 +194,64 @@ impl Client {
         self.read(response).map(Submission::Accepted)
     }
 
-    /// Returns the state of a job, with its result (`JobState`).
-    pub fn job<T: DeserializeOwned>(&self, job: &str) -> Result<T, CallError> {
+    /// Returns the state of a job, with its result.
+    pub fn job(&self, job: &str) -> Result<JobState, CallError> {
         self.get(&format!("/api/jobs/{job}"))
     }
 
-    /// Lists jobs, newest first (`JobList`). `filters` are query parameters, such as `("status", "unfinished")`.
-    pub fn jobs<T: DeserializeOwned>(&self, filters: &[(&str, &str)]) -> Result<T, CallError> {
+    /// Returns the state of a job as the server sends it, for printing.
+    pub fn job_json(&self, job: &str) -> Result<Value, CallError> {
+        self.get(&format!("/api/jobs/{job}"))
+    }
+
+    /// Lists jobs, newest first. `filters` are query parameters, such as `("status", "unfinished")`.
+    pub fn jobs(&self, filters: &[(&str, &str)]) -> Result<WithJson<JobListView>, CallError> {
         self.get(&format!("/api/jobs?{}", query(filters)))
     }
 
-    /// Pauses, resumes, cancels or retries a job (`Controlled`).
-    pub fn control_job<T: DeserializeOwned>(
-        &self,
-        job: &str,
-        action: JobAction,
-    ) -> Result<T, CallError> {
+    /// Returns the next events of a sharded job after the one numbered `after`. It does not wait for a rate limit.
+    pub fn events(&self, job: &str, after: u64) -> Result<EventPage, CallError> {
+        let path = format!("/api/jobs/{job}/events?limit=256&after={after}");
+        self.read(self.ask(Method::GET, &path, None)?)
+    }
+
+    pub fn control_job(&self, job: &str, action: JobAction) -> Result<Controlled, CallError> {
         self.post(&format!("/api/jobs/{job}/{action}"), &json!({}))
     }
 
-    /// Cancels every unfinished job (`Stopped`).
-    pub fn stop_all<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Runs a job's failed shards or items again.
+    pub fn retry_job(&self, job: &str) -> Result<(), CallError> {
+        self.post(&format!("/api/jobs/{job}/retry"), &json!({}))
+            .map(|IgnoredAny| ())
+    }
+
+    /// Cancels every unfinished job.
+    pub fn stop_all(&self) -> Result<Stopped, CallError> {
         self.post("/api/jobs/stop-all", &json!({}))
     }
 
-    /// Creates an invite for workers (`InviteCreated`).
-    pub fn invite<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, CallError> {
+    /// Creates an invite for workers.
+    pub fn invite(&self, request: &InviteRequest) -> Result<InviteCreated, CallError> {
         self.post("/api/invites/worker", request)
     }
 
-    /// Fails unless the server accepts the key (`AuthCheck`).
-    pub fn check_key<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Works like [`Self::invite`] for a user's input, which may be out of range: the server adjusts or rejects it.
+    pub fn invite_unchecked(&self, request: &impl Serialize) -> Result<InviteView, CallError> {
+        self.post("/api/invites/worker", request)
+    }
+
+    /// Fails unless the server accepts the key.
+    pub fn check_key(&self) -> Result<AuthCheck, CallError> {
         self.get("/api/auth/check")
     }
 
-    /// Lists the named keys, without their secrets (`KeyList`).
-    pub fn keys<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Lists the named keys, without their secrets.
+    pub fn keys(&self) -> Result<WithJson<KeyList>, CallError> {
         self.get("/api/keys")
     }
 
-    /// Creates a named key (`KeyCreated`).
-    pub fn add_key<T: DeserializeOwned>(&self, name: &str, role: KeyRole) -> Result<T, CallError> {
+    /// Creates a named key.
+    pub fn add_key(&self, name: &str, role: KeyRole) -> Result<WithJson<KeyCreated>, CallError> {
         let request = KeyRequest {
             name: name.to_owned(),
             role: Some(role),
@@ -263,48 +277,52 @@ impl Client {
         }
     }
 
-    /// Lists invites, newest first (`InviteList`).
-    pub fn invites<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Lists invites, newest first.
+    pub fn invites(&self) -> Result<WithJson<InviteList>, CallError> {
         self.get("/api/invites")
     }
 
-    /// Lists the device groups (`GroupList`). A server that has no such feature responds with 404.
-    pub fn groups<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Lists the device groups. A server that has no such feature responds with 404.
+    pub fn groups(&self) -> Result<GroupList, CallError> {
         self.get("/api/groups")
     }
 
-    /// Revokes an invite and disconnects the workers that used it (`InviteRevoked`).
-    pub fn revoke_invite<T: DeserializeOwned>(&self, jti: &str) -> Result<T, CallError> {
+    /// Revokes an invite and disconnects the workers that used it.
+    pub fn revoke_invite(&self, jti: &str) -> Result<InviteRevoked, CallError> {
         self.call(Method::DELETE, &format!("/api/invites/{jti}"), None)
     }
 
-    /// Lists the connected workers (`WorkerList`).
-    pub fn workers<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Lists the connected workers.
+    pub fn workers(&self) -> Result<WithJson<WorkerListView>, CallError> {
         self.get("/api/workers")
     }
 
-    /// Lists the Python packages that the server offers (`PackageList`).
-    pub fn packages<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Lists the Python packages that the server offers.
+    pub fn packages(&self) -> Result<PackageList, CallError> {
         self.get("/api/packages")
     }
 
-    /// Drains, disconnects, bans or unbans a worker (`WorkerControlled`).
-    pub fn control_worker<T: DeserializeOwned>(
+    pub fn control_worker(
         &self,
         worker: &str,
         action: WorkerAction,
-    ) -> Result<T, CallError> {
+    ) -> Result<WorkerControlled, CallError> {
         self.post(&format!("/api/workers/{worker}/{action}"), &json!({}))
     }
 
-    /// Returns the statistics of jobs and workers (`ClusterMetrics`).
-    pub fn metrics<T: DeserializeOwned>(&self) -> Result<T, CallError> {
+    /// Returns the statistics of jobs and workers.
+    pub fn metrics(&self) -> Result<ClusterMetrics, CallError> {
+        self.get("/api/metrics/cluster")
+    }
+
+    /// Returns the unfinished and the recent jobs of [`Self::metrics`].
+    pub fn job_metrics(&self) -> Result<WithJson<MetricsView>, CallError> {
         self.get("/api/metrics/cluster")
     }
 
     /// Passes each state of a job to `on_state` until that returns `true`, and returns that state; `None` on timeout.
     ///
-    /// Streamed states lack the job's result, but the returned state has it.
+    /// `T` is [`JobState`] or a view of it. Streamed states lack the job's result, but the returned state has it.
     ///
     /// Temporary errors, as during a server restart or overload, also go to `on_state` and are then retried. An error
     /// from `on_state` ends the wait.
@@ -401,7 +419,8 @@ impl Client {
         (self.key.0, &self.key.1)
     }
 
-    pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+    /// Reads a route that has no method of its own.
+    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         self.call(Method::GET, path, None)
     }
 

@@ -3,8 +3,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
-use shared::api::{DataFormat, FilePieces, PIECES_CONTENT_TYPE};
+use shared::api::{DataFormat, DatasetItems, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
@@ -56,12 +55,12 @@ impl ReadOptions {
 }
 
 impl Client {
-    /// Creates a dataset from a file that was uploaded as these `pieces`, in order (`DatasetView`).
-    pub fn create_dataset<T: DeserializeOwned>(
+    /// Creates a dataset from a file that was uploaded as these `pieces`, in order.
+    pub fn create_dataset(
         &self,
         pieces: &[Digest32],
         options: &ReadOptions,
-    ) -> Result<T, CallError> {
+    ) -> Result<DatasetView, CallError> {
         let files = pieces.iter().map(Digest32::to_string).collect();
         let body = serde_json::to_vec(&FilePieces { files }).expect("hashes can be written");
         let headers = [self.authorization(), ("content-type", PIECES_CONTENT_TYPE)];
@@ -78,13 +77,13 @@ impl Client {
         self.read(response?)
     }
 
-    /// Returns up to `limit` items of a dataset, starting at index `from` (`DatasetItems`).
-    pub fn dataset_items<T: DeserializeOwned>(
+    /// Returns up to `limit` items of a dataset, starting at index `from`.
+    pub fn dataset_items(
         &self,
         dataset: &str,
         from: u64,
         limit: u64,
-    ) -> Result<T, CallError> {
+    ) -> Result<DatasetItems, CallError> {
         self.get(&format!(
             "/api/datasets/{dataset}/items?from={from}&limit={limit}"
         ))

@@ -3,8 +3,7 @@
 //! [`Client`] has a method for each route, on top of [`Http`], which handles redirects, proxies ([`Proxy`]) and TLS
 //! ([`tls`]). [`Host`] is a server address, and [`PollOptions`] controls waiting. Nothing here prints.
 //!
-//! Each call deserializes into the type that the caller chooses: one from `shared::api`, or a [`serde_json::Value`] to
-//! print the response, to tolerate older servers, or to detect a renamed field in a test.
+//! Calls return the types of `shared::api`, or [`views`] of them.
 
 mod calls;
 mod changes;
@@ -24,6 +23,7 @@ mod query;
 mod reply;
 mod results;
 mod trust;
+pub mod views;
 
 pub use crate::poll::{Pauses, PollOptions};
 pub use crate::reply::Reply;

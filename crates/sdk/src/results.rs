@@ -11,6 +11,7 @@ use crate::calls::{Client, IDLE_TIMEOUT, StreamHealth};
 use crate::error::CallError;
 use crate::poll::PollOptions;
 use crate::reply;
+use crate::views::JobView;
 
 /// Total timeout for one connection. Following results reconnects after it.
 const READ_LIMIT: Duration = Duration::from_secs(24 * 3600);
@@ -139,8 +140,8 @@ impl Client {
     }
 
     pub(crate) fn has_ended(&self, job: &str) -> Result<bool, CallError> {
-        let state: serde_json::Value = self.job(job)?;
-        Ok(matches!(state["status"].as_str(), Some("done" | "failed")))
+        let state: JobView = self.get(&format!("/api/jobs/{job}"))?;
+        Ok(state.status.is_final())
     }
 
     /// Returns the error for a 200 response whose content is not a Cluster server's.

@@ -35,8 +35,8 @@ fn response_is_parsed_as_the_requested_type() {
     let response = http.get("/health", &[]).unwrap();
     assert_eq!(response.json::<Value>().unwrap()["ok"], json!(true));
     let client = client(&server);
-    assert_eq!(client.workers::<Value>().unwrap(), json!([1]));
-    let other = client.workers::<shared::api::WorkerList>().unwrap_err();
+    assert_eq!(client.get::<Value>("/api/workers").unwrap(), json!([1]));
+    let other = client.workers().unwrap_err();
     assert!(
         matches!(other, CallError::InvalidResponse { .. }),
         "{other:?}"
@@ -47,13 +47,13 @@ fn response_is_parsed_as_the_requested_type() {
 fn rejection_has_the_servers_message_and_status() {
     let server = Server::responding(&[(404, r#"{"error":"Job not found."}"#), (404, "<html>")]);
     let client = client(&server);
-    let rejected = client.job::<Value>("x").unwrap_err();
+    let rejected = client.job("x").unwrap_err();
     assert_eq!(rejected.to_string(), "Job not found.");
     let CallError::Rejected { status, .. } = rejected else {
         panic!("{rejected:?}");
     };
     assert_eq!(status, 404);
-    let invalid_response = client.job::<Value>("x").unwrap_err().to_string();
+    let invalid_response = client.job("x").unwrap_err().to_string();
     let message = format!(
         "{} answered with status 404 Not Found, but not",
         server.host

@@ -53,8 +53,8 @@ fn rate_limited_call_waits_for_retry_after() {
         _ => Reply::Json(201, r#"{"jobId":"j"}"#.into()),
     });
     let start = Instant::now();
-    let added: Value = client(&server.host).add(1, 2).unwrap();
-    assert_eq!(added["jobId"], "j");
+    let added = client(&server.host).add(1, 2).unwrap();
+    assert_eq!(added.job_id, "j");
     assert!(start.elapsed() >= Duration::from_secs(1));
     assert_eq!(server.requests("").len(), 2);
 }

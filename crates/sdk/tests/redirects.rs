@@ -28,8 +28,8 @@ fn same_origin_redirect_keeps_method_key_and_body() {
             _ => Reply::Json(500, "{}".into()),
         });
         let client = client(&server.host);
-        assert_eq!(client.add::<Value>(1, 2).unwrap()["jobId"], "j");
-        assert_eq!(client.workers::<Value>().unwrap(), json!([]));
+        assert_eq!(client.add(1, 2).unwrap().job_id, "j");
+        assert_eq!(client.get::<Value>("/api/workers").unwrap(), json!([]));
         let requests = server.requests("");
         assert_eq!(
             requests.len(),
@@ -50,7 +50,9 @@ fn cross_origin_redirect_is_reported_and_gets_no_key() {
     let endpoint = format!("{}/base", other.host);
     let to = format!("{endpoint}/api/workers");
     let server = Routes::new(move |_| moved(302, &to));
-    let error = client(&server.host).workers::<Value>().unwrap_err();
+    let error = client(&server.host)
+        .get::<Value>("/api/workers")
+        .unwrap_err();
     assert_eq!(
         error.to_string(),
         format!(
@@ -71,7 +73,7 @@ fn redirect_with_an_ambiguous_authority_gets_no_key() {
         moved(302, &format!("{endpoint}?@{own}/api/workers"))
     });
     own.set(server.host.clone()).unwrap();
-    assert!(client(&server.host).workers::<Value>().is_err());
+    assert!(client(&server.host).get::<Value>("/api/workers").is_err());
     assert!(other.requests("").is_empty());
 }
 
@@ -81,7 +83,9 @@ fn redirect_loop_is_reported() {
         let path = request.line.split(' ').next_back().unwrap();
         moved(302, path)
     });
-    let error = client(&server.host).workers::<Value>().unwrap_err();
+    let error = client(&server.host)
+        .get::<Value>("/api/workers")
+        .unwrap_err();
     assert!(
         error.to_string().contains("leads back to itself"),
         "{error}"
@@ -102,14 +106,16 @@ fn missing_or_wrong_base_path_is_discovered() {
     let server = Routes::new(response);
     for typed in ["", "/wrong"] {
         let client = client(&format!("{}{typed}", server.host));
-        assert_eq!(client.workers::<Value>().unwrap(), json!([]));
+        assert_eq!(client.get::<Value>("/api/workers").unwrap(), json!([]));
         assert_eq!(client.host().base_path(), "/grid");
     }
     let shown = server.requests("get /grid/api/public-config");
     assert!(!shown.is_empty());
     assert!(shown.iter().all(|request| request.authorization.is_empty()));
     let nothing = Routes::new(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
-    let error = client(&nothing.host).workers::<Value>().unwrap_err();
+    let error = client(&nothing.host)
+        .get::<Value>("/api/workers")
+        .unwrap_err();
     assert!(matches!(error, CallError::Rejected { .. }), "{error:?}");
 }
 
@@ -117,7 +123,10 @@ fn missing_or_wrong_base_path_is_discovered() {
 fn proxy_login_moves_the_key_to_x_client_token() {
     let server = Routes::new(|_| Reply::Json(200, "[]".into()));
     let host = server.host.replace("://", "://ada:secret@");
-    assert_eq!(client(&host).workers::<Value>().unwrap(), json!([]));
+    assert_eq!(
+        client(&host).get::<Value>("/api/workers").unwrap(),
+        json!([])
+    );
     let requests = server.requests("");
     assert_eq!(requests[0].authorization, "basic ywrhonnly3jlda==");
     assert_eq!(requests[0].client_token, "key");

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::Host;
-use serde_json::{Map, Value};
+use serde::Serialize;
+use shared::api::NetworkLinks;
 use shared::group::GroupName;
 use shared::qr;
 
@@ -40,40 +41,52 @@ pub(crate) struct InviteArgs {
     server: ServerArgs,
 }
 
+/// The body of the request. Its numbers are as typed, even if negative, because the server applies the bounds.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Request<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl_sec: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_uses: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    worker_label: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<&'a GroupName>,
+}
+
 pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let body = request(args)?;
     let client = args.server.client()?;
     if args.group.is_some() {
         groups::list(&client)?;
     }
-    let invite: Value = client.invite(&body)?;
-    for (label, field) in [
-        ("Invite URL", "inviteUrl"),
-        ("Worker Phrase", "phraseCode"),
-        ("Phrase Invite URL", "phraseInviteUrl"),
-        ("Short Invite URL", "shortInviteUrl"),
-        ("Expires At", "expiresAt"),
-        ("TTL Seconds", "ttlSec"),
-        ("Max Uses", "maxUses"),
-        ("Group", "group"),
+    let invite = client.invite_unchecked(&body)?;
+    let links = &invite.links;
+    for (label, text) in [
+        ("Invite URL", Some(links.invite_url.clone())),
+        ("Worker Phrase", invite.phrase_code.clone()),
+        ("Phrase Invite URL", links.phrase_invite_url.clone()),
+        ("Short Invite URL", links.short_invite_url.clone()),
+        ("Expires At", invite.expires_at.map(|it| it.to_string())),
+        ("TTL Seconds", invite.ttl_sec.map(|it| it.to_string())),
+        ("Max Uses", invite.max_uses.map(|it| it.to_string())),
+        ("Group", invite.group.as_ref().map(GroupName::to_string)),
     ] {
-        let value = &invite[field];
-        if let Some(text) = value.as_str() {
-            output::out(&format!("{label}: {}", output::one_line(text)));
-        } else if !value.is_null() {
-            output::out(&format!("{label}: {value}"));
+        if let Some(text) = text {
+            output::out(&format!("{label}: {}", output::one_line(&text)));
         }
     }
-    if let Some(note) = ttl_note(&body["ttlSec"], &invite["ttlSec"]) {
+    if let Some(note) = ttl_note(body.ttl_sec, invite.ttl_sec) {
         output::note(&note);
     }
     // The response has `network` if the request went to localhost, whose links no other device can open.
-    let network = Some(&invite["network"]).filter(|links| links.is_object());
+    let network = invite.network.as_ref();
     if let Some(links) = network {
         let url = output::one_line(shortest_url(links));
         output::out(&format!("Network Invite URL: {url}"));
     }
-    let scanned = network.unwrap_or(&invite);
+    let scanned = network.unwrap_or(links);
     let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
     if is_scanned && is_loopback_url(shortest_url(scanned)) {
         output::note(
@@ -92,8 +105,9 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
 }
 
 /// Returns a note if the server changed the requested lifetime to fit its bounds.
-fn ttl_note(requested_sec: &Value, given_sec: &Value) -> Option<String> {
-    let is_other = requested_sec.is_number() && given_sec.is_number() && requested_sec != given_sec;
+fn ttl_note(requested_sec: Option<i64>, given_sec: Option<u64>) -> Option<String> {
+    let (requested_sec, given_sec) = requested_sec.zip(given_sec)?;
+    let is_other = u64::try_from(requested_sec) != Ok(given_sec);
     is_other.then(|| {
         format!(
             "the invite is valid for {given_sec} s: the server does not allow {requested_sec} s"
@@ -105,45 +119,33 @@ pub(super) fn is_loopback_url(url: &str) -> bool {
     url.parse().is_ok_and(|url: Host| url.is_here())
 }
 
-fn request(args: &InviteArgs) -> Result<Value, Failure> {
-    let mut body = Map::new();
-    if args.ttl_sec.is_some() {
-        body.insert(
-            "ttlSec".into(),
-            flags::integer("ttl-sec", args.ttl_sec.as_deref())?.into(),
-        );
-    }
-    if args.max_uses.is_some() {
-        body.insert(
-            "maxUses".into(),
-            flags::integer("max-uses", args.max_uses.as_deref())?.into(),
-        );
-    }
-    if let Some(label) = args.label.as_deref() {
-        body.insert("workerLabel".into(), label.into());
-    }
-    if let Some(group) = &args.group {
-        body.insert("group".into(), group.as_str().into());
-    }
-    Ok(Value::Object(body))
+fn request(args: &InviteArgs) -> Result<Request<'_>, Failure> {
+    let integer =
+        |flag: &str, typed: Option<&str>| typed.map(|_| flags::integer(flag, typed)).transpose();
+    Ok(Request {
+        ttl_sec: integer("ttl-sec", args.ttl_sec.as_deref())?,
+        max_uses: integer("max-uses", args.max_uses.as_deref())?,
+        worker_label: args.label.as_deref(),
+        group: args.group.as_ref(),
+    })
 }
 
 /// Returns the invite's shortest link, whose QR code has the largest modules and is easiest to scan.
-fn shortest_url(invite: &Value) -> &str {
-    ["shortInviteUrl", "phraseInviteUrl", "inviteUrl"]
-        .iter()
-        .find_map(|field| invite[field].as_str())
-        .unwrap_or_default()
+fn shortest_url(links: &NetworkLinks) -> &str {
+    let short = links.short_invite_url.as_deref();
+    let short = short.or(links.phrase_invite_url.as_deref());
+    short.unwrap_or(&links.invite_url)
 }
 
-fn terminal_qr(invite: &Value) -> Result<String, Failure> {
-    qr::terminal(shortest_url(invite))
+fn terminal_qr(links: &NetworkLinks) -> Result<String, Failure> {
+    qr::terminal(shortest_url(links))
         .map_err(|error| Failure::message(format!("Cannot make a QR code: {error}")))
 }
 
-fn write_png(invite: &Value, path: &Path) -> Result<PathBuf, Failure> {
-    let png = invite["inviteQrDataUrl"]
-        .as_str()
+fn write_png(links: &NetworkLinks, path: &Path) -> Result<PathBuf, Failure> {
+    let png = links
+        .invite_qr_data_url
+        .as_deref()
         .and_then(|url| url.strip_prefix("data:image/png;base64,"))
         .and_then(|text| BASE64.decode(text).ok())
         .ok_or_else(|| Failure::message("The server sent no QR code"))?;
@@ -162,13 +164,13 @@ mod tests {
 
     #[test]
     fn changed_ttl_and_loopback_links_are_detected() {
-        let note = ttl_note(&5.into(), &60.into()).unwrap();
+        let note = ttl_note(Some(5), Some(60)).unwrap();
         assert_eq!(
             note,
             "the invite is valid for 60 s: the server does not allow 5 s"
         );
-        assert_eq!(ttl_note(&60.into(), &60.into()), None);
-        assert_eq!(ttl_note(&Value::Null, &3600.into()), None);
+        assert_eq!(ttl_note(Some(60), Some(60)), None);
+        assert_eq!(ttl_note(None, Some(3600)), None);
         for (url, is_none) in [
             ("http://127.0.0.1:8080/j/k7m2xqa", true),
             ("http://localhost/p/lamp-river", true),

@@ -1,10 +1,10 @@
 //! `cluster invites` and `revoke-invite`: lists and revokes invites.
 
-use serde_json::Value;
+use shared::api::InviteRow;
 
 use crate::connection::settings;
 use crate::connection::settings::ServerArgs;
-use crate::listing::{self, ListArgs, text};
+use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -18,24 +18,30 @@ pub(crate) struct RevokeArgs {
 
 pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
     let invites = args.server.client()?.invites()?;
-    listing::show(args, "invites", &invites, "/invites", columns);
+    listing::show(
+        args,
+        "invites",
+        &invites.json,
+        &invites.parsed.invites,
+        columns,
+    );
     Ok(())
 }
 
-fn columns(row: &Value) -> Vec<String> {
-    let uses = match row["maxUses"].as_u64() {
-        None => format!("{} used", row["uses"]),
-        Some(max) => format!("{}/{max} used", row["uses"]),
+fn columns(row: &InviteRow) -> Vec<String> {
+    let uses = match row.max_uses {
+        None => format!("{} used", row.uses),
+        Some(max) => format!("{}/{max} used", row.uses),
     };
     let notes = [
-        row["label"].as_str().map(str::to_owned),
-        row["group"].as_str().map(|it| format!("group {it}")),
+        row.label.clone(),
+        row.group.as_ref().map(|it| format!("group {it}")),
     ];
     vec![
-        text(&row["jti"]).into(),
-        text(&row["state"]).into(),
+        row.jti.clone(),
+        output::api_name(row.state),
         uses,
-        format!("until {}", text(&row["expiresAt"])),
+        format!("until {}", row.expires_at),
         notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
 }
@@ -49,11 +55,8 @@ pub(super) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
             "'{jti}' is not the id of an invite"
         )));
     }
-    let response: Value = args.server.client()?.revoke_invite(jti)?;
+    let response = args.server.client()?.revoke_invite(jti)?;
     output::out(&format!("Invite {jti}: revoked"));
-    output::out(&format!(
-        "Disconnected workers: {}",
-        response["disconnected"]
-    ));
+    output::out(&format!("Disconnected workers: {}", response.disconnected));
     Ok(())
 }

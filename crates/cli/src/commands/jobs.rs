@@ -1,13 +1,14 @@
 //! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: lists and controls jobs.
 
+use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use serde_json::Value;
+use shared::api::{ControlState, IsoTime, JobStatus};
 
 use crate::connection::settings;
 use crate::connection::settings::{JobArgs, ServerArgs};
 use crate::flags;
 use crate::job::waiting::{self, Wait};
-use crate::listing::{self, ListArgs, text};
+use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -50,17 +51,14 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         .filter_map(|(name, value)| Some((name, value.as_deref()?)))
         .collect();
     if filters.is_empty() {
-        listing::show(
-            &args.list,
-            "jobs",
-            &client.metrics()?,
-            "/runtime/jobs",
-            columns,
-        );
+        let metrics = client.job_metrics()?;
+        let jobs = &metrics.parsed.runtime.jobs;
+        listing::show(&args.list, "jobs", &metrics.json, jobs, metrics_columns);
     } else {
-        let list: Value = client.jobs(&filters)?;
-        listing::show(&args.list, "jobs", &list, "/jobs", columns_with_name);
-        if list["next"].is_string() {
+        let list = client.jobs(&filters)?;
+        let jobs = &list.parsed.jobs;
+        listing::show(&args.list, "jobs", &list.json, jobs, list_columns);
+        if list.parsed.next.is_some() {
             output::err("Note: only the newest are listed; --status and --search narrow them down");
         }
     }
@@ -77,48 +75,56 @@ pub(super) fn watch(args: &WatchArgs) -> Result<(), Failure> {
 }
 
 pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
-    let response: Value = server.client()?.stop_all()?;
-    output::out(&format!("Stopped jobs: {}", response["stopped"]));
+    let response = server.client()?.stop_all()?;
+    output::out(&format!("Stopped jobs: {}", response.stopped));
     Ok(())
 }
 
-/// Formats a row of the job list, which has its shard counts under `task.shards`, unlike a row of the metrics.
-fn columns_with_name(state: &Value) -> Vec<String> {
-    let (mut row, shards) = (state.clone(), &state["task"]["shards"]);
-    row["totalShards"] = shards["total"].clone();
-    row["completedShards"] = shards["completed"].clone();
-    let mut columns = columns(&row);
-    columns.push(text(&state["task"]["name"]).into());
-    columns.push(
-        state["key"]
-            .as_str()
+fn list_columns(job: &JobView) -> Vec<String> {
+    vec![
+        job.job_id.clone(),
+        state_cell(job.status, job.control_state),
+        shards_cell(job.task.shards.map(|it| (it.completed, it.total))),
+        since_cell(job.created_at),
+        job.task.name.clone().unwrap_or_default(),
+        job.key
+            .as_ref()
             .map_or_else(String::new, |key| format!("by {key}")),
-    );
-    columns
+    ]
 }
 
-fn columns(row: &Value) -> Vec<String> {
-    let state = match text(&row["controlState"]) {
-        "" | "running" => text(&row["status"]),
-        paused_or_cancelled => paused_or_cancelled,
-    };
-    let shards = match row["totalShards"].as_u64() {
-        None => "as a whole".into(),
-        Some(total) => format!("{}/{total} shards", row["completedShards"]),
-    };
+fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
     vec![
-        text(&row["jobId"]).into(),
-        state.into(),
-        shards,
-        format!("since {}", text(&row["createdAt"])),
+        job.job_id.clone(),
+        state_cell(job.status, job.control_state),
+        shards_cell(job.completed_shards.zip(job.total_shards)),
+        since_cell(Some(job.created_at)),
     ]
+}
+
+fn state_cell(status: JobStatus, control_state: ControlState) -> String {
+    match control_state {
+        ControlState::Running => output::api_name(status),
+        ControlState::Paused | ControlState::Cancelled => output::api_name(control_state),
+    }
+}
+
+fn shards_cell(shards: Option<(u64, u64)>) -> String {
+    match shards {
+        None => "as a whole".into(),
+        Some((completed, total)) => format!("{completed}/{total} shards"),
+    }
+}
+
+fn since_cell(created_at: Option<IsoTime>) -> String {
+    format!("since {}", created_at.map(String::from).unwrap_or_default())
 }
 
 pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failure> {
     let job = settings::job_id(args.target.job.as_deref().or(args.job_id.as_deref()))?;
     let response = args.target.server.client()?.control_job(job, action);
-    let response: Value = response.map_err(|error| explained(error, job))?;
-    let state = output::one_line(response["controlState"].as_str().unwrap_or("unknown"));
+    let response = response.map_err(|error| explained(error, job))?;
+    let state = output::api_name(response.control_state);
     output::out(&format!("Job {job}: {state}"));
     Ok(())
 }

@@ -1,9 +1,8 @@
 //! `cluster keys`: lists, creates and revokes client keys.
 
-use serde_json::Value;
-use shared::api::KeyRole;
+use shared::api::{KeyRole, KeyRow};
 
-use crate::listing::{self, ListArgs, text};
+use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -24,20 +23,21 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
     let client = args.list.server.client()?;
     match (args.action.as_deref(), args.name.as_deref()) {
         (None, _) => {
-            listing::show(&args.list, "keys", &client.keys()?, "/keys", columns);
+            let keys = client.keys()?;
+            listing::show(&args.list, "keys", &keys.json, &keys.parsed.keys, columns);
             Ok(())
         }
         (Some("add"), Some(name)) => {
-            let created: Value = client.add_key(name, role(args)?)?;
+            let created = client.add_key(name, role(args)?)?;
             if args.list.is_json() {
-                output::json(&created);
+                output::json(&created.json);
                 return Ok(());
             }
             output::err(&format!(
                 "The key of {name}, which is shown only now. Its holder can save it with `cluster login --host {}`:",
                 client.host()
             ));
-            output::out(text(&created["key"]));
+            output::out(&created.parsed.key);
             Ok(())
         }
         (Some("remove"), Some(name)) => {
@@ -60,10 +60,10 @@ fn role(args: &KeysArgs) -> Result<KeyRole, Failure> {
         .map_err(|error| Failure::usage(format!("--role {error}")))
 }
 
-fn columns(row: &Value) -> Vec<String> {
+fn columns(row: &KeyRow) -> Vec<String> {
     vec![
-        text(&row["name"]).into(),
-        text(&row["role"]).into(),
-        format!("since {}", text(&row["createdAt"])),
+        row.name.clone(),
+        row.role.to_string(),
+        format!("since {}", row.created_at),
     ]
 }

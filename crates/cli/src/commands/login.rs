@@ -2,7 +2,6 @@
 
 use console::Term;
 use sdk::{Client, Host};
-use serde::de::IgnoredAny;
 use shared::secrets;
 
 use crate::connection::account::Account;
@@ -20,7 +19,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let key = secrets::typed_key(&key);
     settings::check_key(&key)?;
     let client = Client::new(host, &key);
-    client.check_key::<IgnoredAny>()?;
+    client.check_key()?;
     let host = client.host();
     let path = Account::new(host, &key).write().map_err(|error| {
         Failure::message(format!(

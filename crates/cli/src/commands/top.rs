@@ -4,12 +4,12 @@ use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
-use shared::api::{ClusterMetrics, WorkerMetrics};
+use sdk::views::JobView;
+use shared::api::{ClusterMetrics, ControlState, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
-use crate::listing::{aligned, text};
+use crate::listing::aligned;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -23,8 +23,8 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let (mut outage, progress) = (Outage::default(), Progress::new());
     let mut before: Option<(Instant, u64)> = None;
     loop {
-        let (metrics, jobs): (ClusterMetrics, Value) = outage.retry(&client, &progress, || {
-            Ok((client.metrics()?, client.jobs(&FILTERS)?))
+        let (metrics, jobs) = outage.retry(&client, &progress, || {
+            Ok((client.metrics()?, client.jobs(&FILTERS)?.parsed.jobs))
         })?;
         let (now, done) = (Instant::now(), metrics.workers.totals.completed_jobs);
         let rate = before.map(|(then, had)| {
@@ -40,7 +40,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
 }
 
 /// Returns the lines of one screen. `rate` is in shards per second.
-fn page(host: &str, metrics: &ClusterMetrics, jobs: &Value, rate: Option<f64>) -> Vec<String> {
+fn page(host: &str, metrics: &ClusterMetrics, jobs: &[JobView], rate: Option<f64>) -> Vec<String> {
     let workers = metrics
         .workers
         .workers
@@ -59,7 +59,6 @@ fn page(host: &str, metrics: &ClusterMetrics, jobs: &Value, rate: Option<f64>) -
         ),
         String::new(),
     ];
-    let jobs = jobs["jobs"].as_array().map_or(&[][..], Vec::as_slice);
     let mut rows = vec![
         ["JOB", "NAME", "STATE", "SHARDS", "FAILED"]
             .map(str::to_owned)
@@ -78,29 +77,21 @@ fn page(host: &str, metrics: &ClusterMetrics, jobs: &Value, rate: Option<f64>) -
     page
 }
 
-fn job_row(job: &Value) -> Vec<String> {
-    let shards = &job["task"]["shards"];
-    let state = match (text(&job["controlState"]), text(&job["waiting"])) {
-        ("paused", _) => "paused".to_owned(),
-        (_, "") => text(&job["status"]).to_owned(),
-        (_, waiting) => format!("waits: {waiting}"),
+fn job_row(job: &JobView) -> Vec<String> {
+    let state = match &job.waiting {
+        _ if job.control_state == ControlState::Paused => "paused".to_owned(),
+        Some(waiting) => format!("waits: {waiting}"),
+        None => output::api_name(job.status),
     };
-    let count = |count: &Value| {
-        count
-            .as_u64()
-            .map_or_else(String::new, |count| count.to_string())
+    let (done, failed) = match job.task.shards {
+        Some(it) => (
+            format!("{}/{}", it.completed, it.total),
+            it.failed.to_string(),
+        ),
+        None => ("as a whole".to_owned(), String::new()),
     };
-    let done = match shards["total"].as_u64() {
-        Some(total) => format!("{}/{total}", count(&shards["completed"])),
-        None => "as a whole".to_owned(),
-    };
-    vec![
-        text(&job["jobId"]).to_owned(),
-        text(&job["task"]["name"]).to_owned(),
-        state,
-        done,
-        count(&shards["failed"]),
-    ]
+    let name = job.task.name.clone().unwrap_or_default();
+    vec![job.job_id.clone(), name, state, done, failed]
 }
 
 fn worker_row(worker: &WorkerMetrics) -> Vec<String> {

@@ -7,7 +7,6 @@ use std::thread;
 use std::time::Duration;
 
 use sdk::Client;
-use serde::de::IgnoredAny;
 use serde_json::json;
 use shared::api::{InviteCreated, InviteRequest};
 use shared::ids::Digest32;
@@ -87,7 +86,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
     let client = Client::new(server.host.clone(), &server.key);
     if args.managed && args.data_dir.is_none() {
         // Cancel leftover jobs: the program that submitted them has exited.
-        client.stop_all::<IgnoredAny>()?;
+        client.stop_all()?;
     }
     let own_link = (!args.no_worker)
         .then(|| own_link(&server, &client))

@@ -1,11 +1,12 @@
 //! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: lists and controls workers.
 
+use sdk::views::WorkerView;
 use sdk::{CallError, WorkerAction};
-use serde_json::Value;
+use shared::api::WorkerActivity;
 use shared::ids::WorkerId;
 
 use crate::connection::settings::ServerArgs;
-use crate::listing::{self, ListArgs, text};
+use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -18,46 +19,46 @@ pub(crate) struct WorkerArgs {
 }
 
 pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
-    let workers = args.server.client()?.workers()?;
-    listing::show(args, "workers", &workers, "/workers", columns);
-    let banned = workers["banned"].as_array().filter(|_| !args.is_json());
-    for device in banned.into_iter().flatten() {
-        let since = format!("banned since {}", text(&device["bannedAt"]));
-        let line = [text(&device["workerId"]), &since, &refuted(device)].join("  ");
+    let list = args.server.client()?.workers()?;
+    listing::show(args, "workers", &list.json, &list.parsed.workers, columns);
+    for device in list.parsed.banned.iter().filter(|_| !args.is_json()) {
+        let since = format!("banned since {}", device.banned_at);
+        let strikes = outvoted(device.refuted).unwrap_or_default();
+        let line = [device.worker_id.as_str(), &since, &strikes].join("  ");
         output::out(&output::one_line(line.trim_end()));
     }
     Ok(())
 }
 
-fn columns(row: &Value) -> Vec<String> {
-    let is_limited = row["dataLimitReached"] == true;
-    let state = match text(&row["state"]) {
-        _ if row["draining"] == true => "draining",
-        "idle" if is_limited => "limited",
-        state => state,
+fn columns(row: &WorkerView) -> Vec<String> {
+    let is_limited = row.data_limit_reached;
+    let state = match row.state {
+        _ if row.condition.draining => "draining",
+        WorkerActivity::Idle if is_limited => "limited",
+        WorkerActivity::Idle => "idle",
+        WorkerActivity::Busy => "busy",
     };
     let notes = [
-        row["group"].as_str().map(|it| format!("group {it}")),
-        Some(refuted(row)).filter(|it| !it.is_empty()),
-        row["memoryMb"].as_u64().map(|mb| format!("{mb} MB")),
-        (row["gpu"] == true).then(|| "GPU".to_owned()),
+        row.condition.group.as_ref().map(|it| format!("group {it}")),
+        outvoted(row.condition.refuted),
+        row.memory_mb.map(|mb| format!("{mb} MB")),
+        row.gpu.then(|| "GPU".to_owned()),
         is_limited.then(|| "daily data limit reached".to_owned()),
     ];
     vec![
-        text(&row["workerId"]).into(),
+        row.worker_id.to_string(),
         state.into(),
-        format!("{} slots", row["maxSlots"]),
-        format!("{} held", row["inFlightCount"]),
+        format!("{} slots", row.max_slots),
+        format!("{} held", row.in_flight_count),
         notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
 }
 
-/// Describes the number of jobs in which a device was outvoted; empty if there are none.
-fn refuted(row: &Value) -> String {
-    match row["refuted"].as_u64() {
-        None | Some(0) => String::new(),
-        Some(1) => "outvoted in a job".into(),
-        Some(jobs) => format!("outvoted in {jobs} jobs"),
+fn outvoted(jobs: u32) -> Option<String> {
+    match jobs {
+        0 => None,
+        1 => Some("outvoted in a job".into()),
+        jobs => Some(format!("outvoted in {jobs} jobs")),
     }
 }
 
@@ -73,8 +74,7 @@ pub(super) fn control(args: &WorkerArgs, action: WorkerAction) -> Result<(), Fai
         .server
         .client()?
         .control_worker(worker.as_str(), action);
-    let response: Value = response.map_err(explained)?;
-    let state = output::one_line(text(&response["state"]));
+    let state = output::api_name(response.map_err(explained)?.state);
     output::out(&format!("Worker {worker}: {state}"));
     Ok(())
 }

@@ -6,7 +6,6 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use sdk::{Client, Host};
-use serde::de::IgnoredAny;
 use shared::{env_file, mnemonic, secrets};
 
 use crate::connection::account::Account;
@@ -43,7 +42,7 @@ impl ServerArgs {
     /// Returns a client after checking its key with the server, so that later failures can be retried as outages.
     pub(crate) fn checked_client(&self) -> Result<Client, Failure> {
         let client = self.client()?;
-        client.check_key::<IgnoredAny>()?;
+        client.check_key()?;
         Ok(client)
     }
 

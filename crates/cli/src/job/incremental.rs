@@ -145,7 +145,7 @@ impl Incremental {
             Ok(record) => record,
             Err(reason) => return none(reason),
         };
-        let earlier = match client.job::<JobState>(&record.job) {
+        let earlier = match client.job(&record.job) {
             Err(CallError::Rejected { status, .. }) if status == 404 => {
                 return none("this server does not have the job of the last run");
             }

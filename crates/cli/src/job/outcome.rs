@@ -42,7 +42,7 @@ pub(crate) fn fetch(
     };
     let on_interrupt = detach.clone();
     interrupt::on_exit(move || output::err(&format!("\n{}", on_interrupt())))?;
-    let state: JobState = client.job(job)?;
+    let state = client.job(job)?;
     let name = match &state.task {
         TaskView::RunJs(task) => task.name.as_deref(),
         TaskView::Add { .. } => None,
@@ -53,11 +53,7 @@ pub(crate) fn fetch(
     {
         delivery::flag_earlier_output(&options.destination, !state.is_sharded());
     }
-    let is_running = || {
-        !client
-            .job::<JobState>(job)
-            .is_ok_and(|state| state.status.is_final())
-    };
+    let is_running = || !client.job(job).is_ok_and(|state| state.status.is_final());
     match fetched {
         Err(Failure::PipeClosed) if is_running() => output::err(&detach()),
         _ => bookmark.remove(),
@@ -82,7 +78,7 @@ fn fetch_results(
             verification::report(&client.job(job)?);
         }
         if options.with_state {
-            let state = output::json_text(&client.job(job)?);
+            let state = output::json_text(&client.job_json(job)?);
             match destination.is_stdout() {
                 true => output::err(&state),
                 false => output::out(&state),
@@ -113,7 +109,7 @@ fn fetch_results(
     let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
     if options.with_state {
-        output::json(&client.job(job)?);
+        output::json(&client.job_json(job)?);
         if destination.is_stdout() {
             return returned.map(drop);
         }

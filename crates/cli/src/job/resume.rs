@@ -6,7 +6,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use sdk::{CallError, Client};
-use shared::api::{JobState, JobStatus, RunRequest};
+use shared::api::{JobStatus, RunRequest};
 use shared::ids::Digest32;
 
 use crate::connection::settings;
@@ -35,7 +35,7 @@ impl Bookmark {
         let Some(job) = job.filter(|job| settings::is_id(job)) else {
             return Ok(None);
         };
-        match client.job::<JobState>(&job) {
+        match client.job(&job) {
             Ok(state) if state.status != JobStatus::Failed => {
                 output::err(&format!("Job {job}"));
                 output::err(

@@ -2,8 +2,8 @@
 
 use indicatif::HumanCount;
 use sdk::Client;
-use serde_json::Value;
-use ureq::http::Method;
+use sdk::views::{JobView, RunView, WithJson};
+use shared::api::ShardCounts;
 
 use crate::terminal::output;
 
@@ -11,21 +11,20 @@ use crate::terminal::output;
 const POSITION_PREFIX: &str = "job.js:";
 
 /// Prints the notes for a finished job.
-pub(crate) fn report(client: &Client, job: &str, state: &Value) {
-    let notes = match state["task"]["shards"]["failed"].as_u64() {
-        Some(failed) if failed > 0 => vec![of_shards(client, job, state, failed)],
+pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
+    let notes = match state.parsed.task.shards {
+        Some(shards) if shards.failed > 0 => vec![of_shards(client, job, shards)],
         Some(_) => Vec::new(),
-        None => of_run(&state["result"]),
+        None => RunView::of(state.result()).map(of_run).unwrap_or_default(),
     };
     for note in notes {
         output::err(&format!("Note: {}", output::one_line(&note)));
     }
 }
 
-/// Returns the notes for a single run's envelope, and none for any other result.
-pub(crate) fn of_run(run: &Value) -> Vec<String> {
+fn of_run(run: RunView) -> Vec<String> {
     let mut notes = Vec::new();
-    let stack = run["error"]["stack"].as_str().unwrap_or_default();
+    let stack = run.error.and_then(|it| it.stack).unwrap_or_default();
     // A compile error's stack starts with the position, which its message already has.
     if let Some((_, position)) = stack
         .split_once(POSITION_PREFIX)
@@ -36,29 +35,31 @@ pub(crate) fn of_run(run: &Value) -> Vec<String> {
             notes.push(format!("it was thrown in line {line}, column {column}"));
         }
     }
-    let reported = run["notes"].as_array().into_iter().flatten();
-    notes.extend(reported.filter_map(Value::as_str).map(str::to_owned));
-    let dropped = run["stats"]["droppedLogs"].as_u64().unwrap_or(0);
+    notes.extend(run.notes);
+    let dropped = run.stats.map_or(0, |it| it.dropped_logs);
     if dropped > 0 {
-        let kept = run["logs"].as_array().map_or(0, Vec::len);
-        let dropped = HumanCount(dropped);
+        let kept = run.logs.len();
+        let dropped = HumanCount(dropped.into());
         notes.push(format!(
             "{dropped} earlier lines of output were dropped; the last {kept} are kept"
         ));
     }
-    if run["output"]["truncated"] == true {
+    if run.output.truncated {
         notes.push("the output was longer: this is its beginning".to_owned());
     }
     notes
 }
 
 /// Describes how many shards failed, with the first one's error if the server still has it.
-fn of_shards(client: &Client, job: &str, state: &Value, failed: u64) -> String {
-    let total = HumanCount(state["task"]["shards"]["total"].as_u64().unwrap_or(0));
+fn of_shards(client: &Client, job: &str, shards: ShardCounts) -> String {
+    let total = HumanCount(shards.total);
     let why = first_failure(client, job).map_or_else(String::new, |(shard, error)| {
         format!("; shard {shard} for example: {error}")
     });
-    format!("{} of {total} shards failed{why}", HumanCount(failed))
+    format!(
+        "{} of {total} shards failed{why}",
+        HumanCount(shards.failed)
+    )
 }
 
 fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
@@ -66,15 +67,12 @@ fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
     const MAX_PAGES: usize = 40;
     let mut after = 0;
     for _ in 0..MAX_PAGES {
-        let path = format!("/api/jobs/{job}/events?limit=256&after={after}");
-        let page: Value = client.ask(Method::GET, &path, None).ok()?.json()?;
-        let events = page["events"].as_array()?;
-        if let Some(event) = events.iter().find(|event| event["type"] == "shard_failed") {
-            let error = event["error"].as_str()?.to_owned();
-            return Some((event["shardIndex"].as_u64()?, error));
+        let page = client.events(job, after).ok()?;
+        if let Some(event) = page.events.iter().find(|event| event.error.is_some()) {
+            return event.shard_index.zip(event.error.clone());
         }
-        after = events.last()?["seq"].as_u64()?;
-        if page["hasMore"] != true {
+        after = page.events.last()?.seq;
+        if !page.has_more {
             return None;
         }
     }
@@ -85,17 +83,18 @@ fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
 mod tests {
     use serde_json::json;
 
-    use super::of_run;
+    use super::{RunView, of_run};
 
     #[test]
     fn notes_report_error_position_and_truncated_output() {
         let run = json!({
-            "ok": false, "logs": ["[log] 2"], "notes": ["-0 became 0"], "stats": {"droppedLogs": 49_840},
+            "ok": false, "exitCode": 1, "logs": ["[log] 2"], "notes": ["-0 became 0"],
+            "stats": {"droppedLogs": 49_840, "serializedReturnBytes": 0},
             "output": {"text": "[log] 2", "truncated": true},
             "error": {"message": "x", "stack": "Error: x\n    at eval (job.js:12:5)\n    at job.js:1:1"},
         });
         assert_eq!(
-            of_run(&run),
+            of_run(RunView::of(&run).unwrap()),
             [
                 "it was thrown in line 12, column 5",
                 "-0 became 0",
@@ -103,7 +102,10 @@ mod tests {
                 "the output was longer: this is its beginning",
             ]
         );
-        let compiled = json!({"error": {"message": "x (line 1, column 2)", "stack": "job.js:1:2"}});
-        assert!(of_run(&compiled).is_empty() && of_run(&json!(42)).is_empty());
+        let compiled = json!({
+            "ok": false, "exitCode": 1, "error": {"message": "x (line 1, column 2)", "stack": "job.js:1:2"},
+        });
+        assert!(of_run(RunView::of(&compiled).unwrap()).is_empty());
+        assert!(RunView::of(&json!(42)).is_none());
     }
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use sdk::views::{CreatedView, JobView, RunView, WithJson};
 use sdk::{CallError, Client, PollOptions};
-use serde_json::Value;
+use shared::api::{ControlState, ExecutionModel, JobStatus};
 
 use crate::connection::outage::{FOREVER, Outage};
 use crate::connection::settings;
@@ -89,15 +90,14 @@ impl Wait {
 }
 
 /// Prints the job's id and each change of its status, then its result.
-pub(crate) fn for_result(client: &Client, created: &Value, wait: Wait) -> Result<(), Failure> {
-    let Some(job) = created["jobId"].as_str() else {
-        return Err(Failure::message(format!(
-            "{} responded without a job id",
-            client.host()
-        )));
-    };
+pub(crate) fn for_result(
+    client: &Client,
+    created: &CreatedView,
+    wait: Wait,
+) -> Result<(), Failure> {
+    let job = &created.job_id;
     wait.say(&format!("Job queued: {}", output::one_line(job)));
-    if let Some(note) = created["note"].as_str() {
+    if let Some(note) = &created.note {
         output::err(&format!("Note: {}", output::one_line(note)));
     }
     follow(client, job, wait)
@@ -113,16 +113,16 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     let (mut seen, mut blocked) = (None, BlockedNotice::default());
     let ended = loop {
         let ended = watch(client, job, &mut wait, &progress, |state, wait| {
-            if has_ended(state) {
+            if state.status.is_final() {
                 progress.clear();
             }
             progress.suspend(|| print_changes(state, &mut seen, wait));
-            if !has_ended(state) {
+            if !state.status.is_final() {
                 // Scripts expect no further lines, so they only get one where the wait might never end.
                 if is_watched || wait.poll.limit == FOREVER {
-                    let is_loading = !state["loading"].is_null();
-                    let paused = (state["controlState"] == "paused").then_some(PAUSED);
-                    blocked.report(state["waiting"].as_str().or(paused), is_loading, &progress);
+                    let paused = (state.control_state == ControlState::Paused).then_some(PAUSED);
+                    let reason = state.waiting.as_deref().or(paused);
+                    blocked.report(reason, state.loading.is_some(), &progress);
                 }
                 progress.show(state);
             }
@@ -135,16 +135,13 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     progress.clear();
     let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     if wait.is_json {
-        output::json(&state);
+        output::json(&state.json);
         return check_outcome(&state);
     }
-    if state["status"] == "failed" {
-        return Err(Failure::message(failed(&state)));
+    if state.parsed.status == JobStatus::Failed {
+        return Err(Failure::message(failed(&state.parsed)));
     }
-    output::out(&format!(
-        "Result: {}",
-        output::result_text(&state["result"])
-    ));
+    output::out(&format!("Result: {}", output::result_text(state.result())));
     run_notes::report(client, job, &state);
     Ok(())
 }
@@ -155,24 +152,28 @@ fn watch(
     job: &str,
     wait: &mut Wait,
     progress: &Progress,
-    mut on_state: impl FnMut(&Value, Wait),
-) -> Result<Option<Value>, Failure> {
+    mut on_state: impl FnMut(&JobView, Wait),
+) -> Result<Option<WithJson<JobView>>, Failure> {
     let mut outage = Outage::default();
-    client.watch(job, wait.poll, |state: Result<&Value, &CallError>| {
-        interrupt::check()?;
-        if let Err(error @ CallError::Unreachable(_)) = state
-            && !wait.has_responded
-        {
-            let text = output::one_line(&error.to_string());
-            return Err(Failure::WithReason(Reason::Unreachable, text));
-        }
-        let Some(state) = outage.observe(client, progress, state) else {
-            return Ok(false);
-        };
-        wait.has_responded = true;
-        on_state(state, *wait);
-        Ok(has_ended(state))
-    })
+    client.watch(
+        job,
+        wait.poll,
+        |state: Result<&WithJson<JobView>, &CallError>| {
+            interrupt::check()?;
+            if let Err(error @ CallError::Unreachable(_)) = state
+                && !wait.has_responded
+            {
+                let text = output::one_line(&error.to_string());
+                return Err(Failure::WithReason(Reason::Unreachable, text));
+            }
+            let Some(state) = outage.observe(client, progress, state) else {
+                return Ok(false);
+            };
+            wait.has_responded = true;
+            on_state(&state.parsed, *wait);
+            Ok(state.parsed.status.is_final())
+        },
+    )
 }
 
 /// Waits for a job to end, passing each state to `on_state`. Returns the final state; `None` on timeout. Fails after
@@ -182,8 +183,8 @@ pub(crate) fn until_ended(
     job: &str,
     poll: PollOptions,
     progress: &Progress,
-    mut on_state: impl FnMut(&Value),
-) -> Result<Option<Value>, Failure> {
+    mut on_state: impl FnMut(&JobView),
+) -> Result<Option<WithJson<JobView>>, Failure> {
     let mut wait = Wait {
         poll,
         has_default_limit: false,
@@ -193,33 +194,28 @@ pub(crate) fn until_ended(
     watch(client, job, &mut wait, progress, |state, _| on_state(state))
 }
 
-fn has_ended(state: &Value) -> bool {
-    matches!(state["status"].as_str(), Some("done" | "failed"))
-}
-
-fn failed(state: &Value) -> String {
-    let why = output::one_line(state["error"].as_str().unwrap_or("unknown"));
+fn failed(state: &JobView) -> String {
+    let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
     format!("Job failed: {why}")
 }
 
 /// Converts a failed job or script into a failure with a detailed exit code.
-fn check_outcome(state: &Value) -> Result<(), Failure> {
-    if state["status"] == "failed" {
-        let reason = match state["controlState"].as_str() {
-            Some("cancelled") => Reason::Cancelled,
-            Some(_) | None => Reason::JobFailed,
+fn check_outcome(state: &WithJson<JobView>) -> Result<(), Failure> {
+    if state.parsed.status == JobStatus::Failed {
+        let reason = match state.parsed.control_state {
+            ControlState::Cancelled => Reason::Cancelled,
+            ControlState::Running | ControlState::Paused => Reason::JobFailed,
         };
-        return Err(Failure::WithReason(reason, failed(state)));
+        return Err(Failure::WithReason(reason, failed(&state.parsed)));
     }
-    let run = &state["result"];
-    if run["ok"] != false {
+    let Some(run) = RunView::of(state.result()).filter(|run| !run.ok) else {
         return Ok(());
-    }
-    let reason = match run["exitCode"].as_u64() {
-        Some(124) => Reason::TimedOut,
-        Some(_) | None => Reason::JobFailed,
     };
-    let message = run["error"]["message"].as_str().unwrap_or("unknown");
+    let reason = match run.exit_code {
+        124 => Reason::TimedOut,
+        _ => Reason::JobFailed,
+    };
+    let message = run.error.as_ref().map_or("unknown", |it| &it.message);
     let text = format!("The script failed: {}", output::one_line(message));
     Err(Failure::WithReason(reason, text))
 }
@@ -243,15 +239,18 @@ fn next_steps(client: &Client, job: &str) -> String {
     )
 }
 
-fn print_changes(state: &Value, seen: &mut Option<(String, String)>, wait: Wait) {
-    let text = |name: &str| state[name].as_str().unwrap_or("unknown").to_owned();
-    let current = (text("status"), text("executionModel"));
-    if seen.as_ref() != Some(&current) {
-        wait.say(&format!("Status: {}", output::one_line(&current.0)));
-        wait.say(&format!(
-            "Execution Model: {}",
-            output::one_line(&current.1)
-        ));
-        *seen = Some(current);
+fn print_changes(
+    state: &JobView,
+    seen: &mut Option<(JobStatus, Option<ExecutionModel>)>,
+    wait: Wait,
+) {
+    let current = Some((state.status, state.execution_model));
+    if *seen != current {
+        let model = state
+            .execution_model
+            .map_or_else(|| "unknown".to_owned(), output::api_name);
+        wait.say(&format!("Status: {}", output::api_name(state.status)));
+        wait.say(&format!("Execution Model: {model}"));
+        *seen = current;
     }
 }

@@ -6,9 +6,8 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
+use serde::Deserialize;
 
-use crate::listing::text;
 use crate::local::engine::{Engine, InspectorError};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
@@ -37,6 +36,18 @@ const READ_STATUS: &str = "(() => {
         headline: text('headline'), explanation: text('explanation'), done: text('done-count'),
         canTryAgain: can('again') };
 })()";
+
+/// The value of [`READ_STATUS`].
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PageStatus {
+    state: String,
+    cause: String,
+    headline: String,
+    explanation: String,
+    done: String,
+    can_try_again: bool,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WorkerOptions<'o> {
@@ -126,7 +137,7 @@ impl<'o> WorkerPage<'o> {
         let (mut reported, mut reported_at) = (String::new(), Instant::now());
         loop {
             let seen = self.read_status()?;
-            match text(&seen["state"]) {
+            match seen.state.as_str() {
                 "left" => return Ok(()),
                 "dismissed" | "blocked" if can_retry(&seen) => {
                     self.report_status(&seen);
@@ -136,7 +147,7 @@ impl<'o> WorkerPage<'o> {
                 "dismissed" | "blocked" => return Err(rejection(&seen)),
                 _ => self.report_status(&seen),
             }
-            let done = text(&seen["done"]);
+            let done = seen.done.as_str();
             if done != reported && reported_at.elapsed() >= REPORT_INTERVAL {
                 (self.options.report)(&format!("{done} pieces done"));
                 (reported, reported_at) = (done.to_owned(), Instant::now());
@@ -156,7 +167,7 @@ impl<'o> WorkerPage<'o> {
         let deadline = Instant::now() + READY_LIMIT;
         loop {
             let seen = self.read_status()?;
-            let state = text(&seen["state"]);
+            let state = seen.state.as_str();
             if wanted.contains(&state) {
                 return Ok(());
             }
@@ -173,7 +184,7 @@ impl<'o> WorkerPage<'o> {
         }
     }
 
-    fn read_status(&mut self) -> Result<Value, PageError> {
+    fn read_status(&mut self) -> Result<PageStatus, PageError> {
         interrupt::check().map_err(PageError::Permanent)?;
         let mut timeouts = 0;
         loop {
@@ -183,7 +194,7 @@ impl<'o> WorkerPage<'o> {
                     if timeouts > 0 && seen.is_ok() {
                         output::err("Note: the browser is responding again");
                     }
-                    return Ok(seen?);
+                    return Ok(PageStatus::deserialize(seen?).unwrap_or_default());
                 }
             }
             if timeouts == 1 {
@@ -192,22 +203,21 @@ impl<'o> WorkerPage<'o> {
         }
     }
 
-    fn report_status(&mut self, seen: &Value) {
+    fn report_status(&mut self, seen: &PageStatus) {
         let status = status(seen);
-        if !text(&seen["headline"]).is_empty() && status != self.status {
+        if !seen.headline.is_empty() && status != self.status {
             (self.options.report)(&output::one_line(&status));
             self.status = status;
         }
     }
 }
 
-fn status(seen: &Value) -> String {
-    let (headline, explanation) = (text(&seen["headline"]), text(&seen["explanation"]));
-    format!("{headline}. {explanation}")
+fn status(seen: &PageStatus) -> String {
+    format!("{}. {}", seen.headline, seen.explanation)
 }
 
 /// Returns the error of a page that is blocked or dismissed.
-fn rejection(seen: &Value) -> PageError {
+fn rejection(seen: &PageStatus) -> PageError {
     let failure = Failure::message(status(seen));
     match can_retry(seen) {
         true => PageError::Transient(failure),
@@ -217,6 +227,6 @@ fn rejection(seen: &Value) -> PageError {
 
 /// Returns whether rejoining may help. The page also offers a retry after a ban, but that needs the operator to act
 /// first.
-fn can_retry(seen: &Value) -> bool {
-    seen["canTryAgain"] == true && seen["cause"] != "banned"
+fn can_retry(seen: &PageStatus) -> bool {
+    seen.can_try_again && seen.cause != "banned"
 }

@@ -6,6 +6,8 @@
 use std::io::{self, IsTerminal, Write};
 
 use console::{Term, truncate_str};
+use sdk::views::RunView;
+use serde::Serialize;
 use serde_json::Value;
 
 /// Prints lines on stdout. A closed pipe (`cluster … | head`) is ignored.
@@ -145,32 +147,28 @@ pub(crate) fn plain(value: &Value) -> String {
     }
 }
 
-/// Formats a job's result for display: a string as it is, a run envelope as lines, anything else as JSON.
-pub(crate) fn result_text(result: &Value) -> String {
-    match result.get("exitCode").and(result.get("output")) {
-        Some(_) => envelope_text(result),
-        None => plain(result),
-    }
+/// Returns the name that an enum's variant has in the API.
+pub(crate) fn api_name(variant: impl Serialize) -> String {
+    plain(&serde_json::to_value(variant).expect("a variant's name is JSON"))
 }
 
-fn envelope_text(envelope: &Value) -> String {
+/// Formats a job's result for display: a string as it is, a run envelope as lines, anything else as JSON.
+pub(crate) fn result_text(result: &Value) -> String {
+    let Some(run) = RunView::of(result) else {
+        return plain(result);
+    };
     let mut lines = vec![
-        format!("ok={} exitCode={}", envelope["ok"], envelope["exitCode"]),
-        format!("durationMs={}", envelope["durationMs"]),
+        format!("ok={} exitCode={}", run.ok, run.exit_code),
+        format!("durationMs={}", run.duration_ms),
     ];
-    if let Some(text) = envelope["output"]["text"]
-        .as_str()
-        .filter(|text| !text.is_empty())
-    {
-        lines.push(format!("output:\n{text}"));
+    if !run.output.text.is_empty() {
+        lines.push(format!("output:\n{}", run.output.text));
     }
-    if let Some(message) = envelope["error"]["message"].as_str() {
-        lines.push(format!("error: {}", one_line(message)));
+    if let Some(error) = &run.error {
+        lines.push(format!("error: {}", one_line(&error.message)));
     }
-    lines.push(format!(
-        "returnValue: {}",
-        escaped(&envelope["returnValue"].to_string())
-    ));
+    let value = escaped(&run.return_value.to_string());
+    lines.push(format!("returnValue: {value}"));
     lines.join("\n")
 }
 

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use indicatif::{
     HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle,
 };
-use serde::Deserialize;
-use serde_json::Value;
-use shared::api::ShardCounts;
+use sdk::views::JobView;
+use shared::api::{ControlState, JobStatus, ShardCounts};
 
 use crate::terminal::estimate::Rate;
 use crate::terminal::output;
@@ -70,14 +69,13 @@ impl Progress {
     }
 
     /// Shows the shards of a polled job state.
-    pub(crate) fn show(&self, state: &Value) {
-        let counts = ShardCounts::deserialize(&state["task"]["shards"]).ok();
-        let fraction = state["progress"].as_f64();
-        if !state["waiting"].is_null() {
+    pub(crate) fn show(&self, state: &JobView) {
+        let (counts, fraction) = (state.task.shards, state.progress);
+        if state.waiting.is_some() {
             self.reset_estimate();
         }
         if counts.is_none() && fraction.is_none() {
-            self.bar.set_message(output::one_line(status_text(state)));
+            self.bar.set_message(status_text(state));
             self.bar.tick();
         }
         self.advance(counts, fraction);
@@ -200,14 +198,13 @@ impl Progress {
 }
 
 /// Returns the status to show for a job without shards.
-fn status_text(state: &Value) -> &str {
-    let status = state["status"].as_str().unwrap_or("");
-    match (status, state["controlState"].as_str()) {
-        ("queued" | "running", Some("paused")) => "paused",
-        ("queued", Some("running")) if state["waiting"].is_null() => {
-            "queued: all devices are busy with other jobs"
+fn status_text(state: &JobView) -> String {
+    match (state.status, state.control_state) {
+        (JobStatus::Queued | JobStatus::Running, ControlState::Paused) => "paused".to_owned(),
+        (JobStatus::Queued, ControlState::Running) if state.waiting.is_none() => {
+            "queued: all devices are busy with other jobs".to_owned()
         }
-        (_, _) => status,
+        (status, _) => output::api_name(status),
     }
 }
 

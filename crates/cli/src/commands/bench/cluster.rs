@@ -1,11 +1,11 @@
 //! The cluster side of a benchmark, which uses only the public API.
 
-use std::str::FromStr;
 use std::time::Instant;
 
+use sdk::views::{JobView, RunView, WithJson, WorkerListView};
 use sdk::{Client, JobAction, PollOptions};
 use serde_json::Value;
-use shared::api::{IsoTime, ReducerView, RunJsRequest};
+use shared::api::{ReducerView, RunJsRequest};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::Parameter;
 
@@ -30,13 +30,8 @@ impl Cluster {
     /// Counts the connected workers and their slots. Fails if there are none.
     pub(super) fn open(client: Client, options: &Options) -> Result<Self, Failure> {
         let workers = workers(&client)?;
-        let number = |name: &str| workers[name].as_u64().unwrap_or_default();
-        let (devices, slots) = (number("count"), number("totalSlots"));
-        let rows = workers["workers"].as_array().map_or(&[][..], Vec::as_slice);
-        if rows
-            .iter()
-            .any(|row| row["inFlightCount"].as_u64() > Some(0))
-        {
+        let (devices, slots) = (workers.count, workers.total_slots);
+        if workers.workers.iter().any(|it| it.in_flight_count > 0) {
             output::err("Note: the cluster works on other jobs, too, which makes it look slower");
         }
         let is_sharded = options.is_sharded && slots > 1;
@@ -82,15 +77,19 @@ impl Cluster {
     }
 
     /// Waits until the job has succeeded or failed, and returns its final state.
-    fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<Value, Failure> {
+    fn ended(
+        &self,
+        id: &str,
+        name: &str,
+        progress: &Progress,
+    ) -> Result<WithJson<JobView>, Failure> {
         let mut waiting = String::new();
-        let on_state = |state: &Value| {
-            let blocked = state["waiting"].as_str();
+        let on_state = |state: &JobView| {
+            let blocked = state.waiting.as_ref();
             waiting = blocked.map_or_else(String::new, |what| format!(", waiting: {what}"));
-            let shards = &state["task"]["shards"];
-            let status = match (shards["completed"].as_u64(), shards["total"].as_u64()) {
-                (Some(done), Some(all)) => format!("{done} of {all} shards"),
-                (_, _) => state["status"].as_str().unwrap_or_default().to_owned(),
+            let status = match state.task.shards {
+                Some(shards) => format!("{} of {} shards", shards.completed, shards.total),
+                None => output::api_name(state.status),
             };
             progress.say(&format!("cluster {name}: {status}{waiting}"));
         };
@@ -106,19 +105,16 @@ impl Cluster {
 
     /// Returns the job's duration by the server's clock, which excludes polling delay.
     fn seconds(&self, id: &str) -> Option<f64> {
-        let metrics: Value = self.client.metrics().ok()?;
-        let jobs = metrics["runtime"]["jobs"].as_array()?;
-        let job = jobs.iter().find(|job| job["jobId"] == id)?;
-        let time = |name: &str| IsoTime::from_str(job[name].as_str()?).ok();
-        let (begun, ended) = (time("createdAt")?, time("updatedAt")?);
-        Some(ended.0.0.saturating_sub(begun.0.0) as f64 / 1000.0)
+        let jobs = self.client.job_metrics().ok()?.parsed.runtime.jobs;
+        let job = jobs.iter().find(|job| job.job_id == id)?;
+        Some(job.updated_at?.0.since(job.created_at.0) as f64 / 1000.0)
     }
 }
 
 /// Returns the worker list. Fails if no worker is connected.
-fn workers(client: &Client) -> Result<Value, Failure> {
-    let workers: Value = client.workers()?;
-    if workers["count"].as_u64().unwrap_or_default() > 0 {
+fn workers(client: &Client) -> Result<WorkerListView, Failure> {
+    let workers = client.workers()?.parsed;
+    if workers.count > 0 {
         return Ok(workers);
     }
     Err(Failure::message(format!(
@@ -158,23 +154,24 @@ impl Side for Cluster {
         };
         let started = Instant::now();
         let created = self.client.run_js(&self.request(job)?);
-        let created: Value = created.map_err(|error| failed(&error.to_string()))?;
-        let id = created["jobId"].as_str().unwrap_or_default();
+        let created = created.map_err(|error| failed(&error.to_string()))?;
+        let id = &created.job_id;
         let state = self.ended(id, name, progress).inspect_err(|_| {
             // Cancel the abandoned job to free the workers.
-            let _: Result<Value, _> = self.client.control_job(id, JobAction::Cancel);
+            let _ = self.client.control_job(id, JobAction::Cancel);
         })?;
         let watched = started.elapsed().as_secs_f64();
-        let result = &state["result"];
-        if let Some(error) = state["error"].as_str() {
+        if let Some(error) = &state.parsed.error {
             return Err(failed(error));
         }
-        if result["ok"] == false {
+        let run = RunView::of(state.result());
+        if let Some(run) = run.as_ref().filter(|run| !run.ok) {
             return Err(failed(
-                result["error"]["message"].as_str().unwrap_or("it failed"),
+                run.error.as_ref().map_or("it failed", |it| &it.message),
             ));
         }
-        let numbers = result.get("aggregate").unwrap_or(&result["returnValue"]);
+        let returned = run.map(|run| run.return_value).unwrap_or_default();
+        let numbers = state.aggregate().unwrap_or(&returned);
         Ok(Outcome {
             seconds: self.seconds(id).unwrap_or(watched),
             sums: job.sums(numbers)?,

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use sdk::views::WorkerView;
 
 use super::finding::Finding;
 use crate::terminal::output;
@@ -37,25 +37,16 @@ pub(super) struct Browsers {
 }
 
 impl Browsers {
-    /// Replaces the workers with those in the responses of `/api/workers` and `/api/metrics/cluster`.
-    pub(super) fn set(&mut self, workers: &Value, metrics: &Value) {
-        let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-        let platforms = list(&metrics["workers"]["workers"])
-            .into_iter()
-            .filter_map(|it| {
-                let platform = it["capabilities"]["platform"].as_str()?;
-                Some((output::plain(&it["workerId"]), platform.to_owned()))
-            });
-        let mut platforms: BTreeMap<_, _> = platforms.collect();
+    /// Replaces the workers. `platforms` has the platform of each worker id, if it is known.
+    pub(super) fn set(&mut self, workers: &[WorkerView], mut platforms: BTreeMap<String, String>) {
         self.kinds.clear();
-        for worker in list(&workers["workers"]) {
-            let id = output::plain(&worker["workerId"]);
-            let features = Vec::from_iter(list(&worker["features"]).iter().map(output::plain));
+        for worker in workers {
+            let id = worker.worker_id.to_string();
             let kind = Kind {
                 platform: platforms.remove(&id).unwrap_or("an unknown system".into()),
-                features: features.join(" "),
+                features: worker.features.join(" "),
             };
-            if worker["draining"] != true {
+            if !worker.condition.draining {
                 self.kinds.entry(kind).or_default().push(id);
             }
         }
@@ -157,11 +148,16 @@ mod tests {
 
     #[test]
     fn each_kind_of_browser_gets_its_own_verdict() {
-        let rows = [("a", "Linux"), ("b", "iPhone"), ("c", "iPhone")].map(|(id, platform)| {
-            json!({"workerId": id, "features": ["simd"], "capabilities": {"platform": platform}})
+        let platforms = [("a", "Linux"), ("b", "iPhone"), ("c", "iPhone")];
+        let workers = platforms.map(|(id, _)| {
+            let row = json!({
+                "workerId": id, "state": "idle", "inFlightCount": 0, "maxSlots": 1, "features": ["simd"],
+            });
+            serde_json::from_value::<WorkerView>(row).unwrap()
         });
-        let (mut browsers, workers) = (Browsers::default(), json!({"workers": rows}));
-        browsers.set(&workers, &json!({"workers": workers}));
+        let platforms = platforms.map(|(id, platform)| (id.to_owned(), platform.to_owned()));
+        let mut browsers = Browsers::default();
+        browsers.set(&workers, platforms.into());
         browsers.set_engine("a", "Chromium");
         browsers.set_engine("c", "WebKit");
         let finding = |outcomes: [Outcome; 3]| {

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use sdk::Host;
-use serde_json::Value;
+use serde::Deserialize;
 use shared::envelope::VerifyingKey;
 
 use super::finding::Finding;
@@ -18,6 +18,16 @@ const MAKE_ANOTHER: &str = "make another with `cluster invite`";
 const TOKEN_PARAMETER: &str = "invite=";
 /// Path prefixes of short links and phrase links.
 const LINKS: [&str; 2] = ["/j/", "/p/"];
+
+/// The payload of a token.
+#[derive(Deserialize)]
+struct Claims {
+    typ: String,
+    /// The id of the server's signing key.
+    kid: Option<String>,
+    /// The expiry, in seconds since 1970.
+    exp: Option<u64>,
+}
 
 /// Checks `given`, which is a token, a worker page URL with a token, or a link that redirects to one.
 pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, info: &ServerInfo) -> Finding {
@@ -81,14 +91,14 @@ fn token_in(url: &str) -> Option<&str> {
 }
 
 /// Decodes the invite's claims without verifying the signature, which only the server can do.
-fn claims(token: &str) -> Option<Value> {
+fn claims(token: &str) -> Option<Claims> {
     let payload = token.trim().strip_prefix("v1.")?.split('.').next()?;
-    let claims: Value = serde_json::from_slice(&BASE64URL.decode(payload).ok()?).ok()?;
-    (claims["typ"] == "worker_invite").then_some(claims)
+    let claims: Claims = serde_json::from_slice(&BASE64URL.decode(payload).ok()?).ok()?;
+    (claims.typ == "worker_invite").then_some(claims)
 }
 
 /// Checks the signing key and expiry in the claims. Returns the seconds of validity left.
-fn check_status(claims: &Value, info: &ServerInfo) -> Result<u64, Finding> {
+fn check_status(claims: &Claims, info: &ServerInfo) -> Result<u64, Finding> {
     let ours = info.config.job_signing_key_id;
     let previous = info
         .config
@@ -97,7 +107,7 @@ fn check_status(claims: &Value, info: &ServerInfo) -> Result<u64, Finding> {
     let previous = previous.and_then(|key| VerifyingKey::from_spki_b64(key).ok());
     let known = [Some(ours), previous.map(|key| key.kid())];
     let now_sec = info.health.now.0.0 / 1000;
-    if let Some(kid) = claims["kid"].as_str().filter(|kid| {
+    if let Some(kid) = claims.kid.as_deref().filter(|kid| {
         known
             .iter()
             .flatten()
@@ -112,10 +122,10 @@ fn check_status(claims: &Value, info: &ServerInfo) -> Result<u64, Finding> {
             MAKE_ANOTHER,
         ));
     }
-    let left_sec = claims["exp"].as_u64().unwrap_or(0).checked_sub(now_sec);
+    let left_sec = claims.exp.unwrap_or(0).checked_sub(now_sec);
     match left_sec {
         None => Err(Finding::fail("it has expired", MAKE_ANOTHER)),
-        Some(left) if claims["kid"].is_null() => Err(Finding::warn(
+        Some(left) if claims.kid.is_none() => Err(Finding::warn(
             format!("it names no signing key; it is valid for {left} s"),
             MAKE_ANOTHER,
         )),

@@ -6,13 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use sdk::views::{CreatedView, JobView, WorkerListView, WorkerView};
 use sdk::{Client, JobAction};
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use shared::api::{
+    ClusterMetrics, JobShards, Language, PackageList, ReducerView, RunRequest, ShardWorker,
+};
+use shared::job::OnShardError;
 use ureq::http::Method;
 
 use super::browsers::{Browsers, Outcome};
 use super::finding::Finding;
-use crate::terminal::{interrupt, output};
+use crate::terminal::interrupt;
 
 pub(super) const NAMES: [&str; 3] = ["javascript", "python", "wasi"];
 
@@ -62,7 +67,7 @@ const WASI: [&[u8]; 8] = [
 /// Runs the three jobs, one after the other. Returns their findings in the order of [`NAMES`].
 pub(super) fn check(client: &Client) -> [Finding; 3] {
     let mut browsers = Browsers::default();
-    let mut run = |name: &str, program: Result<Value, String>| {
+    let mut run = |name: &str, program: Result<RunRequest, String>| {
         let finding = program.and_then(|program| run_job(client, name, program, &mut browsers));
         finding.unwrap_or_else(|error| {
             Finding::fail(
@@ -71,15 +76,24 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
             )
         })
     };
-    let javascript = run(NAMES[0], Ok(json!({"code": JAVASCRIPT})));
-
-    let offer = get(client, "/api/packages").unwrap_or_default();
-    let has_numpy = list(&offer["packages"]).any(|it| it["name"] == "numpy");
-    let (code, packages) = match has_numpy {
-        true => ([PYTHON, NUMPY].concat(), json!(["numpy"])),
-        false => (PYTHON.to_owned(), json!([])),
+    let program = RunRequest {
+        code: Some(JAVASCRIPT.to_owned()),
+        ..RunRequest::default()
     };
-    let program = json!({"language": "python", "code": code, "packages": packages});
+    let javascript = run(NAMES[0], Ok(program));
+
+    let offer = get::<PackageList>(client, "/api/packages");
+    let has_numpy = offer.is_ok_and(|offer| offer.packages.iter().any(|it| it.name == "numpy"));
+    let (code, packages) = match has_numpy {
+        true => ([PYTHON, NUMPY].concat(), vec!["numpy".to_owned()]),
+        false => (PYTHON.to_owned(), Vec::new()),
+    };
+    let program = RunRequest {
+        language: Some(Language::Python),
+        code: Some(code),
+        packages,
+        ..RunRequest::default()
+    };
     let python = match run(NAMES[1], Ok(program)) {
         Finding::Ok(seen) if has_numpy => Finding::ok(format!("with numpy, {seen}")),
         Finding::Ok(seen) => Finding::warn(
@@ -90,7 +104,11 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
     };
 
     let module = client.store_bytes(&WASI.concat());
-    let program = module.map(|hash| json!({"language": "wasm", "program": hash.to_string()}));
+    let program = module.map(|hash| RunRequest {
+        language: Some(Language::Wasm),
+        program: Some(hash.to_string()),
+        ..RunRequest::default()
+    });
     let wasi = run(NAMES[2], program.map_err(|error| error.to_string()));
     [javascript, python, wasi]
 }
@@ -98,51 +116,58 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
 fn run_job(
     client: &Client,
     name: &str,
-    mut job: Value,
+    program: RunRequest,
     browsers: &mut Browsers,
 ) -> Result<Finding, String> {
     if interrupt::is_requested() {
         return Ok(Finding::skipped("interrupted"));
     }
-    let workers = get(client, "/api/workers")?;
-    browsers.set(&workers, &get(client, "/api/metrics/cluster")?);
+    let workers = workers(client)?;
+    let metrics: ClusterMetrics = get(client, "/api/metrics/cluster")?;
+    let platforms = metrics.workers.workers.into_iter();
+    let platforms =
+        platforms.filter_map(|it| Some((it.worker_id.into(), it.capabilities?.platform?)));
+    browsers.set(&workers, platforms.collect());
     if browsers.is_empty() {
         return Ok(Finding::fail(
             "no worker is connected to run the job",
             "open an invite on the devices to check, and run the check again",
         ));
     }
-    job["name"] = format!("cluster doctor: {name}").into();
-    job["units"] = SHARDS.into();
-    job["unitsPerShard"] = 1.into();
-    job["reducer"] = json!({"type": "collect"});
-    job["onShardError"] = "skip".into();
-    let accepted = call(client, Method::POST, "/api/jobs/run", Some(&job))?;
-    let id = output::plain(&accepted["jobId"]);
-    let path = format!("/api/jobs/{id}");
-    let finding = observe(client, &path, browsers);
+    let job = RunRequest {
+        name: Some(format!("cluster doctor: {name}")),
+        units: Some(SHARDS),
+        units_per_shard: Some(1),
+        reducer: Some(ReducerView::new("collect")),
+        on_shard_error: Some(OnShardError::Skip),
+        ..program
+    };
+    let body = serde_json::to_vec(&job).expect("a request is JSON");
+    let CreatedView { job_id: id, .. } = call(client, Method::POST, "/api/jobs/run", Some(body))?;
+    let finding = observe(client, &id, browsers);
     // These fail only if the job has ended, or the server is gone.
-    let _ = client.control_job::<Value>(&id, JobAction::Cancel);
+    let _ = client.control_job(&id, JobAction::Cancel);
     if matches!(finding, Ok(Finding::Ok(_))) {
-        let _ = client.ask(Method::DELETE, &path, None);
+        let _ = client.ask(Method::DELETE, &format!("/api/jobs/{id}"), None);
     }
     finding
 }
 
-/// Waits until the workers have reported on the job at `path`.
-fn observe(client: &Client, path: &str, browsers: &mut Browsers) -> Result<Finding, String> {
+/// Waits until the workers have reported on the job.
+fn observe(client: &Client, job: &str, browsers: &mut Browsers) -> Result<Finding, String> {
     let mut deadline = Instant::now() + LIMIT;
     loop {
         interrupt::sleep(POLL);
-        let status = get(client, &format!("{path}?result=none"))?;
-        let shards = get(client, &format!("{path}/shards"))?;
-        let outcomes = outcomes(browsers, &shards["tally"], &get(client, "/api/workers")?);
+        let state: JobView = get(client, &format!("/api/jobs/{job}?result=none"))?;
+        let JobShards { tally, .. } = get(client, &format!("/api/jobs/{job}/shards"))?;
+        let (rows, errors) = tally.map(|it| (it.workers, it.errors)).unwrap_or_default();
+        let outcomes = outcomes(browsers, &rows, &workers(client)?);
         if browsers.has_each_kind(&outcomes) {
             deadline = deadline.min(Instant::now() + GRACE);
         }
-        let has_ended = status["status"] == "done" || status["status"] == "failed";
-        let errors = [&shards["tally"]["errors"][0]["message"], &status["error"]];
-        let error = errors.into_iter().find_map(Value::as_str);
+        let has_ended = state.status.is_final();
+        let error = errors.first().map(|it| it.message.as_str());
+        let error = error.or(state.error.as_deref());
         let has = |outcome| outcomes.values().any(|it| *it == outcome);
         // The server records an error only once a shard has used up its attempts.
         let expects_error = error.is_none() && has(Outcome::Failed) && !has(Outcome::Passed);
@@ -150,19 +175,21 @@ fn observe(client: &Client, path: &str, browsers: &mut Browsers) -> Result<Findi
         if is_waiting && !has_ended && Instant::now() < deadline && !interrupt::is_requested() {
             continue;
         }
-        name_engines(client, path, browsers)?;
-        return Ok(browsers.finding(&outcomes, error, status["waiting"].as_str()));
+        name_engines(client, job, browsers)?;
+        return Ok(browsers.finding(&outcomes, error, state.waiting.as_deref()));
     }
 }
 
-fn outcomes(browsers: &Browsers, tally: &Value, workers: &Value) -> BTreeMap<String, Outcome> {
-    let connected = list(&workers["workers"]).filter_map(|it| it["workerId"].as_str());
-    let connected: BTreeSet<_> = connected.collect();
-    let rows = list(&tally["workers"]).filter_map(|it| Some((it["workerId"].as_str()?, it)));
-    let rows: BTreeMap<_, _> = rows.collect();
+fn outcomes(
+    browsers: &Browsers,
+    rows: &[ShardWorker],
+    workers: &[WorkerView],
+) -> BTreeMap<String, Outcome> {
+    let connected: BTreeSet<_> = workers.iter().map(|it| it.worker_id.as_str()).collect();
+    let rows: BTreeMap<_, _> = rows.iter().map(|it| (it.worker_id.as_str(), it)).collect();
     let outcome = |id: &str| {
-        let has = |field| rows.get(id).is_some_and(|it| it[field].as_u64() > Some(0));
-        match (has("failed"), has("completed"), connected.contains(id)) {
+        let (failed, completed) = rows.get(id).map_or((0, 0), |it| (it.failed, it.completed));
+        match (failed > 0, completed > 0, connected.contains(id)) {
             (true, ..) => Outcome::Failed,
             (false, true, _) => Outcome::Passed,
             (false, false, true) => Outcome::Silent,
@@ -176,46 +203,45 @@ fn outcomes(browsers: &Browsers, tally: &Value, workers: &Value) -> BTreeMap<Str
 }
 
 /// Reads the engines' names from the job's results, which only the JavaScript job has.
-fn name_engines(client: &Client, path: &str, browsers: &mut Browsers) -> Result<(), String> {
+fn name_engines(client: &Client, job: &str, browsers: &mut Browsers) -> Result<(), String> {
     let mut after = 0;
     loop {
-        let page = get(client, &format!("{path}/events?after={after}&limit=256"))?;
-        for event in list(&page["events"]) {
-            if let (Some(id), Some(engine)) = (event["workerId"].as_str(), event["result"].as_str())
-            {
+        let page = client
+            .events(job, after)
+            .map_err(|error| error.to_string())?;
+        for event in &page.events {
+            if let (Some(id), Some(engine)) = (&event.worker_id, event.result.as_str()) {
                 browsers.set_engine(id, engine);
             }
         }
-        match list(&page["events"])
-            .filter_map(|it| it["seq"].as_u64())
-            .max()
-        {
-            Some(last) if page["hasMore"] == true && last > after => after = last,
+        match page.events.last() {
+            Some(last) if page.has_more && last.seq > after => after = last.seq,
             Some(_) | None => return Ok(()),
         }
     }
 }
 
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
+fn workers(client: &Client) -> Result<Vec<WorkerView>, String> {
+    get(client, "/api/workers").map(|list: WorkerListView| list.workers)
 }
 
-fn get(client: &Client, path: &str) -> Result<Value, String> {
+fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, String> {
     call(client, Method::GET, path, None)
 }
 
-fn call(
+/// Sends one request. Unlike the client's own calls, it reports a rate limit instead of waiting for it.
+fn call<T: DeserializeOwned>(
     client: &Client,
     method: Method,
     path: &str,
-    body: Option<&Value>,
-) -> Result<Value, String> {
-    let reply = client.ask(method, path, body.map(|it| it.to_string().into_bytes()));
-    let reply = reply.map_err(|error| error.to_string())?;
-    let json: Value = reply.json().unwrap_or_default();
-    match json["error"].as_str() {
-        _ if reply.status.is_success() => Ok(json),
-        Some(error) => Err(error.to_owned()),
-        None => Err(format!("{path} answered with status {}", reply.status)),
-    }
+    body: Option<Vec<u8>>,
+) -> Result<T, String> {
+    let reply = client
+        .ask(method, path, body)
+        .map_err(|error| error.to_string())?;
+    let parsed = reply.json().filter(|_| reply.status.is_success());
+    parsed.ok_or_else(|| {
+        let unexpected = || format!("{path} answered with status {}", reply.status);
+        reply.error().unwrap_or_else(unexpected)
+    })
 }

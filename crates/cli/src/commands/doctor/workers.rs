@@ -1,26 +1,23 @@
 //! The check for connected workers.
 
 use sdk::Host;
-use serde_json::Value;
+use sdk::views::WorkerListView;
 
 use super::finding::Finding;
 use super::key::Accepted;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
+use crate::terminal::output::counted;
 
 pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Finding {
     let list = probe
         .get("/api/workers", &[key.header()])
-        .and_then(|response| unexpected::read::<Value>(&response, host));
+        .and_then(|response| unexpected::read::<WorkerListView>(&response, host));
     let list = match list {
         Ok(list) => list,
         Err(finding) => return finding,
     };
-    let number = |name: &str| list[name].as_u64().unwrap_or(0);
-    match (
-        number("count"),
-        crate::terminal::output::counted(number("totalSlots"), "slot"),
-    ) {
+    match (list.count, counted(list.total_slots, "slot")) {
         (0, _) => Finding::warn(
             "none is connected",
             "`cluster invite --qr` makes a link for devices to join by",

@@ -2,7 +2,7 @@
 
 use sdk::Client;
 use serde_json::value::RawValue;
-use shared::api::{DatasetItems, JobState, TaskView};
+use shared::api::TaskView;
 
 use crate::terminal::failure::Failure;
 
@@ -31,7 +31,7 @@ impl<'c> Items<'c> {
         if self.in_page(index).is_none()
             && let Some(dataset) = &self.dataset
         {
-            let page: DatasetItems = self.client.dataset_items(dataset, index, PAGE)?;
+            let page = self.client.dataset_items(dataset, index, PAGE)?;
             self.page = page.items;
             self.first = index;
         }
@@ -48,7 +48,7 @@ impl<'c> Items<'c> {
 
 /// Returns the id of a job's dataset, if it has one.
 pub(crate) fn dataset_of(client: &Client, job: &str) -> Result<Option<String>, Failure> {
-    Ok(match client.job::<JobState>(job)?.task {
+    Ok(match client.job(job)?.task {
         TaskView::RunJs(task) => task.items,
         TaskView::Add { .. } => None,
     })

@@ -1,0 +1,266 @@
+//! Views: the fields of a response that a caller shows.
+//!
+//! A type of `shared::api` fails to parse if any part of it is unknown, such as a language, a kind of job or a
+//! WebAssembly feature of a later release. A view skips those parts, so listing and watching work with every server.
+
+use std::fmt;
+
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+use shared::api::{
+    BannedWorker, ControlState, ExecutionModel, IsoTime, JobStatus, NetworkLinks, RunStats,
+    ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
+};
+use shared::group::GroupName;
+use shared::ids::WorkerId;
+
+/// A parsed response together with its JSON, which keeps the server's field order and unknown fields.
+#[derive(Debug, Clone)]
+pub struct WithJson<T> {
+    pub parsed: T,
+    pub json: Value,
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for WithJson<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = Value::deserialize(deserializer)?;
+        let parsed = T::deserialize(&json).map_err(D::Error::custom)?;
+        Ok(Self { parsed, json })
+    }
+}
+
+/// A view of `AddCreated` and `JobCreated`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CreatedView {
+    pub job_id: String,
+    pub note: Option<String>,
+}
+
+/// A view of `JobState`, without the result.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct JobView {
+    #[serde(default)]
+    pub job_id: String,
+    pub status: JobStatus,
+    #[serde(default)]
+    pub control_state: ControlState,
+    pub execution_model: Option<ExecutionModel>,
+    #[serde(default)]
+    pub task: TaskSummary,
+    pub error: Option<String>,
+    pub waiting: Option<String>,
+    pub loading: Option<u64>,
+    pub progress: Option<f64>,
+    pub key: Option<String>,
+    pub created_at: Option<IsoTime>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+pub struct TaskSummary {
+    pub name: Option<String>,
+    pub shards: Option<ShardCounts>,
+}
+
+impl WithJson<JobView> {
+    /// Returns the job's result, or null. It may be large, so the view holds no copy.
+    pub fn result(&self) -> &Value {
+        &self.json["result"]
+    }
+
+    /// Returns the aggregate of a sharded job that is done.
+    pub fn aggregate(&self) -> Option<&Value> {
+        self.result().get("aggregate")
+    }
+}
+
+/// A view of `RunEnvelope`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunView {
+    pub ok: bool,
+    pub exit_code: u8,
+    #[serde(default)]
+    pub duration_ms: u64,
+    #[serde(default)]
+    pub return_value: Value,
+    #[serde(default)]
+    pub logs: Vec<String>,
+    #[serde(default)]
+    pub output: OutputView,
+    pub error: Option<ScriptError>,
+    #[serde(default)]
+    pub notes: Vec<String>,
+    pub stats: Option<RunStats>,
+}
+
+impl RunView {
+    /// Returns `None` if a job's `result` is not that of a single run.
+    pub fn of(result: &Value) -> Option<Self> {
+        Self::deserialize(result).ok()
+    }
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct OutputView {
+    pub text: String,
+    pub truncated: bool,
+}
+
+/// A view of `JobList`.
+#[derive(Debug, Clone, Deserialize)]
+pub struct JobListView {
+    pub jobs: Vec<JobView>,
+    pub next: Option<String>,
+}
+
+/// A view of `ClusterMetrics`, with only its jobs.
+#[derive(Debug, Clone, Deserialize)]
+pub struct MetricsView {
+    pub runtime: RuntimeView,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub struct RuntimeView {
+    pub jobs: Vec<JobMetricsView>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct JobMetricsView {
+    pub job_id: String,
+    pub status: JobStatus,
+    pub control_state: ControlState,
+    pub created_at: IsoTime,
+    pub updated_at: Option<IsoTime>,
+    pub total_shards: Option<u64>,
+    pub completed_shards: Option<u64>,
+}
+
+/// A view of `WorkerList`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkerListView {
+    pub count: u64,
+    pub total_slots: u64,
+    pub workers: Vec<WorkerView>,
+    #[serde(default)]
+    pub banned: Vec<BannedWorker>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkerView {
+    pub worker_id: WorkerId,
+    pub state: WorkerActivity,
+    #[serde(flatten)]
+    pub condition: WorkerCondition,
+    pub in_flight_count: u32,
+    pub max_slots: u16,
+    pub memory_mb: Option<u32>,
+    #[serde(default)]
+    pub gpu: bool,
+    #[serde(default)]
+    pub features: Vec<String>,
+    #[serde(default)]
+    pub data_limit_reached: bool,
+}
+
+/// A view of `InviteCreated`.
+#[derive(Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InviteView {
+    #[serde(flatten)]
+    pub links: NetworkLinks,
+    pub phrase_code: Option<String>,
+    pub expires_at: Option<IsoTime>,
+    pub ttl_sec: Option<u64>,
+    pub max_uses: Option<u32>,
+    pub group: Option<GroupName>,
+    pub network: Option<NetworkLinks>,
+}
+
+/// Omits the links and the phrase, which are credentials.
+impl fmt::Debug for InviteView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("InviteView").finish_non_exhaustive()
+    }
+}
+
+/// A view of the response to `GET /api/jobs/:id/events`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EventPage {
+    pub events: Vec<EventView>,
+    pub has_more: bool,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EventView {
+    pub seq: u64,
+    pub shard_index: Option<u64>,
+    pub worker_id: Option<String>,
+    /// Only a `shard_failed` event has an error.
+    pub error: Option<String>,
+    #[serde(default)]
+    pub result: Value,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::Serialize;
+    use serde_json::json;
+    use shared::api::{JobState, WorkerList, WorkerRow};
+    use shared::wire::DeviceFacts;
+
+    use super::*;
+
+    fn view<V: DeserializeOwned>(sent: &impl Serialize) -> V {
+        serde_json::from_str(&serde_json::to_string(sent).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn job_view_reads_a_job_state_and_keeps_its_json() {
+        let state = r#"{"jobId": "0b1e0000-0000-4000-8000-000000000000", "status": "done",
+            "controlState": "paused", "executionModel": "sharded",
+            "task": {"op": "run_js", "executionModel": "sharded", "controlState": "paused", "timeoutMs": 0,
+                "codeBytes": 1, "hasArgs": false, "seed": "1", "random": "seeded", "name": "f.js",
+                "shards": {"total": 3, "completed": 2, "failed": 1}},
+            "result": {"aggregate": 7}, "error": "e", "waiting": "w", "loading": 4, "progress": 0.5, "key": "k",
+            "createdAt": "2026-01-01T00:00:00.000Z"}"#;
+        let state: JobState = serde_json::from_str(state).unwrap();
+        let read: WithJson<JobView> = view(&state);
+        assert_eq!(read.aggregate(), Some(&json!(7)));
+        assert!(RunView::of(read.result()).is_none());
+        let job = read.parsed;
+        assert_eq!(job.job_id, state.job_id.to_string());
+        assert_eq!(job.control_state, ControlState::Paused);
+        assert_eq!(job.execution_model, Some(ExecutionModel::Sharded));
+        assert_eq!(job.task.shards.map(|it| it.failed), Some(1));
+        assert_eq!(
+            [job.task.name, job.error, job.waiting, job.key].map(Option::unwrap),
+            ["f.js", "e", "w", "k"]
+        );
+        assert_eq!((job.loading, job.progress), (Some(4), Some(0.5)));
+        assert_eq!(job.created_at.unwrap(), state.created_at.unwrap());
+    }
+
+    #[test]
+    fn worker_view_reads_a_worker_list_with_unknown_features() {
+        let mut row = WorkerRow::new("w".parse().unwrap(), 0, 4, 3, 1.0, &DeviceFacts::default());
+        (row.memory_mb, row.gpu, row.data_limit_reached) = (Some(512), true, true);
+        row.condition.draining = true;
+        let mut sent = serde_json::to_value(WorkerList::from(vec![row])).unwrap();
+        sent["workers"][0]["features"] = json!(["of-a-later-release"]);
+        let list = view::<WithJson<WorkerListView>>(&sent).parsed;
+        let worker = &list.workers[0];
+        assert_eq!((list.count, list.total_slots), (1, 4));
+        assert_eq!((worker.in_flight_count, worker.memory_mb), (3, Some(512)));
+        assert!(worker.gpu && worker.data_limit_reached && worker.condition.draining);
+        assert_eq!(worker.features, ["of-a-later-release"]);
+    }
+}
