@@ -31,7 +31,6 @@ pub mod status_text;
 #[cfg(target_family = "wasm")]
 mod subscription;
 pub mod table;
-pub mod throughput;
 pub mod totals;
 
 #[cfg(target_family = "wasm")]

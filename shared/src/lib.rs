@@ -26,5 +26,6 @@ pub mod session;
 mod spec;
 pub mod sse;
 pub mod task;
+pub mod throughput;
 pub mod time;
 pub mod wire;

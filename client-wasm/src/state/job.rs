@@ -4,14 +4,11 @@ use std::sync::Arc;
 
 use shared::api::{ControlState, JobState, JobStatus, Members, RunJsTask, ShardCounts, TaskView};
 use shared::ids::JobId;
-use shared::time::UnixMillis;
+use shared::throughput::{Estimate, PARTS, Throughput};
+use shared::time::{Millis, UnixMillis};
 
 use super::Outcome;
 use crate::form::is_example;
-use crate::throughput::{Estimate, Throughput};
-
-/// Reported progress is sampled in this many parts of the whole job.
-const PARTS: u64 = 1_000_000_000;
 
 #[derive(Debug, Clone)]
 pub struct FollowedJob {
@@ -149,10 +146,11 @@ impl FollowedJob {
             self.reset_estimate();
         }
         if let Some(shards) = self.shards() {
-            self.throughput.record(at, shards.completed);
+            self.throughput.record(Millis(at.0), shards.completed);
         }
         if let Some(progress) = self.progress() {
-            self.reported.record(at, (progress * PARTS as f64) as u64);
+            self.reported
+                .record(Millis(at.0), (progress * PARTS as f64) as u64);
         }
     }
 
@@ -226,12 +224,15 @@ impl FollowedJob {
             return None;
         }
         let total = self.shards().map_or(1, |shards| shards.total);
-        match self.progress().and(self.reported.estimate(now, PARTS)) {
+        match self
+            .progress()
+            .and(self.reported.estimate(Millis(now.0), PARTS))
+        {
             Some(estimate) => Some(Estimate {
                 per_second: estimate.per_second * total as f64 / PARTS as f64,
                 ..estimate
             }),
-            None => self.throughput.estimate(now, total),
+            None => self.throughput.estimate(Millis(now.0), total),
         }
     }
 

@@ -1,6 +1,5 @@
 //! Interaction with the terminal: output, failures and their exit codes, progress, and signals.
 
-mod estimate;
 pub(crate) mod exit_code;
 pub(crate) mod failure;
 pub(crate) mod interrupt;

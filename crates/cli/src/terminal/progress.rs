@@ -9,8 +9,9 @@ use indicatif::{
 };
 use sdk::views::JobView;
 use shared::api::{ControlState, JobStatus, ShardCounts};
+use shared::throughput::{PARTS, Throughput};
+use shared::time::Millis;
 
-use crate::terminal::estimate::Rate;
 use crate::terminal::output;
 
 /// Interval between progress lines when stderr is not a terminal.
@@ -21,9 +22,9 @@ const BAR_STEPS: u64 = 1000;
 
 #[derive(Debug, Default)]
 struct Rates {
-    completed: Rate,
+    completed: Throughput,
     /// The rate of the progress fraction that the job's program reports.
-    reported: Rate,
+    reported: Throughput,
 }
 
 /// A progress display, reused for consecutive steps.
@@ -37,6 +38,8 @@ pub(crate) struct Progress {
     /// The error of the first failed shard or item.
     reason: OnceLock<String>,
     rates: Mutex<Rates>,
+    /// The origin of the times in `rates`.
+    created: Instant,
 }
 
 impl Progress {
@@ -54,6 +57,7 @@ impl Progress {
             last_line: None,
             reason: OnceLock::new(),
             rates: Mutex::default(),
+            created: Instant::now(),
         }
     }
 
@@ -102,7 +106,8 @@ impl Progress {
         let Some(done) = fraction.or(counted) else {
             return;
         };
-        let text = self.summary(Instant::now(), counts, fraction);
+        let now = Millis(self.created.elapsed().as_millis() as u64);
+        let text = self.summary(now, counts, fraction);
         self.bar.set_style(style("{elapsed} {wide_bar} {msg}"));
         self.bar.set_length(BAR_STEPS);
         self.bar.set_position((done * BAR_STEPS as f64) as u64);
@@ -111,27 +116,29 @@ impl Progress {
     }
 
     /// Records a sample, and describes it with the estimate.
-    fn summary(&self, now: Instant, counts: Option<ShardCounts>, fraction: Option<f64>) -> String {
+    fn summary(&self, now: Millis, counts: Option<ShardCounts>, fraction: Option<f64>) -> String {
         let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
         let mut parts = Vec::new();
-        let mut left = None;
+        let mut left_ms = None;
         if let Some(ShardCounts {
             completed, total, ..
         }) = counts
         {
-            rates.completed.record(now, completed as f64);
-            left = rates.completed.time_left(now, total as f64);
-            let rate = rates.completed.per_second(now).unwrap_or_default();
+            rates.completed.record(now, completed);
+            let estimate = rates.completed.estimate(now, total);
+            left_ms = estimate.and_then(|it| it.left_ms);
+            let rate = estimate.map_or(0.0, |it| it.per_second);
             let (completed, total) = (HumanCount(completed), HumanCount(total));
             parts.push(format!("{completed}/{total} {}, {rate:.1}/s", self.unit));
         }
         if let Some(fraction) = fraction {
-            rates.reported.record(now, fraction);
-            left = rates.reported.time_left(now, 1.0).or(left);
+            rates.reported.record(now, (fraction * PARTS as f64) as u64);
+            let estimate = rates.reported.estimate(now, PARTS);
+            left_ms = estimate.and_then(|it| it.left_ms).or(left_ms);
             parts.push(format!("{:.0} % done", (100.0 * fraction).floor()));
         }
-        parts.push(match left {
-            Some(left) => format!("{} left", HumanDuration(left)),
+        parts.push(match left_ms {
+            Some(ms) => format!("{} left", HumanDuration(Duration::from_millis(ms))),
             None => "time left unknown".to_owned(),
         });
         if let Some(failed) = counts.map(|it| it.failed).filter(|failed| *failed > 0) {
@@ -218,14 +225,14 @@ mod tests {
 
     #[test]
     fn the_estimate_follows_reported_progress_and_is_otherwise_unknown() {
-        let (progress, start) = (Progress::of("items"), Instant::now());
-        let at = |second, completed, fraction| {
+        let progress = Progress::of("items");
+        let at = |second: u64, completed, fraction| {
             let counts = ShardCounts {
                 total: 4,
                 completed,
                 failed: 0,
             };
-            progress.summary(start + Duration::from_secs(second), Some(counts), fraction)
+            progress.summary(Millis(second * 1000), Some(counts), fraction)
         };
         assert_eq!(at(0, 1, None), "1/4 items, 0.0/s, time left unknown");
         assert_eq!(at(9, 1, None), "1/4 items, 0.0/s, time left unknown");

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use shared::time::UnixMillis;
+use crate::time::Millis;
 
 /// Samples older than this are dropped.
 const WINDOW_MS: u64 = 20_000;
@@ -10,6 +10,9 @@ const WINDOW_MS: u64 = 20_000;
 const LEAST_SHARDS: u64 = 4;
 /// Minimum observation time before there is an estimate.
 const LEAST_WATCHED_MS: u64 = 1_000;
+
+/// Progress that is reported as a fraction is recorded as this many parts of the whole job.
+pub const PARTS: u64 = 1_000_000_000;
 
 /// A sliding window of progress samples, oldest first.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +22,7 @@ pub struct Throughput {
 
 #[derive(Debug, Clone, Copy)]
 struct Sample {
-    at: UnixMillis,
+    at: Millis,
     completed: u64,
 }
 
@@ -35,7 +38,7 @@ pub struct Estimate {
 
 impl Throughput {
     /// Records the number of completed shards. `at` must not decrease between calls.
-    pub fn record(&mut self, at: UnixMillis, completed: u64) {
+    pub fn record(&mut self, at: Millis, completed: u64) {
         // Reported progress falls when a shard starts over.
         if self.seen.front().is_some_and(|it| completed < it.completed) {
             self.seen.clear();
@@ -57,7 +60,7 @@ impl Throughput {
     }
 
     /// Estimates the rate, and the time until `total` shards are done. Returns `None` until there are enough samples.
-    pub fn estimate(&self, now: UnixMillis, total: u64) -> Option<Estimate> {
+    pub fn estimate(&self, now: Millis, total: u64) -> Option<Estimate> {
         let (first, last) = (self.seen.front()?, self.seen.back()?);
         let watched_ms = now.since(first.at);
         let done = last.completed - first.completed;
@@ -76,7 +79,7 @@ impl Throughput {
 
     /// Returns the larger of the sampling error (1/√n for n shards, as in a Poisson process) and the relative
     /// difference between the recent half's rate and the whole window's.
-    fn uncertainty(&self, now: UnixMillis, per_second: f64) -> f64 {
+    fn uncertainty(&self, now: Millis, per_second: f64) -> f64 {
         let (Some(first), Some(last)) = (self.seen.front(), self.seen.back()) else {
             return 1.0;
         };
@@ -103,10 +106,10 @@ mod tests {
         let uncertainty = |shards: &dyn Fn(u64) -> u64| {
             let mut throughput = Throughput::default();
             for second in 0..=20 {
-                throughput.record(UnixMillis(second * 1_000), shards(second));
+                throughput.record(Millis(second * 1_000), shards(second));
             }
             throughput
-                .estimate(UnixMillis(20_000), 10_000)
+                .estimate(Millis(20_000), 10_000)
                 .unwrap()
                 .uncertainty
         };
@@ -119,27 +122,43 @@ mod tests {
     fn seen(samples: &[(u64, u64)]) -> Throughput {
         let mut throughput = Throughput::default();
         for &(at, completed) in samples {
-            throughput.record(UnixMillis(at), completed);
+            throughput.record(Millis(at), completed);
         }
         throughput
     }
 
     #[test]
     fn no_estimate_without_enough_samples() {
-        assert_eq!(seen(&[]).estimate(UnixMillis(9_000), 10), None);
-        assert_eq!(seen(&[(0, 5)]).estimate(UnixMillis(9_000), 10), None);
+        assert_eq!(seen(&[]).estimate(Millis(9_000), 10), None);
+        assert_eq!(seen(&[(0, 5)]).estimate(Millis(9_000), 10), None);
         assert_eq!(
-            seen(&[(0, 0), (500, 5)]).estimate(UnixMillis(900), 10),
+            seen(&[(0, 5), (9_000, 5)]).estimate(Millis(9_000), 10),
             None
         );
+        assert_eq!(seen(&[(0, 0), (500, 5)]).estimate(Millis(900), 10), None);
     }
 
     #[test]
     fn time_left_is_remaining_shards_over_rate() {
         let estimate = seen(&[(0, 0), (1_000, 10), (2_000, 20)])
-            .estimate(UnixMillis(2_000), 100)
+            .estimate(Millis(2_000), 100)
             .unwrap();
         assert_eq!((estimate.per_second, estimate.left_ms), (10.0, Some(8_000)));
+    }
+
+    #[test]
+    fn work_before_the_first_sample_is_not_speed() {
+        let estimate = seen(&[(0, 50), (10_000, 60)]).estimate(Millis(10_000), 100);
+        assert_eq!(estimate.unwrap().left_ms, Some(40_000));
+    }
+
+    #[test]
+    fn starting_over_resets_the_estimate() {
+        let mut throughput = seen(&[(0, 40), (10_000, 90), (20_000, 0)]);
+        assert_eq!(throughput.estimate(Millis(20_000), 100), None);
+        throughput.record(Millis(30_000), 10);
+        let estimate = throughput.estimate(Millis(30_000), 100);
+        assert_eq!(estimate.unwrap().left_ms, Some(90_000));
     }
 
     #[test]
@@ -153,14 +172,14 @@ mod tests {
             (second * 1_000, completed)
         });
         let throughput = seen(&slow_then_fast.collect::<Vec<_>>());
-        let estimate = throughput.estimate(UnixMillis(40_000), 10_000).unwrap();
+        let estimate = throughput.estimate(Millis(40_000), 10_000).unwrap();
         assert!((estimate.per_second - 100.0).abs() < 1.0, "{estimate:?}");
     }
 
     #[test]
     fn shards_that_take_minutes_have_a_speed_too() {
         let throughput = seen(&[(0, 0), (60_000, 1), (120_000, 2), (180_000, 3)]);
-        let estimate = throughput.estimate(UnixMillis(180_000), 10).unwrap();
+        let estimate = throughput.estimate(Millis(180_000), 10).unwrap();
         assert_eq!(estimate.left_ms, Some(420_000));
     }
 
@@ -169,12 +188,12 @@ mod tests {
         let throughput = seen(&[(0, 0), (1_000, 10)]);
         assert!(
             throughput
-                .estimate(UnixMillis(3_000), 20)
+                .estimate(Millis(3_000), 20)
                 .unwrap()
                 .left_ms
                 .is_some()
         );
-        let stalled = throughput.estimate(UnixMillis(60_000), 20).unwrap();
+        let stalled = throughput.estimate(Millis(60_000), 20).unwrap();
         assert_eq!(stalled.left_ms, None);
         assert!(stalled.per_second < 1.0);
     }
