@@ -57,7 +57,7 @@ pub use job::{
 };
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
-pub use logs::LogLine;
+pub use logs::{LogLine, NOTE_PREFIX, is_same_note_kind};
 pub use metrics::{
     ActiveShard, Activity, Capabilities, ClusterMetrics, JobCounters, JobMetrics, RuntimeMetrics,
     ShardContext, ShardProgress, TaskBrief, WorkCounts, WorkerMetrics, WorkerPresence,

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use scheduler::Scheduler;
+use shared::api::{NOTE_PREFIX, is_same_note_kind};
 use shared::ids::{AttemptId, JobId, SessionId};
 use shared::time::Millis;
 use store::nodes::NodeId;
@@ -18,8 +19,6 @@ const MAX_PENDING_LINES: usize = 10 * MAX_JOB_LOG_LINES;
 const MIN_CHECKPOINT_GAP_MS: u64 = 1_000;
 /// Time for which an upload that has begun counts as a checkpoint, in milliseconds.
 const UPLOAD_MS: u64 = 60_000;
-/// The start of a log line that holds a result's note. `crates/cli/src/job/logged_notes.rs` reads these.
-const NOTE_PREFIX: &str = "[note] ";
 /// Limits on a job's distinct notes: in all, and of those that start with the same two words.
 const MAX_NOTES: usize = 50;
 const MAX_NOTES_OF_A_KIND: usize = 10;
@@ -85,7 +84,7 @@ impl PendingLogs {
     fn add_note(&mut self, job: JobId, shard: u64, note: &str) {
         let known = &mut self.notes.entry(job).or_default().lines;
         let texts = known.iter().map(|(_, line)| &line[NOTE_PREFIX.len()..]);
-        let mut of_kind = texts.filter(|it| it.split(' ').take(2).eq(note.split(' ').take(2)));
+        let mut of_kind = texts.filter(|it| is_same_note_kind(it, note));
         let has_room = known.len() < MAX_NOTES && of_kind.clone().count() < MAX_NOTES_OF_A_KIND;
         if has_room && !of_kind.any(|it| it == note) {
             let line = format!("{NOTE_PREFIX}{note}");

@@ -6,11 +6,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use sdk::Client;
-use shared::api::{JobState, LogLine};
+use shared::api::{JobState, LogLine, NOTE_PREFIX};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;
-use crate::job::logged_notes::NOTE_PREFIX;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;

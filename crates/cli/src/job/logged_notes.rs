@@ -1,11 +1,10 @@
 //! The notes of a job with a reducer. It keeps no results, so the server puts their notes into its log.
 
 use sdk::Client;
-use shared::api::{JobState, JobStatus, ResultLine};
+use shared::api::{JobState, JobStatus, NOTE_PREFIX, ResultLine};
 
 use crate::terminal::failure::Failure;
 
-pub(crate) const NOTE_PREFIX: &str = "[note] ";
 /// How the sandbox reports a missing file: the start of a result's note, and of a line in the log.
 pub(crate) const MISSING_NOTE: &str = "The job lacks ";
 const MISSING_LINE: &str = "[warn] Missing file: ";

@@ -1,6 +1,6 @@
 //! The summary printed after the results: failed items and likely mistakes.
 
-use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview};
+use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview, is_same_note_kind};
 use shared::outputs::names_files;
 
 use crate::job::job_status;
@@ -56,7 +56,7 @@ impl Summary {
             && !self
                 .notes
                 .iter()
-                .any(|(_, known)| is_same_kind(known, note))
+                .any(|(_, known)| is_same_note_kind(known, note))
         {
             self.notes.push((index, note.clone()));
         }
@@ -135,9 +135,4 @@ impl Summary {
             ),
         ))
     }
-}
-
-/// Notes of one kind start with the same words, and go on with an item's own names and values.
-fn is_same_kind(one: &str, other: &str) -> bool {
-    one.split(' ').take(2).eq(other.split(' ').take(2))
 }
