@@ -1242,6 +1242,39 @@ fn note_on_any_result_is_shown_with_a_table_and_with_a_reducer() {
 }
 
 #[test]
+fn failed_read_of_logged_notes_is_retried_or_reported() {
+    let directory = tempfile::tempdir().unwrap();
+    for (status, message) in [
+        (503, "Note: item 0: The job lacks a.bin"),
+        (500, "the job's notes could not be read"),
+    ] {
+        let has_failed = AtomicBool::new(false);
+        let server = Routes::new(move |request| match request.line.as_str() {
+            line if line.contains("/logs?") => match has_failed.swap(true, Ordering::Relaxed) {
+                false => Reply::Json(status, r#"{"error":"Failed."}"#.into()),
+                true => {
+                    let line = json!({"seq": 1, "shard": 0, "line": "[note] The job lacks a.bin"});
+                    Reply::Json(200, format!("{line}\n"))
+                }
+            },
+            line if line == format!("get /api/jobs/{JOB}") => {
+                let shards = json!({"total": 1, "completed": 1, "failed": 0});
+                job(
+                    "done",
+                    shards,
+                    &json!({"type": "count"}),
+                    json!({"items": 1}),
+                )
+            }
+            _ => common_routes(request),
+        });
+        let output = cluster(&server, directory.path(), &["results", JOB]);
+        assert!(output.status.success(), "{output:?}");
+        assert!(stderr(&output).contains(message), "{output:?}");
+    }
+}
+
+#[test]
 fn files_that_the_server_lists_are_not_uploaded_unless_they_vanish() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("p.js"), "return 1").unwrap();
