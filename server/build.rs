@@ -7,7 +7,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use build_pages::{BuildError, PYTHON_CLIENT_MODULES};
+use build_pages::{BuildError, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
 const SOURCES: [&str; 14] = [
@@ -49,8 +49,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 fn build(root: &Path, out: &Path) -> Result<PathBuf, BuildError> {
-    for source in SOURCES.into_iter().chain(PYTHON_CLIENT_MODULES) {
-        println!("cargo::rerun-if-changed={}", root.join(source).display());
+    // Each module is watched instead of its directory, whose `__pycache__` changes whenever Python runs.
+    let modules = python_client_modules(root).map_err(BuildError::Directory)?;
+    for source in SOURCES.map(|it| root.join(it)).into_iter().chain(modules) {
+        println!("cargo::rerun-if-changed={}", source.display());
     }
     // Builds outside the profile's directory, which the outer cargo has locked.
     build_pages::for_release(root, out.ancestors().nth(4).unwrap_or(out))

@@ -19,24 +19,6 @@ pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// Directory for the page build, next to cargo's profile directories.
 pub const TARGET: &str = "wasm";
 
-/// The Python client's modules that the Python runtime contains too, for the format of checkpoints.
-pub const PYTHON_CLIENT_MODULES: [&str; 14] = [
-    "clients/python/src/cluster_client/_codec/__init__.py",
-    "clients/python/src/cluster_client/_codec/_arrays.py",
-    "clients/python/src/cluster_client/_codec/_decoder.py",
-    "clients/python/src/cluster_client/_codec/_encoder.py",
-    "clients/python/src/cluster_client/_codec/_exceptions.py",
-    "clients/python/src/cluster_client/_codec/_exposure.py",
-    "clients/python/src/cluster_client/_codec/_format.py",
-    "clients/python/src/cluster_client/_codec/_graph.py",
-    "clients/python/src/cluster_client/_codec/_hashing.py",
-    "clients/python/src/cluster_client/_codec/_methods.py",
-    "clients/python/src/cluster_client/_codec/_objects.py",
-    "clients/python/src/cluster_client/_codec/_purity.py",
-    "clients/python/src/cluster_client/_codec/_records.py",
-    "clients/python/src/cluster_client/_errors.py",
-];
-
 /// The npm program. On Windows it is a batch file, which `Command` finds only by its full name.
 pub const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
 
@@ -89,7 +71,7 @@ pub enum BuildError {
     /// The Rust target for WebAssembly is not installed.
     NoTarget,
     Start(&'static str, io::Error),
-    /// The target directory or its lock file cannot be created or locked.
+    /// A source directory cannot be read, or the target directory cannot be created or locked.
     Directory(io::Error),
     /// A step failed, and printed the reason to stderr.
     Step(&'static str, ExitStatus),
@@ -105,7 +87,7 @@ impl fmt::Display for BuildError {
             Self::Start(program, error) => write!(f, "cannot start {program}: {error}"),
             Self::Directory(error) => write!(
                 f,
-                "cannot write the list of the pages' source files: {error}"
+                "cannot read the pages' sources or lock their target directory: {error}"
             ),
             Self::Step(step, status) => write!(f, "{step} failed ({status})"),
         }
@@ -113,6 +95,17 @@ impl fmt::Display for BuildError {
 }
 
 impl std::error::Error for BuildError {}
+
+/// Returns the Python client's modules that the Python runtime contains too, for the format of checkpoints.
+pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
+    let package = root.join("clients/python/src/cluster_client");
+    let entries = fs::read_dir(package.join("_codec"))?.map(|entry| Ok(entry?.path()));
+    let mut modules = entries.collect::<io::Result<Vec<_>>>()?;
+    modules.retain(|path| path.extension().is_some_and(|it| it == "py"));
+    modules.sort();
+    modules.push(package.join("_errors.py"));
+    Ok(modules)
+}
 
 /// Builds the pages that a release embeds, and returns their directory. `target` is the release's target directory.
 /// Concurrent callers wait for the first one's build.
@@ -205,6 +198,14 @@ mod tests {
             assert_eq!(Mode::of_name(name), Some(mode));
         }
         assert_eq!(Mode::of_name("large"), None);
+    }
+
+    #[test]
+    fn python_client_modules_include_the_codec_and_no_cache() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let modules = python_client_modules(&root).unwrap();
+        assert!(modules.iter().any(|it| it.ends_with("_codec/__init__.py")));
+        assert!(modules.iter().all(|it| it.is_file()));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use build_pages::{Mode, NPM, PYTHON_CLIENT_MODULES};
+use build_pages::{Mode, NPM, python_client_modules};
 use sha2::{Digest, Sha256};
 
 use crate::compress::brotli;
@@ -60,7 +60,7 @@ fn has_node() -> bool {
 /// Builds the Pyodide bundle in `directory`, which also caches it.
 fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
-    let client_modules = PYTHON_CLIENT_MODULES.map(|path| root.join(path));
+    let client_modules = python_client_modules(root)?;
     fs::create_dir_all(directory)?;
     let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory)?;
     let mut hash = Sha256::new();
