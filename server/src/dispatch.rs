@@ -16,6 +16,7 @@ mod long_shards;
 mod mailbox;
 mod moment;
 pub(crate) mod outbox;
+mod preparation;
 mod ready;
 mod running;
 mod sessions;
@@ -307,6 +308,16 @@ impl Dispatch {
         jobs: Vec<JobId>,
     ) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::WorksOn(session, jobs, reply))
+            .await
+    }
+
+    /// Whether the session is being prepared with a program that has this file.
+    pub(crate) async fn prepares_with(
+        &self,
+        session: SessionId,
+        file: Digest32,
+    ) -> Result<bool, Overloaded> {
+        self.ask(|reply| Message::PreparesWith(session, file, reply))
             .await
     }
 

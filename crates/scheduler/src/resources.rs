@@ -18,7 +18,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    pub(crate) fn cover(self, required: Self) -> bool {
+    /// Whether a worker with these resources may run a job that has these requirements.
+    pub fn cover(self, required: Self) -> bool {
         required.admits(self.group)
             && self.memory_mb >= required.memory_mb
             && self.features.contains(required.features)

@@ -207,6 +207,20 @@ impl Scheduler {
         self.sessions.get(&session).is_some_and(|it| it.holds(job))
     }
 
+    /// Whether a worker may spend its time on loading `environment`: it takes work, holds none, and no job of another
+    /// environment has shards for it.
+    pub fn is_free_for(&self, session: SessionId, environment: Environment) -> bool {
+        self.sessions.get(&session).is_some_and(|session| {
+            let mut others = self
+                .jobs
+                .values()
+                .filter(|it| it.environment != environment);
+            !session.is_draining
+                && session.held() == 0
+                && !others.any(|job| job.has_work() && !job.excludes(session))
+        })
+    }
+
     /// The number of available workers, including those stopped by their data limit, and the bytes that they
     /// have left today. `None` if there are none, or one has no limit.
     pub fn data_left(&self) -> Option<(usize, u64)> {

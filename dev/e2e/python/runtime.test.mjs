@@ -26,6 +26,16 @@ test('a module is reused by later jobs, with their arguments', async () => {
   assert.deepEqual(await call(job(counter)), [0]);
 });
 
+test('empty args load a program for later jobs, and run no shard', async () => {
+  const code = `${counter}# prepared`;
+  assert.equal(await call({ ...job(code), args: '' }), null);
+  assert.deepEqual(lines, ['top']);
+  assert.deepEqual(await call(job(code, { args: { n: 1 } })), [1]);
+  assert.deepEqual(lines, []);
+  assert.equal(await call({ ...job('print("script")'), args: '' }), null);
+  assert.deepEqual(lines, []);
+});
+
 test('a top level that draws random numbers runs again for another seed', async () => {
   const draw = (seed) => call(job('import random\nx = random.random()\nprint("top")\ndef run(): return x', { seed }));
   assert.equal(await draw(1), 0.13436424411240122);

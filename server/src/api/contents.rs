@@ -119,6 +119,7 @@ pub(crate) async fn here(
     }
     let jobs = app.store.jobs_needing(hash).await?;
     let is_needed = !jobs.is_empty() && app.dispatch.works_on(session, jobs).await?;
+    let is_needed = is_needed || app.dispatch.prepares_with(session, hash).await?;
     Ok(is_needed.then_some(Content::File))
 }
 

@@ -149,6 +149,9 @@ impl Dispatcher {
                 let was_given = |job: &JobId| self.scheduler.was_given(session, *job);
                 let _ = reply.send(jobs.iter().any(was_given));
             }
+            Message::PreparesWith(session, file, reply) => {
+                let _ = reply.send(self.effects.prepares_with(session, file));
+            }
             Message::Holds(session, job, reply) => {
                 let _ = reply.send(self.scheduler.holds(session, job));
             }
@@ -197,10 +200,14 @@ impl Dispatcher {
             Message::Report {
                 session,
                 connection,
-                report,
+                mut report,
                 ..
             } => {
                 if self.effects.mark_seen(session, connection) {
+                    let prepared = self.effects.prepare(session, &mut report, &self.scheduler);
+                    if let Some(status) = prepared.await {
+                        self.step(status.into_event(session)).await;
+                    }
                     if let Report::Device(device) = &report {
                         self.effects.note_device(session, device);
                     }

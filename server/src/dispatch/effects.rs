@@ -2,6 +2,7 @@
 //! database.
 
 mod long_shards;
+mod preparation;
 
 use super::long_shards::CheckpointIndex;
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ use tokio::sync::{Notify, mpsc};
 
 use super::event_log::{EventLog, EventNumbers, EventPage};
 use super::moment::Moment;
+use super::preparation::ActivePrograms;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
@@ -73,6 +75,7 @@ pub(super) struct EffectRunner {
     parts: DispatchParts,
     commits: mpsc::UnboundedSender<Commit>,
     jobs: RunningJobs,
+    programs: ActivePrograms,
     sessions: Sessions,
     stats: Stats,
     event_log: EventLog,
@@ -91,6 +94,7 @@ impl EffectRunner {
         Self {
             commits,
             jobs: RunningJobs::with(parts.runtimes, parts.max_output_bytes),
+            programs: ActivePrograms::default(),
             sessions: Sessions::default(),
             stats: Stats::open(ended, parts.retention),
             event_log: EventLog::new(parts.events),
@@ -439,6 +443,9 @@ impl EffectRunner {
 
     fn contributed(&mut self, id: JobId, contributions: &[Contribution], results: ShardResults) {
         let now = self.now();
+        if contributions.iter().any(|it| it.completed > 0) {
+            self.programs.note_result(id, &self.jobs, now.mono);
+        }
         let Some(job) = self.jobs.get_mut(id) else {
             return;
         };
@@ -465,6 +472,9 @@ impl EffectRunner {
         let Some(mut job) = self.jobs.remove(id) else {
             return;
         };
+        if matches!(ending, Ending::Cancelled) {
+            self.programs.forget(id);
+        }
         if let Some(events) = &mut job.events {
             self.event_log.ended(events, now.wall, ending);
         }
@@ -520,18 +530,29 @@ impl EffectRunner {
     }
 
     async fn assign(&mut self, session: SessionId, nonce: Nonce, jobs: Vec<JobAssignment>) {
-        let (Some(outbox), Some(worker)) = (
-            self.sessions.outbox(session).cloned(),
-            self.sessions.worker(session).cloned(),
-        ) else {
-            return;
-        };
         let Some(mut jobs) = self.jobs.leaf_jobs(jobs) else {
             tracing::error!("an assignment refers to an unknown job");
             return;
         };
         self.mark_resumable(&mut jobs);
         let contents = self.inline_contents(session, &jobs);
+        self.sign(session, nonce, jobs, contents).await;
+    }
+
+    /// Sends a signed assignment, with the items of its running jobs, if the worker is connected.
+    async fn sign(
+        &self,
+        session: SessionId,
+        nonce: Nonce,
+        jobs: Vec<LeafJob>,
+        contents: Vec<String>,
+    ) {
+        let (Some(outbox), Some(worker)) = (
+            self.sessions.outbox(session).cloned(),
+            self.sessions.worker(session).cloned(),
+        ) else {
+            return;
+        };
         let items = self.jobs.slices(&jobs);
         let issued_at = self.parts.clock.signing();
         let leaf = Leaf::Assign(AssignLeaf {

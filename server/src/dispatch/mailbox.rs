@@ -43,6 +43,7 @@ pub(super) enum Message {
     Groups(oneshot::Sender<BTreeMap<GroupName, u64>>),
     Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
+    PreparesWith(SessionId, Digest32, oneshot::Sender<bool>),
     Holds(SessionId, JobId, oneshot::Sender<bool>),
     CheckpointAccess(CheckpointRequest, oneshot::Sender<Option<CheckpointAccess>>),
     RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),

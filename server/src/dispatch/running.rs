@@ -41,7 +41,7 @@ pub(super) struct RunningJob {
     pub(super) spec: Arc<JobSpec>,
     pub(super) owner: Arc<str>,
     /// The signed description of the job.
-    task: Task,
+    pub(super) task: Task,
     /// The job's input items, if it has any.
     items: Option<Arc<Items>>,
     created_at: UnixMillis,

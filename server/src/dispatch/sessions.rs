@@ -10,6 +10,7 @@ use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::time::Millis;
 use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
 
+use super::preparation::Preparation;
 use super::worker::{Join, LiveWorker};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::outbox::Outbox;
@@ -46,6 +47,7 @@ struct Socket {
     /// Round-trip time of the last ping, in milliseconds.
     round_trip_ms: Option<u32>,
     known_contents: BTreeSet<Digest32>,
+    preparation: Preparation,
 }
 
 /// The contents of the welcome message.
@@ -73,6 +75,10 @@ impl Sessions {
             }),
             round_trip_ms: None,
             known_contents: BTreeSet::new(),
+            preparation: match join.resumes {
+                true => Preparation::Over,
+                false => Preparation::Undecided,
+            },
         };
         let session = Session {
             worker: join.worker,
@@ -217,6 +223,14 @@ impl Sessions {
 
     pub(super) fn worker(&self, session: SessionId) -> Option<&WorkerId> {
         Some(&self.known.get(&session)?.worker)
+    }
+
+    pub(super) fn group(&self, session: SessionId) -> Option<&GroupName> {
+        self.known.get(&session)?.group.as_ref()
+    }
+
+    pub(super) fn preparation(&mut self, session: SessionId) -> Option<&mut Preparation> {
+        Some(&mut self.known.get_mut(&session)?.socket.as_mut()?.preparation)
     }
 
     /// Builds the welcome message, and returns it with the time challenge. Returns `None` if the connection already got

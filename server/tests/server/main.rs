@@ -35,6 +35,7 @@ mod outputs;
 mod overwritten;
 mod packages;
 mod policy;
+mod preparation;
 mod private_jobs;
 mod program;
 mod readiness;

@@ -15,7 +15,7 @@
 /**
  * @typedef {object} Job
  * @property {string} code
- * @property {string} args JSON text
+ * @property {string} args JSON text; empty if the server only wants the program loaded
  * @property {number} seed
  * @property {boolean} hasItems
  * @property {boolean} [isRepeatable] all random numbers must follow from the seed
@@ -217,6 +217,7 @@ async function createRuntime(boot, host) {
         isUnseeded = false;
       }
       current = interpreter;
+      if (job.args === '') return () => '=\nnull';
       return (item, index, units, offset) => {
         current = undefined;
         const answer = interpreter.run(item, index, units, offset);

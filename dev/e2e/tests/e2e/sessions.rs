@@ -271,6 +271,33 @@ async fn session_continues_after_executor_or_device_loss() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn device_that_joins_between_calls_is_prepared_for_the_next() -> Result<()> {
+    let cluster = start().await?;
+    let first = join(&cluster).await?;
+    let api = cluster.api();
+    let code = "import sys\nsys.loads = getattr(sys, 'loads', 0) + 1\nsize = len(open('/data/a').read())\ncalls = []\n\
+                def run(item, batch):\n    calls.append(batch)\n    return [sys.loads, size, calls]";
+    let files = json!({"a": upload(&api, 1000)?});
+    let job = |batch: u32| json!({"language": "python", "code": code, "files": files, "args": {"batch": batch}, "session": "a"});
+    assert_eq!(call(&api, job(1)).await?["value"], json!([1, 1000, [1]]));
+    first.close().await?;
+
+    let second = cluster.join().await?;
+    let prepared = async {
+        while !cluster.server.log().contains("preparation ended") {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(JOB_LIMIT, prepared).await?;
+    let downloads = || cluster.server.log().matches("/api/content/{hash}").count();
+    assert_eq!(downloads(), 4, "the runtime and the file, for each device");
+    assert_eq!(call(&api, job(2)).await?["value"], json!([1, 1000, [2]]));
+    assert_eq!(downloads(), 4);
+    second.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn leaking_python_executor_is_replaced() -> Result<()> {
     let cluster = start().await?;
     let _tab = join(&cluster).await?;
