@@ -28,7 +28,7 @@ const ROWS: &[Row] = {
         (&["server", "contract", "deploy", "proxy"], Default, &[Pages]),
         (&["e2e::clients"], Default, &[ClientTools]),
 
-        (&["*::slow", "affinity", "liars"], Extended, &[]),
+        (&["*::slow", "affinity"], Extended, &[]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
         (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
@@ -38,9 +38,9 @@ const ROWS: &[Row] = {
         (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["wasm_vectors"], Extended, &[WasmCheck]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
-        (&["xtask::package::tests", "xtask::package::sbom"], Extended, &[PackageTools]),
 
-        (&["e2e::layers", "e2e::endurance", "liars::verifiers"], Full, &[]),
+        (&["e2e::layers", "e2e::endurance", "liars"], Full, &[]),
+        (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
         (LONG_SIDE_PATHS, Full, &[]),
         (&["e2e::windows"], Full, &[Wine]),
         (&["*::valgrind"], Full, &[Valgrind]),
@@ -75,6 +75,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::client_file",
     "e2e::client_page",
     "e2e::clients::scientific::side_paths",
+    "e2e::clients::slow",
     "e2e::contract_client",
     "e2e::controls",
     "e2e::crash",
