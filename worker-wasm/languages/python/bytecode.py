@@ -4,8 +4,8 @@ import importlib.util
 import marshal
 import re
 import warnings
-from collections.abc import Iterable
-from pathlib import Path
+from collections.abc import Callable, Iterable
+from typing import Any
 
 from .imports import SITE, imported_by, with_parents
 
@@ -18,31 +18,28 @@ _CLONES_NUMPY = 'array_api_compat.numpy'
 _LAZY_NUMPY = [f'numpy.{name}' for name in ('char', 'ctypeslib', 'f2py', 'fft', 'random', 'rec', 'strings', 'testing')]
 
 
-def compile_reachable(names: Iterable[str], sources: Iterable[str]) -> str:
+def compile_reachable(
+    names: Iterable[str], sources: Iterable[str], read: Callable[[str], Any], keep: Callable[[str, bytes], None]
+) -> None:
     """Compiles the modules `names` and those that importing them would load.
 
-    `sources` are the paths below site-packages that have no bytecode yet. Returns those that now have, one per line.
+    `sources` are the paths below site-packages that have no bytecode yet. `read` returns one as a JavaScript buffer,
+    and `keep` takes its `.pyc` file. Going through the file system would be slower, and leave each source in memory.
     """
     missing = {path.removesuffix('.py').removesuffix('/__init__').replace('/', '.'): path for path in sources}
     pending = [parent for name in names for parent in with_parents(name)]
-    compiled = []
     with warnings.catch_warnings(action='ignore'):
         for name in pending:
             path = missing.pop(name, None)
             if path is None:
                 continue
-            file = Path(SITE, path)
-            source = file.read_bytes()
+            source = read(path).to_bytes()
             try:
-                code = compile(source, file, 'exec', dont_inherit=True)
+                code = compile(source, f'{SITE}/{path}', 'exec', dont_inherit=True)
             except (SyntaxError, ValueError):
                 continue
-            target = Path(importlib.util.cache_from_source(file))
-            target.parent.mkdir(exist_ok=True)
-            target.write_bytes(_HEADER + marshal.dumps(code))
-            compiled.append(path)
+            keep(path, _HEADER + marshal.dumps(code))
             package = path.rpartition('/')[0].replace('/', '.')
             pending += imported_by(_DEFERRED.sub('', source.decode(errors='replace')), package)
             if name.endswith(_CLONES_NUMPY):
                 pending += [*_LAZY_NUMPY, f'{name}.fft']
-    return '\n'.join(compiled)

@@ -19,6 +19,8 @@ class Wheels {
   bytecode = new Map();
   /** @type {Map<string, string>} The wheel that each Python source came from. */
   owners = new Map();
+  /** @type {Map<string, () => Uint8Array>} A reader for each Python source. */
+  sources = new Map();
   archiveBytes = 0;
   needsRefresh = false;
 
@@ -54,15 +56,17 @@ class Wheels {
       return !name.includes('.') || mentioned.has(name) || small.includes(this.owners.get(path) ?? '') ? [name] : [];
     });
     if (names.length === 0) return undefined;
-    /** @type {string} */
-    const compiled = this.python.pyimport('_cluster.bytecode').compile_reachable(names, missing);
     const grown = new Set();
-    for (const path of compiled.split('\n').filter(Boolean)) {
+    const read = (/** @type {string} */ path) => this.sources.get(path)?.();
+    /** @type {(path: string, bytes: { toJs: () => Uint8Array }) => void} */
+    const keep = (path, bytes) => {
       const wheel = this.owners.get(path) ?? '';
-      const { node } = this.python.FS.lookupPath(`${this.sitePath}/${bytecodePath(path)}`);
-      this.bytecode.get(wheel)?.set(path, node.contents.subarray(0, node.usedBytes));
+      const code = bytes.toJs();
+      this.bytecode.get(wheel)?.set(path, code);
+      addLazyFile(this.python, this.site, bytecodePath(path), code.length, () => code);
       grown.add(wheel);
-    }
+    };
+    this.python.pyimport('_cluster.bytecode').compile_reachable(names, missing, read, keep);
     const entries = [...this.bytecode].filter(([wheel]) => grown.has(wheel));
     return Object.fromEntries(entries.map(([wheel, modules]) => [wheel, encodeBytecode(modules)]));
   }
@@ -102,6 +106,7 @@ class Wheels {
       if (!/^(\w+\/)*\w+\.py$/.test(path)) continue;
       if (this.owners.has(path)) removeTree(python, `${this.sitePath}/${bytecodePath(path)}`);
       this.owners.set(path, name);
+      this.sources.set(path, read);
       const code = bytecode.get(path);
       if (code) addLazyFile(python, site, bytecodePath(path), code.length, () => code);
     }
