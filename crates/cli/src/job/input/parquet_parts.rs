@@ -4,7 +4,7 @@
 //! there may be thousands.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
@@ -51,7 +51,8 @@ pub(super) fn read(
 ) -> Result<Table, Failure> {
     let mut table = Table::default();
     let parts = find(paths, output, &mut table)?;
-    let keys = partition_columns(&parts);
+    let unselected = Vec::from_iter(paths.iter().flat_map(|it| values_of_whole_table(it)));
+    let keys = partition_columns(&parts, &unselected);
     let mut first = None;
     for part in &parts {
         let (mut rows, read) = match read_part(part, &keys, options) {
@@ -68,8 +69,12 @@ pub(super) fn read(
         table.rows += read.items;
         let (first, columns) = first.get_or_insert_with(|| (&part.path, read.columns.clone()));
         let path = part.path.display();
-        let differ = format!("{} has other columns or column types", first.display());
-        let differ = (*columns != read.columns).then_some(differ);
+        let mut both = columns.iter().chain(&read.columns);
+        let differ = both.find(|it| !columns.contains(it) || !read.columns.contains(it));
+        let differ = differ.map(|column| {
+            let (name, first) = (&column.name, first.display());
+            format!("the column {name} is missing or has another type, here or in {first}")
+        });
         for note in read.notes.into_iter().chain(differ) {
             if table.notes.len() < MAX_NOTES && !table.notes.iter().any(|it| it.ends_with(&note)) {
                 table.notes.push(format!("{path}: {note}"));
@@ -153,12 +158,10 @@ fn has_extension(path: &Path) -> bool {
 
 /// Parses the `NAME=VALUE` directories between `root` and the file, and those that `root` itself ends with.
 fn partition_of(file: &Path, root: &Path) -> Vec<(String, String)> {
-    let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let mut partition = Vec::new();
     for directory in file.ancestors().skip(1) {
-        let name = directory.file_name().unwrap_or_default().to_string_lossy();
-        match name.split_once('=').filter(|(key, _)| !key.is_empty()) {
-            Some((key, value)) => partition.insert(0, (decoded(key), decoded(value))),
+        match column_and_value(directory) {
+            Some(pair) => partition.insert(0, pair),
             None if directory != root && directory.starts_with(root) => {}
             None => break,
         }
@@ -166,18 +169,49 @@ fn partition_of(file: &Path, root: &Path) -> Vec<(String, String)> {
     partition
 }
 
-/// Returns the partition columns of all parts. As in a CSV file, all values of a column decide its type together.
-fn partition_columns(parts: &[Part]) -> Vec<Column> {
+fn column_and_value(directory: &Path) -> Option<(String, String)> {
+    let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    let name = directory.file_name()?.to_string_lossy();
+    let (key, value) = name.split_once('=').filter(|(key, _)| !key.is_empty())?;
+    Some((decoded(key), decoded(value)))
+}
+
+/// Returns all partition values of the table, if `selected` is one of its partitions.
+fn values_of_whole_table(selected: &Path) -> Vec<(String, String)> {
+    let mut ancestors = selected.ancestors();
+    let table = ancestors.find(|it| column_and_value(it).is_none());
+    let table = table.filter(|it| *it != selected);
+    // The parent of a single name is the empty path, which cannot be listed.
+    let mut pending = Vec::from_iter(table.map(|it| Path::new(".").join(it)));
+    let mut values = Vec::new();
+    while let Some(directory) = pending.pop() {
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            let path = entry.path();
+            if let Some(pair) = column_and_value(&path)
+                && entry.file_type().is_ok_and(|it| it.is_dir())
+            {
+                values.push(pair);
+                pending.push(path);
+            }
+        }
+    }
+    values
+}
+
+/// Returns the partition columns of all parts. As in a CSV file, all values of a column decide its type together. Those
+/// of `unselected` partitions count too, so that a row is the same however it is selected.
+fn partition_columns(parts: &[Part], unselected: &[(String, String)]) -> Vec<Column> {
     let (mut names, mut kinds) = (Vec::new(), BTreeMap::new());
-    for (name, value) in parts.iter().flat_map(|part| &part.partition) {
+    let selected = parts.iter().flat_map(|part| &part.partition);
+    for (name, _) in selected.clone() {
         if !names.contains(&name) {
             names.push(name);
         }
-        if value != NULL {
-            let kind = type_of(value);
-            if *kinds.entry(name).or_insert(kind) != kind {
-                kinds.insert(name, ColumnType::Text);
-            }
+    }
+    for (name, value) in selected.chain(unselected).filter(|it| it.1 != NULL) {
+        let kind = type_of(value);
+        if *kinds.entry(name).or_insert(kind) != kind {
+            kinds.insert(name, ColumnType::Text);
         }
     }
     let column = |name: &String| Column {
@@ -282,7 +316,7 @@ mod tests {
             partition: partition_of(path.as_ref(), "n=0/t".as_ref()),
             path: path.into(),
         });
-        let keys = partition_columns(&parts);
+        let keys = partition_columns(&parts, &[]);
         assert_eq!(
             added_fields(&parts[0], &keys, "{}"),
             r#","zip":"01234","on":true,"x":1.5,"id":"1234567890123456","a=b":null"#
@@ -293,5 +327,22 @@ mod tests {
         );
         let selected = partition_of("t/y=1/m=2/a.parquet".as_ref(), "t/y=1".as_ref());
         assert_eq!(selected.len(), 2);
+    }
+
+    #[test]
+    fn selected_partition_has_the_column_types_of_the_whole_table() {
+        let table = tempfile::tempdir().unwrap();
+        for directory in ["zip=10001/id=1/n=1", "zip=00501/id=a/n=2/other=3"] {
+            fs::create_dir_all(table.path().join(directory)).unwrap();
+        }
+        let selected = table.path().join("zip=10001");
+        let path = selected.join("id=1/n=1/a.parquet");
+        let partition = partition_of(&path, &selected);
+        let parts = [Part { path, partition }];
+        let keys = partition_columns(&parts, &values_of_whole_table(&selected));
+        assert_eq!(
+            added_fields(&parts[0], &keys, "{}"),
+            r#","zip":"10001","id":"1","n":1"#
+        );
     }
 }
