@@ -550,6 +550,16 @@ fn each_kind_of_failure_has_its_exit_code() {
         ),
         (
             &[
+                "map",
+                "f.js",
+                "--input=.",
+                "--format=parquet",
+                "--types=m:text",
+            ],
+            "takes no other reading options",
+        ),
+        (
+            &[
                 "map", "f.js", "--input", "f.js", "--output", "o.xlsx", "--bom",
             ],
             "only apply to CSV",

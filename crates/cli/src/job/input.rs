@@ -149,6 +149,12 @@ impl Input {
         {
             Kind::ParquetParts
         } else if directories == paths.len() {
+            if options.format == parquet.format {
+                return Err(Failure::usage(
+                    "A directory of Parquet files takes no other reading options and no --file-column; remove them, and \
+                     convert values in the program",
+                ));
+            }
             if is_parsed {
                 return Err(Failure::usage(
                     "Reading options other than --format parquet do not apply to a directory, whose files are passed to \

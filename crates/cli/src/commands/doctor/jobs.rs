@@ -72,7 +72,7 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
         finding.unwrap_or_else(|error| {
             Finding::fail(
                 format!("the job cannot run: {error}"),
-                "correct that, and run the check again; it needs a key that may submit jobs",
+                "correct the cause that the error names, and run the check again",
             )
         })
     };
