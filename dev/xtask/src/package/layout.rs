@@ -24,7 +24,7 @@ pub(super) fn lay_out(programs: &Path, prefix: &str, directory: &Path) -> Result
         tools::run(Command::new(command).arg("manual").arg(&share))?;
     }
     let docs = create_dir(&share, "doc/cluster-server")?;
-    for doc in ["LICENSE", "README.md"] {
+    for doc in ["CHANGELOG.md", "LICENSE", "README.md", "SECURITY.md"] {
         fs::copy(tools::root().join(doc), docs.join(doc))?;
     }
     if cfg!(target_os = "linux") {
