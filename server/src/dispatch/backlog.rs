@@ -6,7 +6,7 @@ use shared::ids::JobId;
 pub(super) struct Backlog {
     /// The database has fallen behind, so no more results are accepted from workers for now.
     pub(super) is_too_large: bool,
-    /// A job for which the database rejects every write, even its failure.
+    /// The job whose writes are being retried, because the database has rejected even the one that marks it failed.
     pub(super) stuck: Option<JobId>,
 }
 

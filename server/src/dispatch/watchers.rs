@@ -6,7 +6,7 @@ use tokio::sync::watch;
 /// stops.
 pub(crate) type Watch = watch::Receiver<()>;
 
-/// The watchers of one job; allocates nothing while there are none.
+/// The watchers of one job; allocates nothing until the first one subscribes.
 #[derive(Debug, Default)]
 pub(super) struct Watchers(Option<watch::Sender<()>>);
 

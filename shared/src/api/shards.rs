@@ -95,7 +95,7 @@ pub struct ShardWorker {
     pub worker_id: WorkerId,
     /// Shards completed.
     pub completed: u64,
-    /// Attempts that did not return.
+    /// Attempts that ended in an error or a timeout, including those that were retried.
     pub failed: u64,
     /// Units of the completed shards.
     pub units: u64,

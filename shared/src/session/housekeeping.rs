@@ -120,7 +120,7 @@ impl Session {
     }
 
     /// Returns how many attempts this worker is willing to hold: as many as it can start within half of their lifetime,
-    /// but at least one per slot. Returns 0 while it is paused or has too many undisposed results.
+    /// up to a fixed cap, but at least one per slot. Returns 0 while it is paused or has too many undisposed results.
     pub(super) fn credit(&self) -> u32 {
         let is_full = self.batches.counts().finished >= MAX_UNDISPOSED_RESULTS
             || self.batches.finished_bytes() >= MAX_UNDISPOSED_BYTES;

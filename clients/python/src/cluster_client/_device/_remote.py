@@ -34,7 +34,7 @@ _P = typing.ParamSpec("_P")
 
 
 class Absent:
-    """The placeholder for an optional value that could not be sent or loaded."""
+    """The placeholder for a value that calls may not need, such as an annotation's, if it cannot be sent or loaded."""
 
 
 class Scope:

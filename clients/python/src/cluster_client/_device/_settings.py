@@ -45,7 +45,7 @@ class Setting(NamedTuple):
 
 
 class Pickled(NamedTuple):
-    """A value that is not plain data, such as a function. It is only loaded if its module is imported here."""
+    """A setting that is not plain data, such as a function. It is unpickled once the setting's module is imported."""
 
     payload: bytes
 

@@ -48,7 +48,10 @@ class _Optional:
     """A wrapper that unpickles as its value, or as `_remote.Absent` if that is impossible."""
 
     def __init__(self, value: object, imports: Iterable[str] = (), *, is_wanted: bool = True) -> None:
-        """`imports` are submodules of the value that are used. Only a wanted value may add packages to the job."""
+        """`imports` are the value's submodules that the code uses.
+
+        `is_wanted` says that the code probably uses the value. Only then may the value add packages to the job.
+        """
         self.value, self.imports, self.is_wanted = value, imports, is_wanted
         self.is_started = False
 
