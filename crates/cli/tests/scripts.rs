@@ -159,7 +159,7 @@ fn on_terminal(server: &Server, args: &[&str]) -> String {
 }
 
 #[test]
-fn downgrade_is_off_by_default_on_a_terminal() {
+fn sharded_job_does_not_fall_back_to_a_single_run_on_a_terminal() {
     let sharded = [
         "--code",
         "x",

@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn verbatim_bytes_keep_their_braces() {
+    fn asset_added_as_bytes_is_not_expanded_as_a_template() {
         let mut assets = Assets::default();
         assets.add("bound.js", "let a = {{}};").unwrap();
         assert_eq!(assets.all().unwrap()["bound.js"].bytes, b"let a = {{}};");

@@ -429,7 +429,7 @@ fn shard_queued_behind_a_timeout_is_not_blamed() {
 }
 
 #[test]
-fn retried_shards_are_not_batched() {
+fn retried_shards_are_posted_to_the_executor_one_by_one() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
     let work = tab.work(ONE, 3, 1_000, 2);

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_with_line_breaks_makes_one_line() {
+    fn line_breaks_in_a_result_become_spaces_in_ndjson() {
         let result = ShardResult {
             status: shared::wire::ResultStatus::Returned,
             duration_us: 1,
