@@ -3,7 +3,7 @@
 //! Its partition columns exist only in directory names such as `year=2026`. The parts are read on this machine, because
 //! there may be thousands.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -51,8 +51,7 @@ pub(super) fn read(
 ) -> Result<Table, Failure> {
     let mut table = Table::default();
     let parts = find(paths, output, &mut table)?;
-    let unselected = Vec::from_iter(paths.iter().flat_map(|it| values_of_whole_table(it)));
-    let keys = partition_columns(&parts, &unselected);
+    let keys = partition_columns(&parts, &values_of_whole_tables(paths));
     let mut first = None;
     for part in &parts {
         let (mut rows, read) = match read_part(part, &keys, options) {
@@ -176,13 +175,18 @@ fn column_and_value(directory: &Path) -> Option<(String, String)> {
     Some((decoded(key), decoded(value)))
 }
 
-/// Returns all partition values of the table, if `selected` is one of its partitions.
-fn values_of_whole_table(selected: &Path) -> Vec<(String, String)> {
-    let mut ancestors = selected.ancestors();
-    let table = ancestors.find(|it| column_and_value(it).is_none());
-    let table = table.filter(|it| *it != selected);
+/// Returns the table's directory, if `path` is one of its partitions.
+fn table_above(path: &Path) -> Option<PathBuf> {
+    let table = path.ancestors().find(|it| column_and_value(it).is_none())?;
     // The parent of a single name is the empty path, which cannot be listed.
-    let mut pending = Vec::from_iter(table.map(|it| Path::new(".").join(it)));
+    (table != path).then(|| Path::new(".").join(table))
+}
+
+/// Returns all partition values of the tables of which `selected` names partitions.
+fn values_of_whole_tables(selected: &[PathBuf]) -> Vec<(String, String)> {
+    // A wildcard may select thousands of partitions of one table.
+    let tables = BTreeSet::from_iter(selected.iter().filter_map(|it| table_above(it)));
+    let mut pending = Vec::from_iter(tables);
     let mut values = Vec::new();
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
@@ -339,7 +343,9 @@ mod tests {
         let path = selected.join("id=1/n=1/a.parquet");
         let partition = partition_of(&path, &selected);
         let parts = [Part { path, partition }];
-        let keys = partition_columns(&parts, &values_of_whole_table(&selected));
+        let values = values_of_whole_tables(&[selected, table.path().join("zip=00501")]);
+        assert_eq!(values.len(), 7, "each directory is listed once");
+        let keys = partition_columns(&parts, &values);
         assert_eq!(
             added_fields(&parts[0], &keys, "{}"),
             r#","zip":"10001","id":"1","n":1"#
