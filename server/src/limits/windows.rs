@@ -305,8 +305,8 @@ mod tests {
         let last = of_one_site(MAX_BLOCKS - 1);
         while !windows.count(last, now).1 {}
         // Each subnet has a 1 in 4,096 chance of sharing the exhausted overflow window.
-        let strangers = (0..64).map(|number| block(0xc000_0000 + (number << 8)));
-        let refused = strangers.filter(|stranger| windows.count(*stranger, now).1);
+        let newcomers = (0..64).map(|number| block(0xc000_0000 + (number << 8)));
+        let refused = newcomers.filter(|newcomer| windows.count(*newcomer, now).1);
         assert!(refused.count() <= 4);
     }
 

@@ -118,12 +118,12 @@ async fn device_trust_survives_restart() {
     let server = Process::start(directory.path(), &[]);
     join_all(&server.url, &server.client).await;
     run(&server.client, "quorum").await;
-    let strangers = run(&server.client, "adaptive").await;
+    let adaptive = run(&server.client, "adaptive").await;
     // Reputation is also saved at shutdown.
     server.signal(rustix::process::Signal::TERM);
     assert!(server.wait().success());
     let sql = "SELECT min(answers) FROM device_proofs WHERE answers > 1";
-    assert!(stored(&directory, sql) > Some(10), "{strangers}");
+    assert!(stored(&directory, sql) > Some(10), "{adaptive}");
 
     let server = Process::start(directory.path(), &[]);
     let invite = server.client.invite().await;

@@ -15,7 +15,7 @@ pub(crate) type Original = unsafe extern "C" fn(*const Arguments);
 const SIZES: [i32; 3] = [19, 18, 17];
 const LEADING: usize = 21;
 const ELEMENTS: usize = LEADING * 20;
-/// Each argument has room for a matrix, in case the original routine reads it as one.
+/// Each argument is as large as a matrix, in case the original routine reads it as one.
 const ARGUMENT_BYTES: usize = ELEMENTS * 16;
 pub(crate) const MEMORY_BYTES: usize = 2 * MAX_ARGUMENTS * ARGUMENT_BYTES;
 
