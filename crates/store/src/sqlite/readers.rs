@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
 use crate::error::StoreError;
@@ -13,12 +14,17 @@ use crate::sqlite::file_guard::FileGuard;
 const MAX_LOG_BYTES: u32 = 16 * 1024 * 1024;
 /// The time that a statement waits for another connection's lock.
 pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
+/// More than the store has. With the default of 16, the statements of one job evict each other.
+const CACHED_STATEMENTS: usize = 512;
 
 /// Connects to an existing database, with the settings for durability.
 pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
+    connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
+    // Otherwise a statement is compiled again for each run if a parameter, such as a LIMIT, could affect its plan.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
     connection.pragma_update(None, "journal_mode", "wal")?;
     connection.pragma_update(None, "synchronous", "full")?;
     // On macOS a plain fsync leaves the data in the drive's cache. Other systems ignore this.
