@@ -17,6 +17,7 @@ const CORRECTION_MS: u64 = 5_000;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A deviation of the wall clock by more than this counts as a jump.
 const JUMP_MS: u64 = 60_000;
+const TICK_MS: u64 = 500;
 
 /// The readings of the two clocks that are saved in the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,6 +109,12 @@ impl Clock {
     /// Returns the instant at which [`Self::mono`] reads `at`.
     pub fn instant(&self, at: Millis) -> tokio::time::Instant {
         (self.origin + Duration::from_millis(at.0)).into()
+    }
+
+    /// Waits for the next multiple of half a second. Writes that wait for it share one commit, and rarely delay others.
+    pub async fn next_tick(self) {
+        let wait_ms = TICK_MS - self.mono().0 % TICK_MS;
+        tokio::time::sleep(Duration::from_millis(wait_ms)).await;
     }
 
     /// Logs each jump of the wall clock. Never returns.

@@ -479,15 +479,7 @@ impl EffectRunner {
             self.event_log.ended(events, now.wall, ending);
         }
         if let Some(shard_stats) = job.shard_stats.take() {
-            let noted = self
-                .parts
-                .store
-                .note_workers(id, shard_stats.worker_count());
-            tokio::spawn(async move {
-                if let Err(error) = noted.await {
-                    tracing::debug!(job.id = %id, "cannot store a job's contributors: {error}");
-                }
-            });
+            self.store_contributors(id, shard_stats.worker_count(), job.spec.is_calls());
             self.ended_shard_stats
                 .add(id, shard_stats, completed, now.wall);
         }
@@ -512,6 +504,24 @@ impl EffectRunner {
             ending,
         };
         self.stats.jobs.ended(ended, job.last_worker);
+    }
+
+    /// The count of a call job is deferred, because its client's next job would wait for this commit.
+    fn store_contributors(&self, job: JobId, count: u64, is_deferred: bool) {
+        let (store, clock) = (Arc::clone(&self.parts.store), self.parts.clock);
+        let queued = (!is_deferred).then(|| store.note_workers(job, count));
+        tokio::spawn(async move {
+            let stored = match queued {
+                Some(stored) => stored.await,
+                None => {
+                    clock.next_tick().await;
+                    store.note_workers(job, count).await
+                }
+            };
+            if let Err(error) = stored {
+                tracing::debug!(job.id = %job, "cannot store a job's contributors: {error}");
+            }
+        });
     }
 
     async fn welcome(&mut self, session: SessionId, unknown: Vec<Nonce>) {

@@ -1,7 +1,6 @@
 //! Deletion of the call jobs and results that a client no longer needs.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use scheduler::Command;
@@ -11,9 +10,6 @@ use store::Receipt;
 use crate::api::jobs::{archive, control};
 use crate::app::App;
 use crate::http::problem::ApiError;
-
-/// Deferred deletions wait for the next multiple of this, so that they share a commit and rarely delay a call.
-const TICK_MS: u64 = 500;
 
 /// Well below the length of the database's write queue.
 const JOBS_AT_ONCE: usize = 32;
@@ -33,8 +29,7 @@ impl Cleanup {
             return;
         }
         tokio::spawn(async move {
-            let wait_ms = TICK_MS - self.app.clock.mono().0 % TICK_MS;
-            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+            self.app.clock.next_tick().await;
             if let Err(error) = self.run().await {
                 tracing::debug!(?error, "cannot delete acknowledged results");
             }
