@@ -14,6 +14,10 @@ const MAX_SHARD_US: u64 = 86_400_000_000;
 /// Minimum batch duration near the end of a job, in microseconds.
 const FINEST_US: u64 = 10_000;
 
+/// A worker's whole share of a job is one batch if it takes less than this, in microseconds. Each further batch would
+/// cost a signature and an idle round trip, several milliseconds together.
+const UNDIVIDED_US: u64 = 50_000;
+
 /// Upper limit on a measured round trip, in milliseconds.
 const MAX_LATENCY_MS: u64 = 2_500;
 
@@ -84,9 +88,9 @@ pub(crate) fn capacity(
 
 /// How many of the `remaining` shards a worker with `slots` of `all_slots` should hold, leaving work for the
 /// others. No batch is shorter than its round trip: if that is long because the server is busy, smaller
-/// batches would make it worse.
+/// batches would make it worse. Workers already hold another `in_flight` shards.
 pub(crate) fn guided(
-    remaining: u64,
+    (remaining, in_flight): (u64, u64),
     (slots, all_slots): (u32, u64),
     own_us: Option<u64>,
     latency: Latency,
@@ -96,8 +100,13 @@ pub(crate) fn guided(
         .div_ceil(2 * all_slots.max(1))
         .saturating_mul(slots);
     let finest_us = FINEST_US.max(1000 * latency.0.unwrap_or(0));
-    let finest = own_us.map_or(0, |us| finest_us * slots / us.max(1));
-    u32::try_from(share.max(finest)).unwrap_or(u32::MAX)
+    let shards_in = |time_us: u64| own_us.map_or(0, |us| time_us * slots / us.max(1));
+    let whole_share = remaining
+        .saturating_add(in_flight)
+        .div_ceil(all_slots.max(1))
+        .saturating_mul(slots);
+    let undivided = whole_share.min(shards_in(UNDIVIDED_US));
+    u32::try_from(share.max(undivided).max(shards_in(finest_us))).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]
@@ -131,19 +140,28 @@ mod tests {
 
     #[test]
     fn batches_shrink_with_remaining_work() {
-        assert_eq!(guided(10_000, (1, 16), None, Latency::default()), 313);
-        assert_eq!(guided(100, (2, 16), None, Latency::default()), 8);
-        assert_eq!(guided(1, (4, 64), None, Latency::default()), 4);
+        assert_eq!(guided((10_000, 0), (1, 16), None, Latency::default()), 313);
+        assert_eq!(guided((100, 0), (2, 16), None, Latency::default()), 8);
+        assert_eq!(guided((1, 0), (4, 64), None, Latency::default()), 4);
         assert_eq!(
-            guided(100, (2, 16), Some(100), Latency::default()),
+            guided((100, 0), (2, 16), Some(100), Latency::default()),
             200,
             "not finer than 10 ms"
         );
         assert_eq!(
-            guided(100, (2, 16), Some(100), Latency(Some(50))),
+            guided((100, 0), (2, 16), Some(100), Latency(Some(50))),
             1_000,
             "nor than a round trip"
         );
+    }
+
+    #[test]
+    fn a_short_job_is_divided_once() {
+        let held = |shards, shard_us| guided(shards, (1, 2), Some(shard_us), Latency::default());
+        assert_eq!(held((36, 0), 2_000), 18);
+        assert_eq!(held((18, 18), 2_000), 18);
+        assert_eq!(held((36, 0), 5_000), 10);
+        assert_eq!(held((36, 0), 40_000), 9);
     }
 
     #[test]

@@ -84,7 +84,7 @@ pub(super) fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u6
         .get(&job.id)
         .and_then(|it| it.speed.shard_us());
     speed::guided(
-        remaining,
+        (remaining, job.pending_shards.in_flight()),
         (session.slots, all_slots),
         own_us,
         session.latency,
