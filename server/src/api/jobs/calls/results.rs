@@ -47,6 +47,7 @@ pub(super) fn follow(
             job,
             after,
             watch: None,
+            end: None,
             progress: None,
             progress_due: Instant::now() + FIRST_PROGRESS,
         };
@@ -76,6 +77,8 @@ struct Follower {
     /// The `seq` of the last result sent.
     after: u64,
     watch: Option<Watch>,
+    /// The job's `end` line, which follows the results that are still unsent.
+    end: Option<String>,
     /// The last progress sent.
     progress: Option<CallsProgress>,
     progress_due: Instant,
@@ -87,24 +90,19 @@ impl Follower {
             return Ok(None);
         };
         loop {
-            if this
-                .watch
-                .as_ref()
-                .is_none_or(|watch| watch.has_changed().is_err())
-            {
-                let watch = this.app.dispatch.watch(this.job).await?;
-                this.watch = watch.filter(|watch| watch.has_changed().is_ok());
+            let is_open = |watch: &Watch| watch.has_changed().is_ok();
+            if this.end.is_none() && !this.watch.as_ref().is_some_and(is_open) {
+                this.watch = this.app.dispatch.watch(this.job).await?.filter(is_open);
+                // Read before the results: whatever is stored after the end is complete.
+                if this.watch.is_none() {
+                    this.end = this.end_line().await?;
+                }
             }
-            // Read before the results: whatever is stored after the end is complete.
-            let end = match this.watch {
-                Some(_) => None,
-                None => this.end_line().await?,
-            };
             let chunk = this.results().await?;
             if !chunk.is_empty() {
                 return Ok(Some((chunk.into(), Some(this))));
             }
-            if let Some(end) = end {
+            if let Some(end) = this.end.take() {
                 return Ok(Some((end.into(), None)));
             }
             if this.watch.is_none() {
