@@ -3,14 +3,10 @@
 //! JavaScript can split a surrogate pair, as `"😀".slice(0, 1)` does, and serialises the half as `\ud83d`. Strict
 //! parsers then reject the whole text.
 
-const HALF: &str = "\\ud";
 const REPLACEMENT: &str = "\\ufffd";
 
 /// Replaces each lone surrogate in a JSON text. O(n).
 pub(super) fn make_well_formed(json: &mut String) {
-    if !json.contains(HALF) && !json.contains("\\uD") {
-        return;
-    }
     let mut at = 0;
     while let Some(found) = json[at..].find('\\') {
         at += found;

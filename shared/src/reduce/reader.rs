@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::slice;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
@@ -219,7 +220,7 @@ fn check_depth(text: &str) -> Result<(), ValueError> {
         return Ok(());
     }
     let mut depth = 0_usize;
-    let mut bytes = text.bytes();
+    let mut bytes = text.as_bytes().iter();
     while let Some(byte) = bytes.next() {
         match byte {
             b'"' => skip_string(&mut bytes),
@@ -234,14 +235,12 @@ fn check_depth(text: &str) -> Result<(), ValueError> {
     Ok(())
 }
 
-fn skip_string(bytes: &mut impl Iterator<Item = u8>) {
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'"' => return,
-            b'\\' => {
-                bytes.next();
-            }
-            _ => {}
+fn skip_string(bytes: &mut slice::Iter<'_, u8>) {
+    loop {
+        let found = memchr::memchr2(b'"', b'\\', bytes.as_slice());
+        if bytes.nth(found.unwrap_or(usize::MAX)) != Some(&b'\\') {
+            return;
         }
+        bytes.next();
     }
 }

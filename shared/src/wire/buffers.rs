@@ -32,13 +32,21 @@ pub fn inline(json: &str, buffers: &[impl AsRef<[u8]>]) -> String {
     inlined
 }
 
+/// Like `str::split`, which is ten times as slow on megabytes of base64.
+fn split_at_openings(json: &str) -> impl Iterator<Item = &str> {
+    let ends = memchr::memmem::find_iter(json.as_bytes(), OPENING).chain([json.len()]);
+    ends.scan(0, |start, end| {
+        Some(&json[std::mem::replace(start, end + OPENING.len())..end])
+    })
+}
+
 /// Takes the large buffers out of a stored result. `None` if it has none, or if its own data looks like a reference.
 pub fn extract(json: &str) -> Option<(String, Vec<Vec<u8>>)> {
     if json.len() < MIN_BYTES {
         return None;
     }
     let mut buffers = Vec::new();
-    let mut parts = json.split(OPENING);
+    let mut parts = split_at_openings(json);
     let mut rest = parts.next()?.to_owned();
     for part in parts {
         rest.push_str(OPENING);
