@@ -17,8 +17,14 @@ let keepsLines = false;
 
 async function load(message, hasItems) {
   const isFirst = job === null;
+  if (!isFirst && message.keepsFiles) {
+    define(message, 'files', job.files, true);
+    define(message, 'hashes', job.hashes, true);
+    define(message, 'caches', job.caches, true);
+  } else {
+    unpackFiles(message);
+  }
   job = message;
-  unpackFiles(job);
   files = filesOf(job.files, job.hashes);
   isForeign = job.files[0] === RUNTIME;
   linesWritten = 0;

@@ -110,11 +110,17 @@ fn set_onclose(port: &MessagePort, listener: &JsValue) {
     Reflect::set(port, &"onclose".into(), listener).expect_throw("ports accept any property");
 }
 
+struct ExecutorPort {
+    listener: PortListener,
+    /// The file list whose contents the executor has. Posting blobs again would take as long as a short call.
+    file_list: Option<String>,
+}
+
 /// The ports of the frame that is in use.
 pub(super) struct Sandbox {
     emit: Emit,
     control: Option<(PortListener, CloseListener)>,
-    executors: IndexMap<ExecutorId, PortListener>,
+    executors: IndexMap<ExecutorId, ExecutorPort>,
     /// Buffers that no report has claimed yet.
     buffers: IndexMap<ExecutorId, Vec<ArrayBuffer>>,
     files: IndexMap<Digest32, File>,
@@ -164,7 +170,7 @@ impl Sandbox {
     pub(super) fn spawn(&mut self, id: ExecutorId, is_probe: bool) {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
-        let port_listener = PortListener::on(channel.port1(), move |event| {
+        let listener = PortListener::on(channel.port1(), move |event| {
             emit(Event::Sandbox(match event.data().dyn_into() {
                 Ok(buffer) => SandboxEvent::Buffer { id, buffer },
                 Err(data) => SandboxEvent::Message {
@@ -173,7 +179,11 @@ impl Sandbox {
                 },
             }));
         });
-        self.executors.insert(id, port_listener);
+        let executor = ExecutorPort {
+            listener,
+            file_list: None,
+        };
+        self.executors.insert(id, executor);
         let port = channel.port2();
         let command = BrokerCommand::Spawn {
             id: id.0,
@@ -197,6 +207,7 @@ impl Sandbox {
     pub(super) fn ping_executor(&self, id: ExecutorId) {
         if let Some(executor) = self.executors.get(&id) {
             executor
+                .listener
                 .port
                 .post_message(&JsValue::NULL)
                 .expect_throw("null can be cloned");
@@ -235,30 +246,36 @@ impl Sandbox {
     /// Sends rows to an executor, with their items, a single row's checkpoint, and the job's payload if it is new to
     /// the executor.
     pub(super) fn post(
-        &self,
+        &mut self,
         id: ExecutorId,
         payload: Option<&JobPayload>,
         rows: &[f64],
         items: Option<&str>,
         checkpoint: Option<ArrayBuffer>,
     ) {
-        let Some(executor) = self.executors.get(&id) else {
+        let Some(executor) = self.executors.get_mut(&id) else {
             return;
         };
+        let port = executor.listener.port.clone();
+        let mut load = JsValue::NULL;
+        if let Some(payload) = payload {
+            let list = payload.files.as_deref().unwrap_or_default();
+            let has_files = executor.file_list.as_deref() == Some(list);
+            if !has_files {
+                let is_whole = read_file_list(list).all(|it| self.files.contains_key(&it.1.hash));
+                executor.file_list = is_whole.then(|| list.to_owned());
+            }
+            load = self.load_record(payload, has_files);
+        }
         let message = record([
-            (
-                "load",
-                payload.map_or(JsValue::NULL, |payload| self.load_record(payload)),
-            ),
+            ("load", load),
             ("count", ((rows.len() / COLUMNS) as u32).into()),
             ("table", Float64Array::from(rows).into()),
             ("items", items.map_or(JsValue::NULL, Into::into)),
             ("checkpoint", checkpoint.map_or(JsValue::NULL, Into::into)),
             ("files", self.files_of(items.unwrap_or_default())),
         ]);
-        executor
-            .port
-            .post_message(&message)
+        port.post_message(&message)
             .expect_throw("strings and numbers can be cloned");
     }
 
@@ -288,12 +305,13 @@ impl Sandbox {
         list.into()
     }
 
-    fn load_record(&self, payload: &JobPayload) -> JsValue {
+    fn load_record(&self, payload: &JobPayload, has_files: bool) -> JsValue {
         let parent_job_id = payload.parent_job_id.as_deref();
         let list = payload.files.as_deref().unwrap_or_default();
-        let files = read_file_list(list);
+        let unsent = if has_files { "" } else { list };
+        let files = read_file_list(unsent);
         let (hashes, caches) = (Array::new(), Array::new());
-        for (name, JobFile { hash, .. }) in read_file_list(list) {
+        for (name, JobFile { hash, .. }) in read_file_list(unsent) {
             let Some(file) = self.files.get(&hash) else {
                 continue;
             };
@@ -324,6 +342,7 @@ impl Sandbox {
             ("hasItems", payload.has_items.into()),
             ("maxOutput", (payload.max_output_bytes as f64).into()),
             ("fileList", list.into()),
+            ("keepsFiles", has_files.into()),
             ("hashes", hashes.into()),
             ("caches", caches.into()),
             (
