@@ -29,6 +29,8 @@
 const KEPT_PROGRAMS = 8;
 const KEPT_FILE_BYTES = 128 << 20;
 const PARKED = '/.parked';
+/** With scikit-learn, adding up the sizes of all files takes longer than a short call. */
+const FILE_COUNT_INTERVAL_MS = 100;
 
 /**
  * @param {Host} host
@@ -60,6 +62,8 @@ class Interpreter {
   mounted;
   fileSetCount = 0;
   hasItemFiles = false;
+  fileBytes = 0;
+  filesCountedAt = -Infinity;
 
   /**
    * @param {Pyodide} python
@@ -163,8 +167,13 @@ class Interpreter {
     return answer;
   }
 
-  memoryBytes() {
-    return this.python._module.HEAPU8.length + this.wheels.archiveBytes + bytesBelow(this.python.FS.root);
+  /** @param {number} nowMs */
+  memoryBytes(nowMs) {
+    if (nowMs >= this.filesCountedAt + FILE_COUNT_INTERVAL_MS) {
+      this.fileBytes = bytesBelow(this.python.FS.root);
+      this.filesCountedAt = nowMs;
+    }
+    return this.python._module.HEAPU8.length + this.wheels.archiveBytes + this.fileBytes;
   }
 }
 
@@ -226,6 +235,6 @@ async function createRuntime(boot, host) {
       };
     },
 
-    memoryBytes: () => current?.memoryBytes() ?? 0,
+    memoryBytes: (nowMs = Infinity) => current?.memoryBytes(nowMs) ?? 0,
   };
 }

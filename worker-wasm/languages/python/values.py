@@ -1,6 +1,7 @@
 """Values between Python and JSON, the same in both directions as for the other languages."""
 
 import base64
+import binascii
 import collections.abc
 import dataclasses
 import enum
@@ -18,6 +19,8 @@ class Special(Exception):
 # Stands for a buffer in encoded text, until the whole value is known to be valid.
 BUFFER = '\0buffer 6f1c9e52d7a4\0'
 buffers = []
+# Smaller buffers stay in the JSON, as in `trampoline/binary.js`.
+MIN_BINARY_BYTES = 4096
 # Gives the JSON text for a buffer; set by `jobs`.
 bytes_json: collections.abc.Callable[[memoryview], str]
 
@@ -43,6 +46,8 @@ def load(text, file, content):
     def revive(value):
         if '$bytes' in value:
             data = value['$bytes']
+            if type(data) is str:
+                return binascii.a2b_base64(data)
             return content(data) if isinstance(data, os.PathLike) else base64.b64decode(data)
         if '$file' in value:
             return file(value['$file']) or value
@@ -69,6 +74,8 @@ def note_of(changes):
 
 
 def text_of(value, place, changes):
+    if type(value) is bytes and len(value) < MIN_BINARY_BYTES:
+        return f'{{"$bytes":"{binascii.b2a_base64(value, newline=False).decode()}"}}'
     try:
         try:
             text = encode(value)

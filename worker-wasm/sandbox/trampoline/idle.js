@@ -71,7 +71,7 @@ function answerPing() {
 function reportMemory() {
   try {
     if (foreign === null || runtime.memoryBytes === undefined) return;
-    const bytes = +runtime.memoryBytes();
+    const bytes = +runtime.memoryBytes(now());
     if (!(bytes >= reportedMemory + MEMORY_STEP_BYTES && bytes < 2 ** 40)) return;
     reportedMemory = bytes;
     post(port, 'memory\t' + round(bytes / 1e6));

@@ -135,6 +135,8 @@ class Encoder:
 
     def attempt(self, value: object) -> Any:
         """Encodes a value that shares no object with any other. A failure leaves no buffers behind."""
+        if type(value) in _ATOMS:
+            return self.node(value)
         outer, count = self._scope, len(self._buffers)
         try:
             scope = self._scope = _Scope(value)

@@ -31,15 +31,19 @@ _MAX_EVENTS = 1_000
 
 # The `Overlay` instance of `_overlay.js`. None outside Pyodide.
 _overlay: Any = None
+# Its methods that every call uses. Looking one up takes longer than calling it.
+_begin: Any = None
+_end_if_idle: Any = None
 
 
 def install(source: str) -> None:
     """Hooks the file system, once for each interpreter. `source` is the text of `_overlay.js`."""
-    global _overlay
+    global _overlay, _begin, _end_if_idle
     if _overlay is not None or str(sys.platform) != "emscripten":
         return
     make = importlib.import_module("js").Function.new("python", f"'use strict';{source}\nreturn new Overlay(python);")
     _overlay = make(importlib.import_module("pyodide_js"))
+    _begin, _end_if_idle = _overlay.begin, _overlay.endIfIdle
     sys.path[:] = [it or _MODULE_DIRECTORY for it in sys.path]
     # Not /tmp itself, where the caller's files may be.
     os.environ["TMPDIR"] = _TEMPORARY
@@ -163,7 +167,7 @@ class Files(Concern):
                 self._first.setdefault(scope, record.before)
             record.first, record.kept = self._first[scope], _overlay.keptCount()
         self.has_asked_for_cwd = False
-        _overlay.begin()
+        _begin()
 
     def end_call(self, error: BaseException | None) -> None:
         if _overlay is None:
@@ -173,7 +177,7 @@ class Files(Concern):
             self._record.events.append((position, "cwd", DEVICE_HOME))
         if self._attached and isinstance(error, FileNotFoundError):
             self._record.events.append((position, "absent", ""))
-        if _overlay.endIfIdle():
+        if _end_if_idle():
             return
         keep, cwd = "nothing", self._initial_cwd
         try:

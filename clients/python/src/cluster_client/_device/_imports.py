@@ -76,6 +76,8 @@ class Imports(Concern):
         self._latest = None
 
     def end_call(self, error: BaseException | None) -> None:
+        if error is None and not self._in_call:
+            return
         failed = self._cause_of(error)
         if failed:
             _notices.add("import", failed)

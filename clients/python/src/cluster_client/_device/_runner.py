@@ -16,7 +16,7 @@ import json
 import math
 import pickle
 import traceback
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from .. import _current
@@ -50,6 +50,14 @@ _CONCERNS: tuple[Concern, ...] = (
     Imports(),
     files,
 )
+
+
+def _hooks(name: str) -> list[Callable[..., None]]:
+    """The concerns' overrides of a hook. Calling the empty ones too would take longer than a short call."""
+    return [getattr(it, name) for it in _CONCERNS if getattr(type(it), name) is not getattr(Concern, name)]
+
+
+_BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
@@ -122,12 +130,12 @@ class _Call:
         self._notices = notices
 
     def __enter__(self) -> None:
-        for concern in _CONCERNS:
-            concern.begin_call()
+        for begin in _BEGIN_CALL:
+            begin()
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        for concern in reversed(_CONCERNS):
-            concern.end_call(error)
+        for end in _END_CALL:
+            end(error)
         self._notices += _notices.taken()
 
 
