@@ -31,6 +31,11 @@ test('overflow is reported where the default integer would have 64 bits', async 
   assert.deepEqual(await call(job(program('overflow.py'), { files })), []);
 });
 
+test('numpy.linalg raises LinAlgError where native NumPy does', async () => {
+  const { call } = await startExecutor(cache);
+  assert.deepEqual(await call(job(program('linalg_errors.py'), { files })), []);
+});
+
 test('an unknown NumPy build is not hooked, and causes a warning', async () => {
   const { call, lines } = await startExecutor(cache);
   const code = `import importlib, sys

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from . import numpy_hooks, seeding
+from . import linalg_errors, numpy_hooks, seeding
 
 DATA = '/data'
 SITE = site.getsitepackages()[0]
@@ -47,6 +47,7 @@ def _load(spec: ModuleSpec) -> ModuleType:
             gc.enable()
     if spec.name == 'numpy':
         numpy_hooks.install(module)
+        linalg_errors.install(module)
     elif spec.name == seeding.NUMPY:
         seeding.seed_numpy()
     return module
