@@ -302,6 +302,17 @@ def test_calls_do_not_silently_find_leftovers(sharing):
     assert any("model/weights" in it and "earlier call" in it for it in texts)
 
 
+@pytest.mark.slow
+def test_calls_do_not_silently_find_changed_job_files(sharing):
+    def change_and_read(position):
+        return read("/data/counts") if position else append("/data/counts")
+
+    with warned() as texts:
+        pool = sharing(session="test-files-plain")
+        list(pool.map(change_and_read, range(2), chunksize=2, files={"counts": b"1"}))
+    assert any("/data/counts" in it and "earlier call" in it for it in texts)
+
+
 def prepare():
     global FACTOR
     FACTOR = int(read("data/factor"))

@@ -226,6 +226,8 @@ class Files(Concern):
         for kind, path, is_of_library in events:
             if kind == "stat" and (path in parents or self._is_source(path)):
                 continue
+            if kind == "stale" and self._item.is_checked and path.startswith("/data/"):
+                continue  # Devices that check each other have run different items before.
             if not (kind == "open" and path.endswith(">")) and (not is_of_library or self._is_mentioned(path)):
                 yield kind, path
 

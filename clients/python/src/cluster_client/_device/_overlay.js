@@ -245,6 +245,8 @@ class Overlay {
       const path = this.FS.getPath(node);
       const isOwn = written.has(node) && !node.isShared;
       const isLeftover = isOwn && !this.isOutput(path) && !this.isComplete(parentOf(path));
+      // A file of the job cannot be restored, so later calls are told that it has changed.
+      if (isOwn && !node.isTransient && keep !== 'all' && path.startsWith('/data/')) node.isStale = this.FS.isFile(node.mode);
       if (!node.isTransient || (isOwn && (OF_RUNTIME.test(path) || this.isOfLibrary(path)))) continue;
       if (isLeftover && node.isOfImport) continue;
       const isWanted = keep === 'all' ? written.has(node) : keep === 'leftovers' && isLeftover;
