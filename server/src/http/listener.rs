@@ -325,6 +325,10 @@ fn with_guard(response: Response, guard: PendingRequest) -> axum::http::Response
 /// Sets `TCP_NODELAY`, and TCP keep-alive to detect dead peers.
 fn prepare(socket: &TcpStream) -> std::io::Result<()> {
     socket.set_nodelay(true)?;
+    // The kernel would accept megabytes per socket, which `DownloadQueue` can neither hold back nor measure. Kernels
+    // without the option only lose that order.
+    #[cfg(target_os = "linux")]
+    let _ = SockRef::from(socket).set_tcp_notsent_lowat(32 << 10);
     let keep_alive = TcpKeepalive::new()
         .with_time(KEEP_ALIVE_IDLE)
         .with_interval(KEEP_ALIVE_INTERVAL)
@@ -335,6 +339,21 @@ fn prepare(socket: &TcpStream) -> std::io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn socket_accepts_little_more_than_its_peer_receives() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let peer = tokio::net::TcpSocket::new_v4().unwrap();
+        peer.set_recv_buffer_size(32 << 10).unwrap();
+        let _peer = peer.connect(listener.local_addr().unwrap()).await.unwrap();
+        let (socket, _) = listener.accept().await.unwrap();
+        prepare(&socket).unwrap();
+        socket.writable().await.unwrap();
+        let writes = std::iter::from_fn(|| socket.try_write(&[0; 16 << 10]).ok());
+        let accepted: usize = writes.sum();
+        assert!((1..256 << 10).contains(&accepted), "{accepted}");
+    }
 
     #[test]
     fn per_address_limit_exempts_proxies_and_loopback() {
