@@ -15,7 +15,7 @@ _INVALID = ('invalid value', 8)
 _MIN_ITERATED_ROWS = 3
 
 #: Takes the stack of matrices whose results are all NaN, and tells whether LAPACK has failed on one of them.
-type Test = Callable[[Any], bool]
+Test = Callable[[Any], bool]
 
 
 def install(numpy: Any) -> None:
