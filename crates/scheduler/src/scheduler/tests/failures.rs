@@ -293,7 +293,7 @@ fn a_worker_is_not_given_a_job_that_it_refused() {
 fn result_resets_the_refusal_count() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
-    bench.submit(1, 100);
+    bench.submit(1, 10_000);
     let mut given = bench.given(alice);
     for _ in 0..3 {
         for _ in 0..7 {

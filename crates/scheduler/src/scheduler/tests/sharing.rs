@@ -181,13 +181,13 @@ fn just_sent_attempts_are_not_stolen() {
 fn attempts_about_to_start_are_not_stolen() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
-    bench.submit(1, 40);
+    bench.submit(1, 24);
     let given = bench.given(alice);
     bench.now += 2;
     let queued = bench.work(alice, &given);
     assert_eq!(queued.len(), 20, "10 ms for each slot");
     let bob = bench.join(2, 16);
-    assert_eq!(bench.given(bob).len(), 16);
+    assert_eq!(bench.given(bob), []);
     bench.now += 400;
     bench.join(3, 16);
     assert_eq!(bench.revoked(alice), [], "18 ms are not worth it");

@@ -39,7 +39,8 @@ impl Bench {
         given: Given,
         result: ShardResult,
     ) -> Vec<Delta> {
-        self.now += 1;
+        // Slow enough that one batch does not take a whole job of 30 shards.
+        self.now += 5;
         self.step(results_of(session, given, result));
         let deltas = self.deltas();
         for delta in &deltas {
@@ -454,7 +455,15 @@ fn undecided_dispute_blocks_unchecked_results() {
     bench.return_shard(attacker, 5, lie());
     let other = bench.join(1, 1);
     bench.return_shard(other, 5, honest(7));
-    let third = bench.join(2, 1);
+    // With a queue, the retry would wait behind other shards.
+    let third = session(2);
+    bench.step(Event::WorkerJoined {
+        session: third,
+        worker: worker(2),
+        device: device(2),
+        slots: 1,
+        credit: 1,
+    });
     while bench.completed() == 2 {
         bench.return_shard(third, 5, result(5, ResultStatus::Threw));
     }
