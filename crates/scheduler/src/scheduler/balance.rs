@@ -19,6 +19,10 @@ use crate::timers::Timer;
 /// Attempts that would start within this time are not stolen, in milliseconds.
 const MIN_STEAL_WAIT_MS: u64 = BATCH_TARGET_MS;
 
+/// A worker's speed estimate is out of date once no result has come for this many batch durations. That happens when
+/// slow shards follow fast ones.
+const OVERDUE_BATCHES: u64 = 3;
+
 /// Maximum backlogged workers examined per step, and idle workers for each of them.
 const MAX_LOOKED_AT: usize = 8;
 
@@ -66,15 +70,17 @@ impl Scheduler {
         let Some(giver) = self.sessions.get(&id) else {
             return false;
         };
+        let silent_ms = self.now.since(giver.busy_since);
+        let is_overdue = silent_ms >= OVERDUE_BATCHES * giver.latency.target_us() / 1000;
         let waits_ms = match giver.queue_us() {
-            Some(us) => us / 1000,
-            None => self.now.since(giver.busy_since),
+            Some(us) if !is_overdue => us / 1000,
+            Some(_) | None => silent_ms,
         };
         if waits_ms < MIN_STEAL_WAIT_MS {
             return false;
         }
         // An estimate that has already been exceeded must not keep cold workers away for ever.
-        let waits_ms = waits_ms.max(self.now.since(giver.busy_since));
+        let waits_ms = waits_ms.max(silent_ms);
         let takers: Vec<&Session> = idle
             .iter()
             .filter_map(|(_, idle)| self.sessions.get(idle))

@@ -194,6 +194,23 @@ fn attempts_about_to_start_are_not_stolen() {
 }
 
 #[test]
+fn attempts_behind_an_unexpectedly_slow_shard_are_stolen() {
+    let mut bench = Bench::new();
+    let alice = bench.join(1, 2);
+    bench.submit(1, 24);
+    let given = bench.given(alice);
+    bench.now += 2;
+    assert_eq!(bench.work(alice, &given).len(), 20);
+    let bob = bench.join(2, 1);
+    for _ in 0..3 {
+        assert_eq!(bench.given(bob), []);
+        bench.wait(300);
+    }
+    assert_eq!(bench.revoked(alice).len(), 9, "half of the queue");
+    assert_ne!(bench.given(bob), []);
+}
+
+#[test]
 fn job_tail_avoids_tiny_batches() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
