@@ -51,7 +51,7 @@ pub enum Input {
     Frame(Vec<u8>),
     /// Results of attempts that were running.
     Finished(Vec<(AttemptId, ShardResult)>),
-    /// Attempts that were running but lost their executor through no fault of their own.
+    /// Attempts that lost their executor or were skipped by it, through no fault of their own.
     Interrupted(Vec<AttemptId>),
     /// The outcome of [`Action::Fetch`]; `None` if it failed.
     Fetched {

@@ -387,7 +387,7 @@ pub enum RejectionReason {
     Stopped,
     /// The time was not known yet.
     TimeUnknown,
-    /// The attempt's executor was stopped because of another shard in it.
+    /// The attempt's executor was stopped or delayed by another shard in it.
     Interrupted,
     /// This device has blocked the job, which should not be sent there again.
     JobRefused,

@@ -2,6 +2,9 @@
 
 // Columns of a row: id, shard, units, offset, attempt, and four words of generator state.
 const COLUMNS = 9;
+// A message is sized for 50 ms. After two shards of this length its rest goes back, so that other slots can share it.
+// A single one may be an outlier or a first import.
+const OVERRUN_MS = 200;
 
 let head = null;
 let tail = null;
@@ -21,6 +24,7 @@ async function work() {
     const timer = count > 1 ? setNativeTimeout(flush, FLUSH_MS) : 0;
     itemFiles = filesOf(named);
     let nextItem = 0;
+    let slowShards = 0;
     for (let row = 0; row < count * COLUMNS; row += COLUMNS) {
       let item = null;
       if (items !== null) {
@@ -63,6 +67,12 @@ async function work() {
       if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) {
         reportMemory();
         flush();
+      }
+      if (ended - started >= OVERRUN_MS) slowShards += 1;
+      if (slowShards === 2 && row + COLUMNS < count * COLUMNS) {
+        flush();
+        post(port, 'overrun');
+        break;
       }
     }
     if (timer !== 0) clearNativeTimeout(timer);

@@ -62,7 +62,7 @@ pub(crate) enum Command {
     RebuildFrame,
     /// Results for the session.
     Finished(Vec<(AttemptId, ShardResult)>),
-    /// Attempts that lost their executor, and are not blamed for it.
+    /// Attempts that lost their executor or were skipped by it, and are not blamed for that.
     Interrupted(Vec<AttemptId>),
     /// This job has killed too many executors.
     RefuseJob(JobId),
@@ -324,6 +324,7 @@ impl Pool {
             }
             Report::Memory(megabytes) => executor.set_measured_memory(megabytes),
             Report::Spent => executor.mark_spent(),
+            Report::Overrun => self.give_back_skipped(now, id),
             Report::Cache(_)
             | Report::Progress { .. }
             | Report::Output { .. }
@@ -355,6 +356,20 @@ impl Pool {
                 }
             }
         }
+    }
+
+    /// Handles [`Report::Overrun`].
+    fn give_back_skipped(&mut self, now: Millis, id: ExecutorId) {
+        let executor = self.executors.get_mut(&id);
+        let Some(skipped) = executor.and_then(|it| it.skip_message(now)) else {
+            return self.died(now, id, "it skipped shards without running one");
+        };
+        recent::entry(&mut self.batch_sizers, skipped.job).observe(skipped.shard_us);
+        if !skipped.attempts.is_empty() {
+            self.commands
+                .push_back(Command::Interrupted(skipped.attempts));
+        }
+        self.note_if_idle(now, id);
     }
 
     /// Replaces an executor that has stopped by itself. Its remaining shards have not started, so none is blamed.

@@ -28,6 +28,8 @@ pub(crate) enum Report {
     /// The executor runs nothing after the outcomes that follow, because a trap or an error in a worker has left its
     /// program in an unknown state.
     Spent,
+    /// The executor skips the remaining rows of its running message, which has taken far longer than estimated.
+    Overrun,
     /// The buffer before this message is to be cached for the job's file of this name.
     Cache(String),
     /// The progress of a running row, up to `FULL_PROGRESS`.
@@ -96,6 +98,7 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
         }
         Some(("live", fields)) => return parse_live(fields).ok_or(Malformed),
         None if text == "spent" => return Ok(Report::Spent),
+        None if text == "overrun" => return Ok(Report::Overrun),
         Some(_) | None => {}
     }
     let report = match text.strip_prefix(READY) {

@@ -218,6 +218,20 @@ async fn scripts(kind: BrowserKind) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn slow_shards_that_were_batched_as_fast_ones_are_assigned_again() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let code = "const { shardId, attempt } = __BRAIN__, isSlow = shardId >= 3000 && shardId < 3012;
+        for (const end = Date.now() + 250; isSlow && Date.now() < end; );
+        return { hits: isSlow && attempt > 1 ? 1 : 0, samples: shardId }";
+    let job = net.api().run_js(&sharded(code, 6_000, 1))?;
+    let result = net.api().result(&job, JOB_LIMIT).await?;
+    assert_eq!(result["aggregate"]["samples"], 5_999 * 3_000);
+    assert_ne!(result["aggregate"]["hits"], 0);
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn shard_errors_are_reported_on_the_job() -> Result<()> {
     let net = Cluster::start().await?;
     let mut early = sharded("return args.map(String)", 4, 1);

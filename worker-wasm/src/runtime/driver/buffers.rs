@@ -26,6 +26,7 @@ impl Runtime {
             | Report::Pong { .. }
             | Report::Memory(_)
             | Report::Spent
+            | Report::Overrun
             | Report::Progress { .. }
             | Report::Output { .. }
             | Report::Checkpoint { .. }

@@ -135,6 +135,15 @@ pub(super) struct Reported {
     pub(super) is_valid: bool,
 }
 
+/// The rest of a message that an executor has abandoned.
+#[derive(Debug)]
+pub(super) struct Skipped {
+    pub(super) job: JobId,
+    pub(super) attempts: Vec<AttemptId>,
+    /// Microseconds per shard of the part that ran.
+    pub(super) shard_us: f64,
+}
+
 /// The attempts that were pending when an executor ended.
 #[derive(Debug)]
 pub(super) struct Unreported {
@@ -509,6 +518,21 @@ impl Executor {
         self.idle_watch = IdleWatch::new(now);
         self.revoked_at = self.revoked_at.filter(|_| self.is_running_unwanted());
         reported
+    }
+
+    /// Drops the rest of the running message; `None` if none of its rows has run, so that a job always advances.
+    pub(super) fn skip_message(&mut self, now: Millis) -> Option<Skipped> {
+        let job = self.job()?;
+        let Message { rows, size } = self.messages.pop_front_if(|it| it.rows.len() < it.size)?;
+        let spent_us = now.since(self.message_began) as f64 * 1000.0;
+        self.begin_message(now);
+        self.revoked_at = self.revoked_at.filter(|_| self.is_running_unwanted());
+        let wanted = rows.iter().filter(|row| row.is_wanted);
+        Some(Skipped {
+            job,
+            attempts: wanted.map(|row| row.attempt).collect(),
+            shard_us: spent_us / (size - rows.len()) as f64,
+        })
     }
 
     fn take_row(&mut self, id: u64) -> Option<Row> {

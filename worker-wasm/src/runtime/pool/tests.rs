@@ -841,3 +841,29 @@ fn spent_executor_is_replaced_and_its_other_shards_go_back_unblamed() {
     }
     assert_eq!((tab.refused.len(), tab.rebuilds), (0, 0));
 }
+
+#[test]
+fn rest_of_an_overrunning_message_goes_back_and_the_executor_stays() {
+    let mut tab = Tab::new(1);
+    tab.give(ONE, 4, 0);
+    let (id, rows) = tab.posts[0].clone();
+    tab.pool.stop(Millis(tab.now), &[attempt(3)]);
+    tab.now += 600;
+    tab.report_rows(0, &rows[..1]);
+    let overrun = crate::runtime::report::parse("overrun", 0).unwrap();
+    tab.pool.reported(Millis(tab.now), id, overrun);
+    tab.collect();
+    assert_eq!(tab.interrupted, [1, 2], "not the revoked one");
+    assert_eq!(tab.killed, []);
+    assert_eq!(tab.capacity_for(ONE), Some(1));
+}
+
+#[test]
+fn executor_that_skips_a_whole_message_is_terminated() {
+    let mut tab = Tab::new(1);
+    tab.give(ONE, 3, 0);
+    let id = tab.posts[0].0;
+    tab.pool.reported(Millis(tab.now), id, Report::Overrun);
+    tab.collect();
+    assert_eq!(tab.killed, [id]);
+}
