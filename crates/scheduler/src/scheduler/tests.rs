@@ -128,13 +128,17 @@ impl Bench {
     }
 
     fn join(&mut self, name: u8, slots: u16) -> SessionId {
+        self.join_with_credit(name, slots, 4096)
+    }
+
+    fn join_with_credit(&mut self, name: u8, slots: u16, credit: u32) -> SessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
             worker: worker(name),
             device: device(name),
             slots,
-            credit: 4096,
+            credit,
         });
         session
     }

@@ -6,14 +6,7 @@ use super::*;
 #[test]
 fn no_worker_gets_more_than_its_credit() {
     let mut bench = Bench::new();
-    let alice = session(1);
-    bench.step(Event::WorkerJoined {
-        session: alice,
-        worker: worker(1),
-        device: device(1),
-        slots: 4,
-        credit: 3,
-    });
+    let alice = bench.join_with_credit(1, 4, 3);
     bench.submit(1, 100);
     assert_eq!(bench.given(alice).len(), 3);
     bench.step(Event::Credit {

@@ -456,14 +456,7 @@ fn undecided_dispute_blocks_unchecked_results() {
     let other = bench.join(1, 1);
     bench.return_shard(other, 5, honest(7));
     // With a queue, the retry would wait behind other shards.
-    let third = session(2);
-    bench.step(Event::WorkerJoined {
-        session: third,
-        worker: worker(2),
-        device: device(2),
-        slots: 1,
-        credit: 1,
-    });
+    let third = bench.join_with_credit(2, 1, 1);
     while bench.completed() == 2 {
         bench.return_shard(third, 5, result(5, ResultStatus::Threw));
     }
