@@ -108,13 +108,13 @@ async fn watched_job(setting: &Setting, load: Load) -> Result<Vec<Figure>> {
     Ok(vec![
         Figure::baseline(format!("{name}, nobody looks"), "shards/s", alone),
         Figure::baseline(
-            format!("{name}, nobody looks: server's processor, a shard"),
+            format!("{name}, nobody looks: server CPU, a shard"),
             "µs",
             alone_us,
         ),
         Figure::baseline(label("rate"), "shards/s", watched),
         Figure::high(label("rate that is left"), "%", left).goal(98.0),
-        Figure::low(label("server's processor, a shard"), "µs", watched_us),
+        Figure::low(label("server CPU, a shard"), "µs", watched_us),
         Figure::low(label("sent to each"), "KB/s", kilobytes),
     ])
 }
@@ -321,7 +321,7 @@ async fn smoothness(
         )
         .goal(1.0),
         Figure::baseline(
-            format!("{label}: server's processor meanwhile"),
+            format!("{label}: server CPU meanwhile"),
             "%",
             vec![100.0 * used],
         ),

@@ -57,7 +57,7 @@ pub(crate) async fn by_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let signing = (0..3).map(|_| physical::signatures_per_second(time));
     let signing = signing.collect::<Result<Vec<f64>>>()?;
     let signatures = median(&signing);
-    let mut figures = vec![Figure::baseline("one processor", "signatures/s", signing)];
+    let mut figures = vec![Figure::baseline("one CPU core", "signatures/s", signing)];
     for count in [1, 16, 100, 1_000, 10_000]
         .into_iter()
         .take(setting.pick(5, 2))

@@ -37,7 +37,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
             parts.push(100.0 * device.browser.cpu_share(window).await?);
         }
         let what = format!("what a device of one thread uses at {share} % of the time");
-        figures.push(Figure::low(what, "% of a processor", parts));
+        figures.push(Figure::low(what, "% of a CPU core", parts));
     }
     api.cancel(&id)?;
     Ok(figures)

@@ -63,7 +63,7 @@ pub(super) fn run(setting: &Setting) -> Result<Vec<Figure>> {
             let seconds = CpuTime::of(server.id())?.seconds_since(&cpu);
             rates.push(megabytes as f64 / seconds.max(1e-3));
         }
-        let what = format!("{name} becomes items, on one processor");
+        let what = format!("{name} becomes items, on one CPU core");
         figures.push(Figure::high(what, "MB/s", rates).goal(goal));
         if name == "NDJSON" {
             figures.insert(0, copying(directory.path(), &file, megabytes)?);
