@@ -131,3 +131,34 @@ def test_joblib_passes_restrictions_on_or_rejects_them(state):
     with ClusterExecutor() as pool, pytest.raises(ValueError, match="pass group to that executor"):
         run(executor=pool, group="local")
     assert len(state.jobs) == 2
+
+
+@pytest.mark.parametrize("given_to", ["config", "executor", "parallel"])
+def test_overlapping_and_nested_parallels_keep_their_restrictions(state, given_to):
+    joblib = pytest.importorskip("joblib")
+    import cluster_client.joblib  # noqa: F401
+
+    restrictions = {"group": "local", "verify_on": "local", "private": True}
+    tasks = [joblib.delayed(abs)(-1)]
+    with ClusterExecutor(**restrictions) as pool:
+        common = {"config": restrictions, "executor": {"executor": pool}, "parallel": {}}[given_to]
+        own = {} if common else restrictions
+        with joblib.parallel_config(backend="cluster", n_jobs=2, **common), joblib.Parallel(**own) as outer:
+            joblib.Parallel()([])
+            assert outer(tasks) == [1]
+            for _ in joblib.Parallel(return_as="generator", pre_dispatch=1, batch_size=1, **own)(tasks * 4):
+                joblib.Parallel()([])
+            if common:
+                joblib.Parallel(group=None)(tasks)
+                joblib.Parallel(backend="cluster")(tasks)
+                with joblib.parallel_config(backend="cluster", n_jobs=3):
+                    joblib.Parallel()(tasks)
+    for job in state.jobs:
+        assert [job.fields.get(it) for it in ("requires", "verifyOn", "private")] == [{"group": "local"}, "local", True]
+
+
+def test_error_for_an_unknown_group_lists_only_ten(state):
+    state.groups = [f"room-{it}" for it in range(301)]
+    with pytest.raises(ClusterError) as caught:
+        ClusterExecutor(group="lab")
+    assert str(caught.value).count("room-") == 10

@@ -34,6 +34,11 @@ def group_of(fields: Mapping[str, Any]) -> Any:
     return requires.get("group") if isinstance(requires, Mapping) else None
 
 
+def restrictions_of(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The keywords that restrict another executor as these fields restrict a submission."""
+    return {"group": group_of(fields), "verify_on": fields.get("verifyOn"), "private": fields.get("private")}
+
+
 class Guard:
     """Checks the restrictions of a client's jobs before anything of them is uploaded."""
 
@@ -55,7 +60,7 @@ class Guard:
             if name not in self._known:
                 raise ClusterError(
                     f"There is no group {name!r}, or all its invites are revoked. This server has: "
-                    f"{', '.join(self._known) or 'none'}. An admin creates one with `cluster invite --group NAME`"
+                    f"{', '.join(self._known[:10]) or 'none'}. An admin creates one with `cluster invite --group NAME`"
                 )
 
     def _groups(self) -> list[str]:

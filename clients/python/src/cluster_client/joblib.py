@@ -21,12 +21,13 @@ from typing import Any
 
 from joblib import __version__ as _joblib_version
 from joblib import register_parallel_backend
-from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
+from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend, get_active_backend
 
 from ._device._batches import run_batch
 from ._dispatch._sending import Task
 from ._errors import CannotTravel
 from ._executor import ClusterExecutor
+from ._groups import restrictions_of
 from ._packages._messages import INSTALL_COMMAND
 from ._packages._missing import missing_module_note
 from ._pickling._program import name_of
@@ -62,11 +63,16 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     default_n_jobs = -1
     supports_retrieve_callback = True
     supports_timeout = True
+    parallel: Any = None
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(**options)
         self._options, self._is_given = options, executor is not None
-        self._usual = self._executor = executor or _shared_executor(account(None, None), os.getpid())
+        self._executor = executor or _shared_executor(account(None, None), os.getpid())
+        # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
+        outer = getattr(get_active_backend()[0], "_restrictions", {})
+        inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
+        self._restrictions = _restrictions(inherited) | _restrictions(options)
         #: The `initializer` and `initargs` of the current `Parallel`.
         self._initialization: dict[str, Any] = {}
         self._futures: set[Future[Any]] = set()
@@ -77,17 +83,20 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         """Begins a `Parallel` call, or its `with` block."""
         if self.effective_n_jobs(n_jobs) == 1:  # joblib then runs the tasks itself, and warns of an unused timeout.
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
-        self.parallel = parallel
+        if parallel is not self.parallel:  # All `Parallel` objects of a `parallel_config` get one backend, and overlap.
+            own = copy.copy(self)
+            own.parallel, own._futures = parallel, set()
+            raise FallbackToBackend(own)
+        restrictions = self._restrictions | _restrictions(options)
+        if self._is_given and (named := _restrictions(self._options) | _restrictions(options)):
+            raise ValueError(f"With executor=…, pass {' and '.join(named)} to that executor instead of joblib")
         options = self._options | options
-        restrictions = _restrictions(options)
-        if restrictions and self._is_given:
-            raise ValueError(f"With executor=…, pass {' and '.join(restrictions)} to that executor instead of joblib")
         if options.get("initializer") is not None:
             if self._is_given:
                 raise ValueError("With executor=…, pass initializer and initargs to that executor instead of joblib")
             self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
             self._executor = ClusterExecutor(progress=False, **self._initialization, **restrictions)
-        elif restrictions:
+        elif restrictions and not self._is_given:
             self._executor = _shared_executor(account(None, None), os.getpid(), **restrictions)
         return self.effective_n_jobs(n_jobs)
 
@@ -140,7 +149,6 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             local.shutdown(wait=False)
         if self._initialization:
             self._executor.shutdown(wait=False)
-        self._executor, self._initialization = self._usual, {}
         self.reset_batch_stats()
 
     def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
