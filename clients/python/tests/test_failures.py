@@ -13,6 +13,7 @@ import sys
 import time
 from concurrent.futures import as_completed
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import server
@@ -73,12 +74,14 @@ def test_permanent_errors_are_not_retried(state: server.State) -> None:
     assert len(state.requests) == 3
 
 
-def test_server_that_never_responded_is_soon_unreachable() -> None:
-    begin = time.monotonic()
+def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses: list[float] = []
+    clock = SimpleNamespace(monotonic=lambda: sum(pauses), sleep=pauses.append)
+    monkeypatch.setattr("cluster_client._transport._calls.time", clock)
     with socket.socket() as unused, pytest.raises(Unreachable, match="Is the server running"):
         unused.bind(("127.0.0.1", 0))
         Cluster(f"http://127.0.0.1:{unused.getsockname()[1]}", "key").map(square, [1])
-    assert time.monotonic() - begin < 10
+    assert 0 < sum(pauses) < 10
 
 
 def test_endless_arguments_are_sent_in_growing_jobs_and_the_rest_is_cancelled(

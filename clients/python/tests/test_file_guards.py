@@ -12,10 +12,18 @@ from pathlib import Path, PureWindowsPath
 import hostile
 import pytest
 
-from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers
+from cluster_client import (
+    CannotTravel,
+    ClusterError,
+    ClusterExecutor,
+    DeviceDiffers,
+    Refused,
+    RemoteError,
+    UntrustedOutput,
+)
 from cluster_client._codec._encoder import dumps
 from cluster_client._dispatch._sending import RunAgain
-from cluster_client._files import _contents, _outputs, _report, _sharing
+from cluster_client._files import _contents, _outputs, _report, _sharing, _snapshot
 from cluster_client._files._outputs import name_problem
 from cluster_client._files._paths import on_device
 
@@ -62,6 +70,7 @@ def test_device_writes_only_plain_files_inside_outputs(state, root):
     ]
     names += ["m.py", "M.PY", "m.py.", "p/__init__.pyc", "m.abi3.so", "a.pth", "__pycache__/a", "run.sh", "a.exe"]
     names += ["x.dist-info/RECORD", "a/" * 40 + "b", "n" * 300, "old/below", "\ud800"]
+    names += ["\u200c.git/config", "m.p\u200dy", "\u200d", "a\u202etxt", "a.com", "x.egg/a", "x.app/a"]
     if os.name != "nt":
         (root / "out/directory").symlink_to(root / "secret")
         (root / "out/file").symlink_to(root / "secret/key")
@@ -82,6 +91,71 @@ def test_device_writes_only_plain_files_inside_outputs(state, root):
     assert [(root / "out" / it).stat().st_mode & 0o111 for it in ("old", "new")] == [0, 0]
     with ClusterExecutor() as pool, pytest.raises(ClusterError, match="outside of outputs="):
         pool.submit(abs, 1).result()
+
+
+def test_names_of_sites_and_with_joiners_are_written(state, root):
+    names = ["example.com/a", "notion.so/a", "d3.js/a", "\u0647\u200c\u0647.txt", "\U0001f469\u200d\U0001f52c.txt"]
+    state.forged = writing(*(f"{on_device(root)}/out/{it}" for it in names))
+    with ClusterExecutor(outputs="out") as pool:
+        pool.submit(int).result()
+    assert [(root / "out" / it).read_text() for it in names] == ["x"] * len(names)
+
+
+@pytest.mark.parametrize("names", [["x", "x/y"], ["x/y", "x"], ["a/x", "a/x/y/z"]])
+def test_outputs_that_contradict_each_other_change_nothing(state, root, names):
+    before = tree(root)
+    state.forged = writing(*(f"{on_device(root)}/out/{it}" for it in ["old", "new/a", *names]))
+    with ClusterExecutor(outputs="out") as pool, pytest.raises(ClusterError, match="Cannot write"):
+        pool.submit(int).result()
+    assert tree(root) == before
+
+
+@pytest.mark.parametrize("name", ["m.pkl", "M.Pickle.gz", "a.mjs", "a.so.1", "a.ipynb", "Makefile", "node_modules/a"])
+def test_output_that_runs_code_warns_once_without_a_group(state, root, name):
+    def write(pool, path, **options):
+        state.forged = writing(f"{on_device(root)}/out/{path}")
+        list(pool.map(abs, [1], **options))
+        assert (root / "out" / path).exists()
+
+    with ClusterExecutor(outputs="out") as pool, warnings.catch_warnings():
+        warnings.simplefilter("error", UntrustedOutput)
+        write(pool, "pkl/a.js.json")
+        write(pool, f"trusted/{name}", group="local")
+        for options in {}, {"verify_on": "local"}:
+            with pytest.raises(UntrustedOutput):
+                write(pool, name, **options)
+        assert not (root / "out" / name).exists()
+        with pytest.warns(UntrustedOutput, match=name) as caught:
+            write(pool, name)
+        assert caught[0].filename == __file__
+        write(pool, "second.pkl")
+
+
+def test_too_large_result_mentions_the_outputs(state, root):
+    state.forged = {"error": {"type": "ResultTooLarge", "message": "it has 9 bytes; return less for each item"}}
+    with ClusterExecutor(outputs="out") as pool, pytest.raises(RemoteError, match=r"9 bytes.*outputs="):
+        pool.submit(int).result()
+
+
+def test_file_above_the_upload_limit_is_named_and_not_loaded(state, root, monkeypatch):
+    with (root / "data/survey").open("wb") as file:
+        file.truncate((256 << 20) + 1)
+    read, original = [], Path.read_bytes
+    monkeypatch.setattr(Path, "read_bytes", lambda it: (read.append(it.name), original(it))[1])
+    state.forged = needing(on_device(root / "data/survey"))
+    for options, argument in ({"share": "data"}, "survey"), ({"share": "data"}, ""), ({"files": {"d": "data"}}, ""):
+        with ClusterExecutor(**options) as pool, pytest.raises(Refused, match=r"survey has .*UPLOAD_MAX_BYTES"):
+            pool.submit(len, argument).result()
+    assert "survey" not in read
+
+
+def test_shared_files_are_counted_before_any_is_read(state, root, monkeypatch):
+    read = []
+    monkeypatch.setattr(_snapshot, "_MAX_ENTRIES", 3)
+    monkeypatch.setattr(_snapshot, "SharedFile", lambda path, *_: read.append(path))
+    with ClusterExecutor(share=["data", "out"]) as pool, pytest.raises(ClusterError, match="more than 3 files"):
+        pool.submit(int).result()
+    assert read == []
 
 
 def test_device_does_not_write_to_the_cache_of_joblib(state, root):

@@ -112,6 +112,12 @@ def test_shared_files_match_the_callers_file_system(sharing, tmp_path):
         assert [type(it.exception()) for it in futures] == [FileNotFoundError] * 4
     assert "Hidden files" in notes(futures[0]) and "private'" in notes(futures[1]) and "share=" in notes(futures[1])
     assert len(texts) == 2 and all("share= skips" in it and "link" in it for it in texts)
+    assert all("which share= skips: it is a link" in notes(it) for it in futures[2:])
+    for number in range(9):
+        os.symlink(tmp_path.parent, f"data/link-{number}")
+    with warned() as texts:
+        assert "link-8', which share= skips" in notes(pool.submit(lambda: read("data/link-8/below")))
+    assert all(f"link-{it}" in "".join(texts) for it in range(9))
 
 
 CALLS = []

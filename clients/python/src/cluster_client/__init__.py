@@ -18,6 +18,7 @@ from ._errors import (
     RemoteError,
     RemoteTraceback,
     Unreachable,
+    UntrustedOutput,
 )
 from ._executor import ClusterExecutor
 from ._job import Job, LogLine, Result
@@ -53,6 +54,7 @@ __all__ = [
     "RemoteTraceback",
     "Result",
     "Unreachable",
+    "UntrustedOutput",
     "ValueChanged",
     "WrongResults",
     "current_job",

@@ -60,6 +60,10 @@ class DeviceDiffers(UserWarning):
     """Devices may compute other results than this machine: they have 32 bits, or another version of a package."""
 
 
+class UntrustedOutput(UserWarning):
+    """A call without `group` has written a kind of file that runs code when it is loaded."""
+
+
 class RemoteError(ClusterError):
     """Job code raised an exception whose class cannot be rebuilt on this machine."""
 

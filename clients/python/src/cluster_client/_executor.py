@@ -20,6 +20,7 @@ from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
+from ._groups import group_of
 from ._options import ExecutorOptions, MapOptions
 from ._packages._missing import Requests, import_kinds
 from ._pickling._program import Packed, packed_initializer
@@ -154,7 +155,8 @@ class ClusterExecutor(Session):
         notices, logs, environment = self._notices, state.logs, state.environment
         kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
         kinds |= import_kinds(self._finder, sending.options.packages)
-        submission = Submission(self._sharing, self._uploads, notices, has_data=bool(sending.options.files))
+        has_data, has_group = bool(sending.options.files), group_of(sending.options.fields) is not None
+        submission = Submission(self._sharing, self._uploads, notices, has_data=has_data, has_group=has_group)
         sending.shared_bytes = submission.shared_bytes
         checked: Packed | None = None
 

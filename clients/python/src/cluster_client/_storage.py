@@ -111,6 +111,12 @@ class Uploads:
             raise ClusterError(f"Cannot read {content}: {error.strerror}") from None
         return self._paths[path][1]
 
+    def check_size(self, path: Path, size: int) -> None:
+        """Raises what the server would for a file of this size, which then need not be loaded."""
+        if size > (limit := self._calls.limits["maxFileBytes"]):
+            advice = "Split it, or raise the server's UPLOAD_MAX_BYTES"
+            raise Refused(f"{path} has {size:,} bytes, and the limit for a file is {limit:,}. {advice}", 413)
+
     def send(self, blobs: Iterable[Blob]) -> None:
         """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""
         if len(self._sent) > _MAX_REMEMBERED:
@@ -141,6 +147,8 @@ class Uploads:
 
     def _upload(self, blob: Blob) -> None:
         try:
+            if isinstance(blob.content, Path):
+                self.check_size(blob.content, blob.content.stat().st_size)
             content = blob.read()
         except ClusterError as error:
             raise UploadFailed(blob, error) from None

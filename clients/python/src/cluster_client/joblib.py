@@ -21,7 +21,13 @@ from typing import Any
 
 from joblib import __version__ as _joblib_version
 from joblib import register_parallel_backend
-from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend, get_active_backend
+from joblib.parallel import (
+    AutoBatchingMixin,
+    FallbackToBackend,
+    ParallelBackendBase,
+    SequentialBackend,
+    get_active_backend,
+)
 
 from ._device._batches import run_batch
 from ._dispatch._sending import Task

@@ -84,6 +84,7 @@ class Attachments:
         groups: list[dict[str, bytes]] = []
         remaining = 0
         for path, file in files.items():
+            uploads.check_size(file.path, file.size)
             if len(separate) < _MAX_SEPARATE or file.size > _SMALL_BYTES:
                 separate[path] = file.blob()
                 continue

@@ -12,9 +12,10 @@ import sys
 import threading
 import uuid
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .._errors import CannotTravel, ClusterError
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
@@ -28,24 +29,24 @@ _RESERVED_BYTES = 256 << 20
 _BLOCK_BYTES = 4096
 _MAX_DEPTH, _MAX_NAME_BYTES = 32, 255
 
-# fmt: off
-#: Python imports these, or systems run them, whatever their mode says.
-_CODE = frozenset(
-    (
-        "py", "pyc", "pyo", "pyw", "pyd", "pyz", "pyzw", "pth", "so", "dylib", "dll", "egg", "egg-link", "egg-info",
-        "dist-info", "exe", "com", "scr", "pif", "cpl", "msi", "msc", "bat", "cmd", "ps1", "psm1", "vbs", "vbe", "jse",
-        "wsf", "wsh", "hta", "reg", "lnk", "url", "scf", "library-ms", "jar", "sh", "bash", "zsh", "command", "app",
-        "desktop",
-    )
+#: Names of files that Python imports or systems run, whatever their mode says.
+_PROGRAM = re.compile(
+    r"\.(py[cowdz]?|pyzw|pth|so|dylib|dll|egg-link|exe|com|scr|pif|cpl|ms[ic]|bat|cmd|psm?1|vb[se]|jse|ws[fh]|hta|reg"
+    r"|lnk|url|scf|library-ms|jar|(ba|z)?sh|command|desktop)$"
 )
-# fmt: on
+#: The same for names that have this effect on a directory too.
+_PACKAGE = re.compile(r"\.(egg|egg-info|dist-info|app)$|^__pycache__$")
+#: Paths of common files that run code when a tool loads them. They only cause a warning, as no such list is complete.
+_LOADED = re.compile(
+    r"\.(pkl|pickle|joblib|dill|pt|ckpt|keras|ipynb|whl|pyx|[cm]?[jt]sx?|node|rb|p[lm]|php|lua|jl|r|rd(s|a|ata)|rmd|mk"
+    r"|so(\.\d+)+|(doc|xls|ppt)m)(\.(g?z|bz2|xz|lzma|lz4|zst|zip))?$|/((gnu)?makefile$|package\.json$|node_modules/)",
+    re.I,
+)
 #: The files of `joblib.Memory`, which unpickles them at the next call.
 _JOBLIB_CACHE = re.compile(r"/(func_code\.py|[0-9a-f]{32}/output\.pkl)$", re.I)
-_CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u200b-\u200f\u202a-\u202e\u2066-\u206f\ufeff\ud800-\udfff\\]")
+_CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u200b\u200e\u200f\u202a-\u202e\u2066-\u206f\ufeff\ud800-\udfff\\]")
 #: Streams, drives, devices, short names, and endings that Windows drops.
-_INVALID_ON_WINDOWS = re.compile(
-    r'[<>:"|?*]|[. ]$|~\d|^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)|\.js$', re.I
-)
+_INVALID_ON_WINDOWS = re.compile(r'[<>:"|?*]|[. ]$|~\d|^(con(in\$|out\$)?|prn|aux|nul|(com|lpt)[\d¹²³]) *(\.|$)', re.I)
 
 
 class Output(NamedTuple):
@@ -98,14 +99,15 @@ def _risks(root: Root) -> Iterator[str]:
             yield f"contains {name} ({Path(text).absolute()})"
 
 
-def name_problem(name: str, *, is_windows: bool = sys.platform == "win32") -> str | None:
+def name_problem(name: str, *, is_file: bool = True, is_windows: bool = sys.platform == "win32") -> str | None:
     """Returns the reason why a device may not create a file or directory with this name, or None."""
-    if not name or _CONTROLS.search(name) or len(name.encode()) > _MAX_NAME_BYTES:
+    plain = re.sub(r"[\u200c\u200d]", "", name).casefold()  # HFS+ ignores joiners.
+    if not plain or _CONTROLS.search(name) or len(name.encode()) > _MAX_NAME_BYTES:
         return "is not a valid name"
-    if name.startswith("."):
+    if plain.startswith("."):
         return "is hidden"
-    stem, _, ending = name.casefold().rstrip(". ").rpartition(".")
-    if (stem and ending in _CODE) or ending == "__pycache__":
+    plain = plain.rstrip(". ")
+    if _PACKAGE.search(plain) or (is_file and (_PROGRAM.search(plain) or (is_windows and plain.endswith(".js")))):
         return "could be imported or run"
     return "is not a valid name on Windows" if is_windows and _INVALID_ON_WINDOWS.search(name) else None
 
@@ -126,6 +128,7 @@ class Outputs:
         # The (inode, size, mtime) of the files that calls have written. Unlike a path, this does not depend on
         # spelling.
         self._written: set[tuple[int, int, int]] = set()
+        self._has_warned = False
 
     def subdirectories(self, limit: int) -> tuple[list[Path], int]:
         """Returns up to `limit` existing directories within the outputs, and the number of entries examined."""
@@ -134,25 +137,26 @@ class Outputs:
             with contextlib.suppress(OSError), os.scandir(directory) as entries:
                 for entry in entries:
                     count += 1
-                    if len(found) < limit and entry.is_dir(follow_symlinks=False) and not name_problem(entry.name):
+                    is_wanted = len(found) < limit and entry.is_dir(follow_symlinks=False)
+                    if is_wanted and not name_problem(entry.name, is_file=False):
                         found.append(Path(entry.path))
         return found[len(self.roots) :], count
 
     def locate(self, path: str) -> tuple[Path, os.stat_result | None] | None:
         """The local path and its `lstat`, or None for one that no call could write."""
         with contextlib.suppress(_OutputError, OSError):
-            return self._locate(path)
+            return self._locate(path, is_file=False)
         return None
 
-    def _locate(self, path: str) -> tuple[Path, os.stat_result | None]:
+    def _locate(self, path: str, *, is_file: bool) -> tuple[Path, os.stat_result | None]:
         found = ((it.real, names_below(path, on_device(it.real))) for it in self.roots)
         local, names = next(((root, names) for root, names in found if names is not None), (None, None))
         if local is None or names is None:
             raise _OutputError("it is outside of outputs=")
         if len(names) > _MAX_DEPTH:
             raise _OutputError(f"it is more than {_MAX_DEPTH} directories deep. Use fewer")
-        for name in names:
-            if problem := name_problem(name):
+        for depth, name in enumerate(names, 1):
+            if problem := name_problem(name, is_file=is_file and depth == len(names)):
                 raise _OutputError(f"{shown(name)} {problem}, which devices may not create. Choose another name")
         status = _status(local)
         for name in names:
@@ -162,10 +166,13 @@ class Outputs:
             status = _status(local)
         return local, status
 
-    def write(self, outputs: Sequence[Output], snapshot: Snapshot | None, name: str, limit: int) -> int:
+    def write(
+        self, outputs: list[Output], snapshot: Snapshot | None, name: str, limit: int, warn: Callable[[str], Any] | None
+    ) -> int:
         """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is rejected.
 
-        Returns the number of files and new directories, which may be at most `limit`.
+        Returns the number of files and new directories, which may be at most `limit`. `warn` gets the path of the first
+        file that runs code when it is loaded, and may raise to reject it.
         """
         path = next((it.path for it in outputs if "/joblib/" in it.path and _JOBLIB_CACHE.search(it.path)), "")
         if path:
@@ -174,12 +181,12 @@ class Outputs:
                 "Cache the function that submits the calls instead"
             )
         try:
-            with self._lock:
+            with self._lock, contextlib.ExitStack() as undo:
                 accepted = []
                 sizes: Counter[Path] = Counter()
                 for output in outputs:
                     path = output.path
-                    local, status = self._locate(path)
+                    local, status = self._locate(path, is_file=output.content is not None)
                     if self._is_new(output, local, status, snapshot):
                         accepted.append((output, local, status))
                         sizes.update(dict.fromkeys(self._missing_parents(local, sizes), 0))
@@ -190,9 +197,23 @@ class Outputs:
                             "Divide the work among more calls"
                         )
                 self._check_space(sizes)
-                for output, local, status in accepted:
+                staged = []
+                # Replacing a file cannot be undone, so it comes last.
+                for output, local, status in sorted(accepted, key=lambda it: it[2] is not None):
                     path = output.path
-                    self._store(output, local, status)
+                    _make_directory(local if output.content is None else local.parent, undo)
+                    if output.content is not None:
+                        if warn and not self._has_warned and _LOADED.search(path):
+                            warn(path)
+                            self._has_warned = True
+                        staged.append((output, local, status, _stage(output.content, local, status, undo)))
+                for output, local, status, partial in staged:
+                    path = output.path
+                    partial.replace(local)
+                    if status is None:
+                        undo.callback(local.unlink, missing_ok=True)
+                    self._written.add(_identity(local.lstat()))
+                undo.pop_all()
         except (_OutputError, OSError) as error:
             reason = error.strerror if isinstance(error, OSError) and error.strerror else error
             raise ClusterError(f"Cannot write {shown(path)}, an output of {name}: {reason}") from None
@@ -238,20 +259,22 @@ class Outputs:
                     f"{size:,} bytes are needed and {free:,} are free, of which {_RESERVED_BYTES:,} must stay"
                 )
 
-    def _store(self, output: Output, local: Path, replaced: os.stat_result | None) -> None:
-        (local if output.content is None else local.parent).mkdir(parents=True, exist_ok=True)
-        if output.content is None:
-            return
-        partial = local.with_name(f".cluster-{uuid.uuid4().hex}")
-        try:
-            with partial.open("xb") as file:
-                if replaced:
-                    partial.chmod(replaced.st_mode & 0o666)
-                file.write(output.content)
-            partial.replace(local)
-        finally:
-            partial.unlink(missing_ok=True)
-        self._written.add(_identity(local.lstat()))
+
+def _make_directory(path: Path, undo: contextlib.ExitStack) -> None:
+    for missing in reversed([*takewhile(lambda it: not it.is_dir(), (path, *path.parents))]):
+        missing.mkdir(exist_ok=True)
+        undo.callback(missing.rmdir)
+
+
+def _stage(content: memoryview, local: Path, replaced: os.stat_result | None, undo: contextlib.ExitStack) -> Path:
+    """Writes a hidden file beside `local`, and returns its path."""
+    partial = local.with_name(f".cluster-{uuid.uuid4().hex}")
+    with partial.open("xb") as file:
+        undo.callback(partial.unlink, missing_ok=True)
+        if replaced:
+            partial.chmod(replaced.st_mode & 0o666)
+        file.write(content)
+    return partial
 
 
 def _status(path: Path) -> os.stat_result | None:

@@ -7,6 +7,7 @@ import json
 import os
 import threading
 import time
+import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property, partial
@@ -20,7 +21,7 @@ from .._dispatch._notices import Notices, Origin
 from .._dispatch._outcomes import MISSING_FILE, Outcome
 from .._dispatch._packing import Part
 from .._dispatch._sending import RunAgain, Task
-from .._errors import ClusterError, DeviceDiffers
+from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
 from .._storage import Uploads
 from .._values import warn
 from . import _report
@@ -36,8 +37,8 @@ _MAX_NAMED = 16
 #: Up to this many shared files and directories are examined at each submission. For more, that may take a twentieth
 #: of the time, and in between only those that a call names or turns out to use are examined.
 _FEW_ENTRIES, _SCAN_PAUSE = 100, 20
-# The limit for warnings: of each kind for one `map`, and about skipped paths for one scan.
-_MAX_WARNINGS = 3
+# The limit for warnings of each kind for one `map`, and for those about skipped paths in one scan.
+_MAX_WARNINGS, _MAX_SKIPPED = 3, 10
 _MAX_ITEM_BYTES = 400 << 10
 
 
@@ -81,8 +82,8 @@ class Sharing:
             self._next_scan = begin + (time.monotonic() - begin) * _SCAN_PAUSE
             skipped = [it for it in snapshot.skipped.items() if it[0] not in self._skipped]
             self._skipped = set(snapshot.skipped)
-        for number, (path, reason) in enumerate(skipped[:_MAX_WARNINGS], 1):
-            more = len(skipped) - number if number == _MAX_WARNINGS else 0
+        for number, (path, reason) in enumerate(skipped[:_MAX_SKIPPED], 1):
+            more = len(skipped) - number if number == _MAX_SKIPPED else 0
             warn(DeviceDiffers(f"share= skips {path}: {reason}" + (f". It skips {more:,} more paths" if more else "")))
         return snapshot, True
 
@@ -107,9 +108,10 @@ class Sharing:
 class Submission:
     """The files of one `submit` or `map`."""
 
-    def __init__(self, sharing: Sharing, uploads: Uploads, notices: Notices, *, has_data: bool) -> None:
+    def __init__(self, sharing: Sharing, uploads: Uploads, notices: Notices, has_data: bool, has_group: bool) -> None:
         """`has_data` says whether `files=` fills the directory `/data`."""
         self.sharing, self.uploads, self.notices, self.has_data = sharing, uploads, notices, has_data
+        self.has_group = has_group
         self.warned: Counter[str] = Counter()
         self._state: _State | None = None
         try:
@@ -195,6 +197,8 @@ class ItemFiles:
         """Adds the manifest and the files that the arguments name to a task, or fails it."""
         if not self._sharing.is_used:
             return
+        if self._sharing.outputs.roots:
+            task.read = partial(_read_with_outputs, task.read)
         try:
             self._state = self._submission.state([name for names in self._groups for name in names])
             groups = [self._submission.files_among(it, self._state.snapshot) for it in self._groups]
@@ -277,14 +281,22 @@ class ItemFiles:
             # The calls of an item whose initializer has failed share one error.
             self._explain(events, anchors, outcomes, max(position, 0))
         snapshot, remaining = self._state and self._state.snapshot, MAX_FILES
+        warn = None if self._submission.has_group else self._warn_of_code
         for position, outputs in report.outputs.items():
             if position != SETUP and outcomes[position][1] is not None:
                 continue
             try:
-                remaining -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, remaining)
-            except ClusterError as error:
+                remaining -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, remaining, warn)
+            except (ClusterError, UntrustedOutput) as error:
                 for failed in range(len(outcomes)) if position == SETUP else [position]:
                     outcomes[failed] = None, error
+
+    def _warn_of_code(self, path: str) -> None:
+        text = (
+            f"{self._origin.name} wrote {shown(path)}. Such a file runs code when it is loaded, and any device could "
+            "have forged it. Write plain data instead, or use group= with devices that you trust"
+        )
+        warnings.warn_explicit(text, UntrustedOutput, self._origin.file, self._origin.line, self._origin.module)
 
     def _anchors(self) -> list[Path]:
         cwd = self._submission.cwd
@@ -298,12 +310,30 @@ class ItemFiles:
         if submission.has_data:
             events = [it for it in events if it[0] not in ("list", "stat") or names_below(it[1], "/data") is None]
         sentences = list(self._sharing.explainer.sentences(events, submission.cwd, anchors))
+        if isinstance(error, FileNotFoundError) and self._state:
+            # Some libraries leave the name out of the exception. The first two groups are not of calls.
+            name = vars(OSError)["filename"].__get__(error)
+            names = [name[:4096]] if type(name) is str else self._groups[position + 2]
+            keys = [self._sharing.key_of(it, submission.cwd) for it in names]
+            for path, reason in self._state.snapshot.skipped.items():
+                if any(names_below(it, on_device(path)) is not None for it in keys):
+                    sentences.append(("open", f"needs {shown(str(path))}, which share= skips: {reason}"))
         if error is not None and (sentences or self._sharing.is_used) and (notes := vars(error).get("__notes__")):
             notes[:] = [it for it in notes if not it.startswith(MISSING_FILE)]
         for kind, sentence in sentences:
             if error is not None or submission.warned[kind] < _MAX_WARNINGS:
                 outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
                 submission.warned[kind] += outcomes[position][1] is None
+
+
+def _read_with_outputs(read: Callable[[Any], Any], line: object) -> Any:
+    try:
+        return read(line)
+    except RemoteError as error:
+        if error.type == "ResultTooLarge":
+            size = error.args[0].partition(";")[0]
+            error.args = (f"{size}. The files written to outputs= count too: divide the work among more calls",)
+        raise
 
 
 def _replace_attachment(part: Part, task: Task) -> None:

@@ -49,7 +49,10 @@ class Snapshot:
         self.skipped: dict[Path, str] = {}
         self._links: dict[str, str] = {}
         self._copies, self._known = copies, previous.files if previous else {}
-        links = [link for root in roots for link in self._scan(root.real)]
+        # New and changed files are read only once all have been counted.
+        self._unread: dict[str, str] = {}
+        links = [link for root in roots for link in self._scan(root.real, reads=False)]
+        links += [link for key in [*self._unread] for link in self._scan(Path(self._unread.pop(key)), reads=True)]
         for link in links:
             target = on_device(Path(os.path.realpath(link)))
             if target in self.files or target in self.directories:
@@ -63,14 +66,14 @@ class Snapshot:
         """The number of files and directories."""
         return len(self.files) + len(self.directories)
 
-    def _scan(self, root: Path) -> Iterator[Path]:
+    def _scan(self, root: Path, *, reads: bool) -> Iterator[Path]:
         """Adds files and directories, and yields links."""
         pending = [(root, on_device(root))]
         while pending:
             path, key = pending.pop()
-            if key in self.files or key in self.directories:
+            if key in self.files or key in self.directories or key in self._unread:
                 continue
-            if self.count >= _MAX_ENTRIES:
+            if self.count + len(self._unread) >= _MAX_ENTRIES:
                 raise ClusterError(f"share= has more than {_MAX_ENTRIES:,} files: share only those that calls read")
             try:
                 status = path.lstat()
@@ -86,8 +89,10 @@ class Snapshot:
                     self.skipped[path] = "it is not a regular file"
                 elif (known := self._known.get(key)) and known.is_current(status):
                     self.files[key] = known
-                else:
+                elif reads:
                     self.files[key] = SharedFile(path, status, self._copies)
+                else:
+                    self._unread[key] = str(path)
             except FileNotFoundError:
                 continue
             except OSError as error:

@@ -47,9 +47,9 @@ class Calls:
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
-        """The server's size limits for jobs."""
-        limits: Mapping[str, int] = self.get("/api/public-config")["customJobLimits"]
-        return limits
+        """The server's size limits for jobs and files. Earlier releases do not report the latter."""
+        config = self.get("/api/public-config")
+        return {**config["customJobLimits"], "maxFileBytes": config.get("maxFileBytes", 1 << 40)}
 
     def get(self, path: str, until: float | None = None) -> Any:
         """Returns the JSON at a path. The deadline `until`, in `time.monotonic()` seconds, limits the retries."""
