@@ -42,7 +42,7 @@ export async function confirmGroups(http: Http, options: AccessOptions, signal?:
   const unknown = names.find((it) => !known.includes(it));
   if (unknown === undefined) return;
   throw new ClusterError(
-    `There is no group '${unknown}', or all its invites are revoked. This server has: ${known.join(', ') || 'none'}. ` +
+    `There is no group '${unknown}', or all its invites are revoked. This server has: ${known.slice(0, 10).join(', ') || 'none'}. ` +
       `An admin creates one with \`cluster invite --group ${unknown}\`.`,
   );
 }

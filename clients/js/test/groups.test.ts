@@ -10,6 +10,7 @@ void test('nothing is sent to a server without groups, or for an unknown group',
   for (const [body, status, message] of [
     [{ error: 'Not found.' }, 404, /Upgrade the server/],
     [{ groups: [{ name: 'office' }] }, 200, /no group 'lab'.*office/],
+    [{ groups: Array.from({ length: 301 }, () => ({ name: 'room' })) }, 200, /has: (room, ){9}room\./],
   ] as const) {
     const server = await mock(context, (_, response) => {
       json(response, body, status);

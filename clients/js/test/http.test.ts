@@ -91,9 +91,10 @@ void test('a signal aborts requests and their backoff', async (t) => {
   });
   const http = new Http(server.address, 'key');
   for (const path of ['/silent', '/busy']) {
-    const began = Date.now();
-    await assert.rejects(http.request({ path, signal: AbortSignal.timeout(100) }), { name: 'TimeoutError' });
-    assert.ok(Date.now() - began < 2000);
+    const request = http.request({ path, signal: AbortSignal.timeout(100) });
+    // Timers fire in order, however busy the machine is: the signal's, this one, and then that of the backoff.
+    const later = new Promise((resolve) => setTimeout(resolve, 2000).unref());
+    await assert.rejects(Promise.race([request, later]), { name: 'TimeoutError' });
   }
   const aborted = AbortSignal.abort(new Error('never mind'));
   await assert.rejects(http.request({ path: '/', signal: aborted }), /never mind/);
