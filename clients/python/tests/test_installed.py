@@ -16,11 +16,11 @@ from cluster_client.__main__ import main
 from cluster_client._device import _forks, _notices
 from cluster_client._device._concern import Item
 from cluster_client._device._imports import Imports
-from cluster_client._dispatch._sending import RunAgain
 from cluster_client._packages import _index, _wheels
 from cluster_client._packages._finder import Finder
 from cluster_client._packages._missing import Requests, import_kinds
 from cluster_client._pickling._modules import Needs
+from cluster_client._task import RunAgain
 
 FORK = '{"url": "https://user:secret@example.org/fork.git", "vcs_info": {}}'
 EDITABLE = '{"url": "file:///project", "dir_info": {"editable": true}}'

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._dispatch._outcomes import json_outcomes
-from ._dispatch._packing import JsonPacker, Packer, Part, RecentFunction
+from ._dispatch._packing import JsonPacker, Packer, RecentFunction
 from ._dispatch._sending import Files, Sending, Task
 from ._errors import ClusterError
 from ._files._directories import expanded
@@ -19,6 +19,7 @@ from ._pickling._libraries import Mode
 from ._pickling._program import Packed, packed
 from ._session import NewTask, Session
 from ._storage import Blob, DataSet, UploadFailed, store_data
+from ._task import Part
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

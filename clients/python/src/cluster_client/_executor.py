@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._comparison import Comparison, compared
 from ._dispatch._globals import lookups_of
-from ._dispatch._notices import KINDS, Notices, Origin
-from ._dispatch._outcomes import Outcome, SectionReader, exact_outcomes
-from ._dispatch._packing import ExactPacker, Packer, Part
+from ._dispatch._outcomes import SectionReader, exact_outcomes
+from ._dispatch._packing import ExactPacker, Packer
 from ._dispatch._sending import Files, Sending, Task
 from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
 from ._groups import group_of
+from ._notices import KINDS, Notices, Origin
 from ._options import ExecutorOptions, MapOptions
 from ._packages._missing import Requests, import_kinds
 from ._pickling._program import Packed, packed_initializer
@@ -28,6 +28,7 @@ from ._pickling._statements import Statements
 from ._session import NewTask, Session
 from ._state._environment import Env, variables_of
 from ._state._snapshot import Snapshot
+from ._task import Outcome, Part
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

@@ -17,10 +17,10 @@ from multiprocessing import pool as standard
 from typing import Any, TypeVar
 
 from ._dispatch._map import Mapped, failed
-from ._dispatch._outcomes import Outcome
 from ._dispatch._waiting import wait_for
 from ._errors import CannotTravel, ClusterError, RemoteTraceback
 from ._executor import ClusterExecutor
+from ._task import Outcome
 
 _S = TypeVar("_S")
 _T = TypeVar("_T")

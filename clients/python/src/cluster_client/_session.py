@@ -16,8 +16,7 @@ from typing import Any, NoReturn
 
 from ._dispatch._dispatcher import Dispatcher
 from ._dispatch._map import Mapped, Plan
-from ._dispatch._outcomes import Outcome
-from ._dispatch._packing import Packer, Part
+from ._dispatch._packing import Packer
 from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import ClusterError, DeviceDiffers
 from ._groups import Guard, merged
@@ -25,6 +24,7 @@ from ._packages._finder import Finder
 from ._pickling._program import Packed, name_of
 from ._state._environment import Variables
 from ._storage import Uploads
+from ._task import Outcome, Part
 from ._transport._calls import Calls
 from ._transport._http import Http
 from ._transport._results import Line

@@ -1,6 +1,6 @@
 """Notices: reports from a call to the caller, such as that it has read a variable that was not sent.
 
-`_dispatch/_notices.py` has the text of each kind, and makes it a warning or a note on the call's exception.
+`_notices.py` has the text of each kind, and makes it a warning or a note on the call's exception.
 
 Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
 time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time

@@ -17,12 +17,13 @@ from typing import Any
 from .._codec._exceptions import printable
 from .._job import ended_early
 from .._storage import UploadFailed, Uploads
+from .._task import RunAgain
 from .._transport._calls import Calls
 from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
 from ._releases import CLEANUP_SECONDS, Releases
-from ._sending import Batch, RunAgain, Sending, Task
+from ._sending import Batch, Sending, Task
 from ._streams import Follower, Streams
 from ._waiting import wait_for
 from ._watcher import Watcher

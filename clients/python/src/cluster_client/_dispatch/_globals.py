@@ -7,10 +7,10 @@ from functools import partial
 from typing import Any
 
 from .._device._lookups import ALL
+from .._notices import Explain
 from .._pickling._definitions import name_of
 from .._pickling._payload import is_candidate
 from .._pickling._program import Packed
-from ._notices import Explain
 
 
 def lookups_of(*parts: Packed | None) -> Explain:

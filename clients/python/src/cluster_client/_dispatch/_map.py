@@ -13,10 +13,10 @@ from typing import Any, NamedTuple
 
 from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
 from .._pickling._program import Packed
+from .._task import Outcome, Part
 from .._transport._http import TOO_LATE
 from ._dispatcher import Dispatcher
-from ._outcomes import Outcome
-from ._packing import MAX_ITEM_CHARACTERS, Packer, Part
+from ._packing import MAX_ITEM_CHARACTERS, Packer
 from ._progress import Progress, State
 from ._sending import Sending, Task
 

@@ -12,20 +12,17 @@ from typing import Any
 from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
+from .._task import MISSING_FILE, Outcome
 from .._transport._results import Line
 from .._values import warn_once
 from . import _output, _pickled
 
-#: A value and None, or None and an exception.
-Outcome = tuple[Any, Exception | None]
 #: Gets an untrusted section of a result, and may replace the outcomes of the item's calls.
 SectionReader = Callable[[object, list[Outcome]], None]
 
 _MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
 _DEVICE_ENOENT = 44
-# The start of the note on a `FileNotFoundError`. The item's file report replaces the note if it knows more.
-MISSING_FILE = "Devices cannot read your files"
 
 
 def _malformed() -> ClusterError:

@@ -7,7 +7,7 @@ import pickle
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 from .._errors import CannotTravel
 from .._files._paths import named_in
@@ -17,6 +17,7 @@ from .._pickling._libraries import Mode
 from .._pickling._modules import Needs
 from .._pickling._program import Packed, check_callable, name_of, packed, packed_all
 from .._storage import Blob, Uploads
+from .._task import Part
 from .._values import Converter, as_base64
 
 # In characters. An item may have a million bytes, and a character takes up to four.
@@ -28,15 +29,6 @@ _INLINE_CALLEE_BYTES = 2 << 10
 _ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 #: Packing that takes longer is shared by the calls of a `Cluster` that follow within `_BURST_SECONDS`.
 _SLOW_SECONDS, _BURST_SECONDS = 0.005, 0.05
-
-
-class Part(NamedTuple):
-    """JSON text, and the files that it names."""
-
-    text: str
-    blobs: Sequence[Blob] = ()
-    #: The strings among its values, any of which may be a path.
-    paths: Sequence[str] = ()
 
 
 class Packer(Protocol):

@@ -22,7 +22,7 @@ from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._state._environment import Variables
 from .._state._snapshot import Snapshot
 from .._storage import Blob, Uploads
-from ._packing import Part
+from .._task import Part
 from ._waiting import wait_for
 
 #: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
@@ -79,18 +79,6 @@ class Sending:
         """Returns the blobs for `files=`, with their current content."""
         files = expanded(self.options.files)
         return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
-
-
-class RunAgain(BaseException):
-    """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
-
-    `change` first adds what the device has lacked to the task. The reader must bound the repeats.
-    This is no `Exception`, because a device can make its call raise any of those.
-    """
-
-    def __init__(self, change: Callable[[Task], None]) -> None:
-        super().__init__()
-        self.change = change
 
 
 class Task(Future[Any]):

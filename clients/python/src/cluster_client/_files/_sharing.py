@@ -17,12 +17,10 @@ from typing import Any, NamedTuple
 
 from .._device._concern import SETUP
 from .._device._files import DEVICE_HOME
-from .._dispatch._notices import Notices, Origin
-from .._dispatch._outcomes import MISSING_FILE, Outcome
-from .._dispatch._packing import Part
-from .._dispatch._sending import RunAgain, Task
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
+from .._notices import Notices, Origin
 from .._storage import Uploads
+from .._task import MISSING_FILE, Outcome, Part, PendingTask, RunAgain
 from .._values import warn
 from . import _report
 from ._attachments import Attachments
@@ -193,7 +191,7 @@ class ItemFiles:
         """The readers that may raise `RunAgain`."""
         return {"needed": self._read_shortage, "seen": self._read_seen} if self._sharing.roots else {}
 
-    def attach(self, task: Task) -> None:
+    def attach(self, task: PendingTask) -> None:
         """Adds the manifest and the files that the arguments name to a task, or fails it."""
         if not self._sharing.is_used:
             return
@@ -336,5 +334,5 @@ def _read_with_outputs(read: Callable[[Any], Any], line: object) -> Any:
         raise
 
 
-def _replace_attachment(part: Part, task: Task) -> None:
+def _replace_attachment(part: Part, task: PendingTask) -> None:
     task.parts = (*task.parts[:-1], part)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from .._dispatch._sending import RunAgain
 from .._errors import ClusterError
+from .._task import RunAgain
 from ._finder import Finder
 
 _FAILED = "cannot import "

@@ -7,13 +7,13 @@ import warnings
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from .._codec._exceptions import printable
-from .._device import _fonts
-from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
-from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
-from .._device._sandbox import ADVICE
-from .._errors import DeviceDiffers
-from ._outcomes import Outcome
+from ._codec._exceptions import printable
+from ._device import _fonts
+from ._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
+from ._device._notices import MAX_CHARACTERS, MAX_NOTICES
+from ._device._sandbox import ADVICE
+from ._errors import DeviceDiffers
+from ._task import Outcome
 
 # Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
 Explain = Callable[[str], str | None]

@@ -1,0 +1,46 @@
+"""The view of a task that the layers below `_dispatch` have: its input, its outcomes, and how to repeat it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple, Protocol
+
+from ._storage import Blob
+
+#: A value and None, or None and an exception.
+Outcome = tuple[Any, Exception | None]
+# The start of the note on a `FileNotFoundError`. The item's file report replaces the note if it knows more.
+MISSING_FILE = "Devices cannot read your files"
+
+
+class Part(NamedTuple):
+    """JSON text, and the files that it names."""
+
+    text: str
+    blobs: Sequence[Blob] = ()
+    #: The strings among its values, any of which may be a path.
+    paths: Sequence[str] = ()
+
+
+class PendingTask(Protocol):
+    """A `Task` whose input may still change."""
+
+    parts: Sequence[Part]
+    may_run_again: bool
+    read: Callable[..., Any]
+
+    def fail(self, error: BaseException) -> None: ...
+
+    def add_done_callback(self, fn: Callable[[Any], object]) -> None: ...
+
+
+class RunAgain(BaseException):
+    """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
+
+    `change` first adds what the device has lacked to the task. The reader must bound the repeats.
+    This is no `Exception`, because a device can make its call raise any of those.
+    """
+
+    def __init__(self, change: Callable[[PendingTask], None]) -> None:
+        super().__init__()
+        self.change = change
