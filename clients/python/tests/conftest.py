@@ -8,6 +8,8 @@ import subprocess
 
 import pytest
 import server
+from environment import Site
+from library import LIBRARY
 
 from cluster_client import ClusterExecutor
 from cluster_client._pickling._modules import Needs
@@ -90,3 +92,12 @@ def science(account):
             pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
         pool._finder.check(wanted, Needs())  # Otherwise the first test would get the warning about other versions.
         yield pool
+
+
+@pytest.fixture
+def acme(tmp_path, monkeypatch):
+    site = Site(tmp_path / "site-packages")
+    site.install("acme", {"acme.py": LIBRARY})
+    monkeypatch.syspath_prepend(site.directory)
+    yield importlib.import_module("acme")
+    site.forget()

@@ -4,7 +4,6 @@ import argparse
 import dataclasses
 import decimal
 import http
-import importlib
 import io
 import ipaddress
 import pathlib
@@ -18,7 +17,6 @@ import attrs
 import hostile
 import pytest
 import values
-from environment import Site
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._decoder import loads
@@ -175,99 +173,6 @@ def test_images_come_back_as_pixels():
     image.info["dpi"] = 72, 72
     for sent in [*map(image.convert, ["1", "L", "P", "RGBA", "CMYK", "F"]), image.quantize(4)]:
         assert returned(sent) == sent
-
-
-LIBRARY = """
-import codecs, collections, dataclasses, os, re, types
-from codecs import open as load
-
-class Table(dict):
-    def __init__(self, **members):
-        super().__init__(members)
-        self.source = "device"
-        self.save = types.MethodType(save, self)
-    def save(self):
-        return open
-
-def save(self): ...
-
-class Code(str):
-    __hash__ = str.__hash__
-    def __eq__(self, other):
-        return isinstance(other, str) and self.lower() == other.lower()
-    @property
-    def is_valid(self):
-        return bool(re.match("[A-Z]+", self))
-
-class Measure(float):
-    def __repr__(self):
-        return type(self).__name__ + "({})".format(self.original)
-
-class Rows(list): ...
-class Ordered(collections.OrderedDict): ...
-
-class Span(collections.namedtuple("Span", "start end")):
-    def length(self):
-        return self.end - self.start
-
-@dataclasses.dataclass
-class Box:
-    width: int
-    def area(self):
-        return _squared(self.width)
-
-def _squared(number):
-    return number * number
-
-class Opens(str):
-    def __repr__(self):
-        return codecs.open(self).read()
-
-class Loads(str):
-    def __len__(self):
-        return len(load(self))
-
-class Formats(str):
-    def __repr__(self):
-        return self.template.format(self)
-
-class Evaluates(dict):
-    def get(self, key):
-        return eval(self[key])
-
-class Delegates(list):
-    def __len__(self):
-        return self.path.unlink()
-
-class Hides(int):
-    @property
-    def size(self):
-        return self._size()
-    def _size(self):
-        return os.system(self.command)
-
-class Constructs(str):
-    def __init__(self, text):
-        import this
-    def __add__(self, other):
-        return type(self)(other)
-
-class Handle:
-    def read(self):
-        return open(self.name)
-
-class Restores(dict):
-    def __setstate__(self, state): ...
-"""
-
-
-@pytest.fixture
-def acme(tmp_path, monkeypatch):
-    site = Site(tmp_path / "site-packages")
-    site.install("acme", {"acme.py": LIBRARY})
-    monkeypatch.syspath_prepend(site.directory)
-    yield importlib.import_module("acme")
-    site.forget()
 
 
 def test_data_classes_of_any_library_come_back(acme):
