@@ -11,11 +11,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from ._adapters import UNPICKLING, _dask
 from ._comparison import Comparison, compared
 from ._dispatch._globals import lookups_of
 from ._dispatch._outcomes import SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer
-from ._dispatch._sending import Files, Sending, Task
+from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
@@ -109,7 +110,9 @@ class ClusterExecutor(Session):
         """Calls a function on some device. If the call cannot be sent, its future raises `CannotTravel`."""
         self._check_open()
         try:
-            return self._submit(self._packer(fn), args, kwargs)
+            is_dask = getattr(fn, "__module__", None) == "dask.local"
+            fn, args, finish = (is_dask and _dask.rewrite(fn, args)) or (fn, args, None)
+            return self._submit(self._packer(fn), args, kwargs, finish)
         except CannotTravel as error:
             failed: Future[_T] = Future()
             failed.set_exception(error)
@@ -149,6 +152,14 @@ class ClusterExecutor(Session):
 
     def _packer(self, function: Callable[..., Any]) -> Packer:
         return ExactPacker(function, self._uploads, has_share=bool(self._sharing.roots))
+
+    def _check(self, options: Options, definitions: Packed) -> None:
+        for module in () if options.unpickles else UNPICKLING & definitions.needs.imports:
+            raise CannotTravel(
+                f"{module} unpickles what its pool returns, which would let a device run code on this machine. "
+                'Use devices that you trust, with group= and results="pickle"'
+            )
+        super()._check(options, definitions)
 
     def _tasks(self, sending: Sending) -> NewTask:
         state, submitter = Snapshot(sending.options.variables), Origin.here()

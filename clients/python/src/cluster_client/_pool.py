@@ -78,8 +78,13 @@ class Pool(standard.Pool):
 
     @property
     def _processes(self) -> int:
-        """The number of calls to keep submitted. Libraries such as Dask read this attribute of a pool."""
+        """The number of calls to keep submitted. Libraries read this attribute of a pool."""
         return self._executor._max_workers
+
+    @property
+    def _pool(self) -> range:
+        """Stands for the list of processes, whose length Dask reads."""
+        return range(self._processes)
 
     def apply_async(
         self,

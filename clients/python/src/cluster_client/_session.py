@@ -171,12 +171,18 @@ class Session(Executor, ABC):
             self._warned.add(text)
             warn(DeviceDiffers(text))
 
-    def _submit(self, packer: Packer, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Task:
+    def _submit(
+        self,
+        packer: Packer,
+        arguments: tuple[Any, ...],
+        named: Mapping[str, Any],
+        finish: Callable[[Any], Any] | None = None,
+    ) -> Task:
         call = packer.call(arguments, named)
         definitions = packer.definitions()
         self._check(self._options, definitions)
         task = self._tasks(self._submitting)(packer.name, definitions, (packer.callee, call))
-        task.read = partial(_only_value, task.read)
+        task.read = partial(_only_value, task.read, finish)
         self._dispatcher.submit([task])
         return task
 
@@ -225,11 +231,11 @@ class Session(Executor, ABC):
         return Mapped(self._dispatcher, plan, zip(*iterables))
 
 
-def _only_value(read: Reader, line: Line) -> Any:
+def _only_value(read: Reader, finish: Callable[[Any], Any] | None, line: Line) -> Any:
     [(value, error)] = read(line)
     if error is not None:
         raise error
-    return value
+    return finish(value) if finish else value
 
 
 def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:

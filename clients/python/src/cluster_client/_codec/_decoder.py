@@ -29,6 +29,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from .._errors import CannotTravel, ClusterError, DeviceDiffers
 from . import _exceptions, _exposure, _format, _hashing
 from ._exposure import Exposed
+from ._members import code_of
+from ._stand_ins import stand_in
 
 if TYPE_CHECKING:
     from ._graph import Graph
@@ -43,7 +45,6 @@ _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
 _RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone", "windowspath")
-_MUTABLE_BASES = (object, list, set, dict, collections.OrderedDict)
 _MAY_BE_COUNTER = re.compile(r'\["(counter|object)"')
 _REFERENCE = re.compile(r'\["ref", (\d+)')
 
@@ -55,7 +56,7 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
         decoder = Decoder(body, len(message), classes)
         value = decoder.value(head)
         decoder.finish()
-    except CannotTravel:
+    except (CannotTravel, DeviceDiffers):
         raise
     except ImportError as error:
         raise ClusterError(f"The result needs the module {error.name} on this machine: install it") from None
@@ -135,6 +136,9 @@ class Decoder:
         self.table: _Table | None = None
         self._graphs = 0
         self._is_in_counter = False
+        # Whether a dict has the form of an array interface, and whether any object could offer it as that attribute.
+        # Many look up missing attributes among their keys or labels.
+        self._describes_memory = self._has_lookups = False
         #: The caller's classes that have instances in the message, each with the type of their content.
         self.rebuilt: dict[type, Any] = {}
 
@@ -157,7 +161,9 @@ class Decoder:
             if node[0] == "ref" and kind is not object:
                 raise TypeError("a part is a reference")
             self._depth += 1
-            decode = _BY_TAG.get(node[0]) or _library_decoder(node[0])
+            if not (decode := _BY_TAG.get(node[0])):
+                decode, self._has_lookups = _library_decoder(node[0]), True
+                self._check_lookups()
             value = decode(self, *node[1:])
             self._depth -= 1
         if not isinstance(value, kind):
@@ -213,7 +219,16 @@ class Decoder:
     def pairs(self, nodes: Sequence[Any]) -> dict[Any, Any]:
         """Decodes alternating keys and values into a dict."""
         keys, values = self._keys_and_values(nodes, 2)
-        return dict(zip(keys, values[1::2], strict=True))
+        pairs = dict(zip(keys, values[1::2], strict=True))
+        if "typestr" in pairs or _format.ARRAY_INTERFACE in pairs:
+            self._describes_memory |= "typestr" in pairs and ("data" in pairs or "shape" in pairs)
+            self._has_lookups |= _format.ARRAY_INTERFACE in pairs
+            self._check_lookups()
+        return pairs
+
+    def _check_lookups(self) -> None:
+        if self._describes_memory and self._has_lookups and not self.is_sandboxed:
+            raise CannotTravel("A result has an array interface, which points into memory: return the array itself")
 
     def members(self, nodes: Sequence[Any]) -> dict[Any, None]:
         """Decodes the members of a set, as a dict: a set that is made from a dict allocates its table only once."""
@@ -286,18 +301,12 @@ class Decoder:
             content = self.value(node, expected)
         if type(content) is not expected:  # The methods of a subclass would run.
             raise TypeError(f"unexpected {type(content).__name__}")
-        if base in _MUTABLE_BASES:
-            value = base.__new__(kind) if empty is None else empty
-            if issubclass(base, dict):
-                for key, member in content.items():
-                    base.__setitem__(value, key, member)
-            elif base is not object:
-                base.__init__(value, content)
-        else:
-            if base is tuple and len(content) != len(getattr(kind, "_fields", content)):
-                raise ValueError("wrong number of fields in a named tuple")
-            value = base.__new__(kind, content)
-        _format.set_fields(value, self.pairs(fields))
+        if base is tuple and len(content) != len(getattr(kind, "_fields", content)):
+            raise ValueError("wrong number of fields in a named tuple")
+        self._has_lookups = True
+        self._check_lookups()
+        value = _format.new(kind, base, content) if empty is None else empty
+        _format.fill(value, base, content, self.pairs(fields))
         return value
 
     def graph(self, padding: Any, *entries: Any) -> Any:
@@ -353,7 +362,7 @@ def _empty(decoder: Decoder, entry: list[Any]) -> Any:
     if entry[0] != "object":
         return decoder.value(entry[: 2 if entry[0] == "defaultdict" else 1])
     kind, base = _sent_class(decoder, entry[1])
-    if base not in _MUTABLE_BASES:
+    if base not in _format.MUTABLE:
         raise TypeError("the content does not fit the class")
     return base.__new__(kind)
 
@@ -450,7 +459,8 @@ def _path(decoder: Decoder, is_pure: bool, text: str) -> Any:
 
 
 def _namespace(decoder: Decoder, *nodes: Any) -> Any:
-    return types.SimpleNamespace(**decoder.pairs(nodes))
+    _format.set_fields(namespace := types.SimpleNamespace(), decoder.pairs(nodes))
+    return namespace
 
 
 def _member(decoder: Decoder, number: int, name: str) -> Any:
@@ -482,9 +492,19 @@ def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
     return kind, decoder.rebuilt[kind]
 
 
+def _named_error(module: str, name: str) -> Any:
+    kind = _exceptions.imported(module, name)
+    is_error = isinstance(kind, type) and issubclass(kind, Exception)
+    return (
+        stand_in(kind, frozenset())
+        if is_error and module not in ("subprocess", "json.decoder", "numpy.exceptions") and code_of(kind)
+        else kind
+    )
+
+
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:
     kinds = [
-        (_exceptions.imported(module, name) if number is None else decoder.sent(number), decoder.value(name, str))
+        (_named_error(module, name) if number is None else decoder.sent(number), decoder.value(name, str))
         for number, module, name in lineage[:_MAX_LINEAGE]
     ]
     # The checks below read the nodes, so these cannot refer to anything outside the exception.

@@ -12,6 +12,7 @@ from typing import Any
 
 from .._errors import RemoteError
 from . import _format
+from ._stand_ins import with_texts
 
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 #: Paths that may lead out of the working directory, to a drive or to another machine.
@@ -65,7 +66,7 @@ def rebuilt(
             continue
         with contextlib.suppress(Exception):
             if content and not position:
-                return built(kind, *content)
+                return with_texts(built(kind, *content), {"__str__": message})
             if position and kind is not Exception and not has_own_text(kind):
                 return built(kind, (f"{name}: {message}",), {})
     return RemoteError(message, name)

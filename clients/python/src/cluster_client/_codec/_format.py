@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import re
+import sys
 import types
 from collections.abc import Container
 from typing import Any
@@ -12,6 +14,9 @@ MAX_DEPTH = 200
 TOO_DEEP = f"is nested more than {MAX_DEPTH} levels deep"
 #: The work that a message's references may stand for. A decoder allows twice as much, for all kinds of work together.
 FREE_WORK, WORK_PER_BYTE = 4 << 20, 32
+
+#: Array libraries read the memory that a dict in this attribute describes, at any address.
+ARRAY_INTERFACE = "__array_interface__"
 
 #: Permitted values of `defaultdict.default_factory`.
 FACTORIES: dict[str, Any] = {
@@ -29,7 +34,8 @@ EXCEPTION_FIELDS: dict[type, dict[str, Any]] = {
     NameError: {"name": str},
 }
 
-_STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collections.OrderedDict)
+STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collections.OrderedDict)
+MUTABLE = (object, list, set, dict, collections.OrderedDict)
 #: Modules whose classes have no state but Python attributes, and run no native code on them.
 _PLAIN_BASES: tuple[str, ...] = ("abc", "typing", "collections.abc", "collections")
 _PLAIN_BASES += ("pydantic.main", "pydantic.root_model", "pydantic.v1.main", "pydantic.v1.utils", "pydantic.utils")
@@ -71,7 +77,7 @@ def storage_of(kind: type, classes: Container[type]) -> type | None:
     """
     found: type = object
     for base in kind.__mro__[:-1]:
-        if base in _STORAGE:
+        if base in STORAGE:
             found = base if found is object else found
         elif not (base in classes or "_fields" in vars(base) or _is_plain(base)):
             return None
@@ -83,6 +89,19 @@ def _is_plain(kind: type) -> bool:
     # pydantic makes a subclass for `Box[int]`, which only adds validation.
     is_parametrized = bool(vars(kind).get("__pydantic_generic_metadata__", {}).get("origin"))
     return (kind.__module__ in _PLAIN_BASES or is_parametrized) and not is_container and is_python_class(kind)
+
+
+def package_of(kind: type) -> str:
+    return str(kind.__module__).partition(".")[0]
+
+
+def is_installed(module: str) -> bool:
+    file = getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
+    return bool(re.search(r"[/\\](site|dist)-packages[/\\]", str(file)))
+
+
+def is_special(name: str) -> bool:
+    return name.startswith("__") and name.endswith("__")
 
 
 def is_python_class(kind: type) -> bool:
@@ -99,7 +118,7 @@ def skipped_method(kind: type) -> str | None:
                 continue
             if name == "__new__":
                 # Subclasses of built-in values need `__new__` just to set their content.
-                only_copies = issubclass(kind, _STORAGE)
+                only_copies = issubclass(kind, STORAGE)
             elif name in ("__setstate__", "__getstate__"):
                 only_copies = function.__globals__.get("__name__") in _STATE_COPIERS
             else:
@@ -111,11 +130,27 @@ def skipped_method(kind: type) -> str | None:
 
 def content_of(base: Any, value: Any) -> Any:
     """Copies an instance of a subclass into its built-in type `base`, bypassing any overridden methods."""
+    if base is object:
+        return None
     if issubclass(base, dict):
         return base(base.items(value))
     if base in (str, bytes, int, float):
         return base.__getnewargs__(value)[0]
     return base(base.__iter__(value))
+
+
+def new(kind: type, base: Any, content: Any) -> Any:
+    """Makes an instance without its constructor. A mutable one stays empty until `fill`."""
+    return base.__new__(kind) if base in MUTABLE else base.__new__(kind, content)
+
+
+def fill(value: Any, base: Any, content: Any, fields: dict[str, Any]) -> None:
+    if issubclass(base, dict):
+        for key, member in content.items():
+            base.__setitem__(value, key, member)
+    elif base in (list, set):
+        base.__init__(value, content)
+    set_fields(value, fields)
 
 
 def slots_of(kind: type) -> dict[str, Any]:
@@ -145,5 +180,7 @@ def set_fields(value: object, fields: dict[str, Any]) -> None:
             raise TypeError("the name of an attribute is not a string")
         if name in slots:
             slots[name].__set__(value, field)
+        elif is_special(name) and (callable(field) or name == ARRAY_INTERFACE):
+            raise TypeError(f"an instance has the special attribute {name}")  # Some protocols are looked up there.
         else:
             object.__getattribute__(value, "__dict__")[name] = field

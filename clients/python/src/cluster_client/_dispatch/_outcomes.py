@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import functools
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
@@ -11,6 +10,7 @@ from typing import Any
 
 from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
+from .._codec._stand_ins import class_of, stand_in
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from .._task import MISSING_FILE, Outcome
 from .._transport._results import Line
@@ -161,10 +161,4 @@ def _with_text(message: Exception, text: str) -> Any:
     """A warning that shows the device's `text`, so that no library code runs on values that the device chose."""
     kind: Any = type(message) if isinstance(message, Warning) else UserWarning
     fields = vars(message) if kind is type(message) else {}
-    return built(_plain_subclass(kind) if has_own_text(kind) else kind, (text,), fields)
-
-
-@functools.lru_cache(maxsize=256)
-def _plain_subclass(kind: type[Warning]) -> type[Warning]:
-    """Subclasses a warning to replace its `__str__`. Filters still match, because they include subclasses."""
-    return type(kind.__name__, (kind,), {"__module__": kind.__module__, "__str__": Warning.__str__})
+    return built(stand_in(class_of(message), frozenset()) if has_own_text(kind) else kind, (text,), fields)

@@ -1,0 +1,222 @@
+"""Stand-ins for the classes that a device has named and the caller has not admitted. Also runs on devices.
+
+A stand-in is a subclass that overrides all code of its class. Special methods, which Python calls by itself, are
+replaced with fixed ones. The others are hidden from all but the call's own code.
+"""
+
+from __future__ import annotations
+
+import abc
+import dataclasses
+import functools
+import operator
+import reprlib
+import sys
+import types
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+from .._errors import CannotTravel, DeviceDiffers
+from . import _format
+from ._members import code_of, is_built_in
+
+#: Code that expects plain data uses these names, and a device may have put a stand-in in place of that data.
+_OF_PLAIN_DATA = frozenset(name for it in _format.STORAGE for name in dir(it))
+_ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
+#: The results of `repr` and `str` on the device, by method, by the `id` of the stand-in. An attribute would be a field.
+_texts: dict[int, dict[str, str]] = {}
+
+
+class Withheld(CannotTravel, AttributeError):
+    """A stand-in was asked for code of its class."""
+
+
+class StandIn:
+    """The first base of each stand-in. The second is the class that it stands for."""
+
+    __slots__ = ()
+    __packages__: frozenset[str]
+
+    def __init_subclass__(cls) -> None:
+        """Keeps the library's hook from running, which may register the subclass."""
+
+    def __del__(self, texts: dict[int, Any] = _texts) -> None:
+        texts.pop(id(self), None)
+
+    def __reduce_ex__(self, _: Any, /) -> tuple[Any, ...]:
+        return reduced(self, self.__packages__)
+
+    def __setstate__(self, state: Any) -> None:
+        content, fields, texts = state
+        _format.fill(self, _base_of(type(self)), content, fields)
+        with_texts(self, texts)
+
+
+def class_of(value: object) -> Any:
+    """Like `type`, but for a stand-in the class that it stands for."""
+    return type(value).__bases__[1] if issubclass(type(value), StandIn) else type(value)
+
+
+def with_texts(value: Any, texts: dict[str, str]) -> Any:
+    if isinstance(value, StandIn):
+        _texts[id(value)] = texts
+    return value
+
+
+def reduced(value: Any, packages: frozenset[str] | None) -> tuple[Any, ...]:
+    """Reduces a stand-in for `pickle` and `copy`. Without `packages` it gets its real class, which is for devices."""
+    base = _base_of(type(value))
+    content = value.args if isinstance(value, Exception) else _format.content_of(base, value)
+    state = content, _format.fields_of(value), _texts.get(id(value), {})
+    arguments = class_of(value), packages, None if base in _format.MUTABLE else content
+    return _revived, arguments, state, *((None, None, StandIn.__setstate__) if packages is None else ())
+
+
+def _revived(kind: Any, packages: frozenset[str] | None, content: Any) -> Any:
+    base, kind = _base_of(kind), kind if packages is None else stand_in(kind, packages)
+    if not issubclass(kind, Exception):
+        return _format.new(kind, base, content)
+    base.__init__(error := base.__new__(kind, *content), *content)
+    return error
+
+
+def _base_of(kind: type) -> Any:
+    return next(it for it in kind.__mro__ if is_built_in(it) and it.__module__ not in ("abc", "typing"))
+
+
+@functools.cache
+def stand_in(kind: Any, packages: frozenset[str]) -> Any:
+    """Returns the stand-in of a class. `packages` are those that count as the call's own code."""
+    code = code_of(kind)
+    members: dict[str, Any] = {name: _Hidden(kind, name) for name in code if name not in vars(StandIn)}
+    generated = ("__eq__", "__hash__", *_ORDER) if dataclasses.is_dataclass(kind) else ()
+    replaced = {*code, *(it for it in generated if getattr(kind, it) not in (None, _built_in(kind, it)))}
+    members |= {name: it for name, it in _FIXED.items() if name in replaced}
+    members |= {"__repr__": _repr, "__init__": _base_of(kind).__init__, "__slots__": (), "__packages__": packages}
+    members |= {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+    members.setdefault("__hash__", kind.__hash__)
+    if not issubclass(kind, tuple):
+        members["__new__"] = _new
+    maker: Any = abc.ABCMeta if isinstance(kind, abc.ABCMeta) else type  # The library's metaclass does not run.
+    return maker.__new__(type(kind), kind.__name__, (StandIn, kind), members)
+
+
+def loses_operators(kind: type) -> bool:
+    """Whether a class has special methods for which its stand-in has no equivalent."""
+    return any(_format.is_special(it) and it not in _FIXED for it in code_of(kind))
+
+
+def _is_trusted(cls: Any, frame: types.FrameType) -> bool:
+    """Whether both a stand-in's class and the code that uses it belong to the call."""
+    module = str(frame.f_globals.get("__name__"))
+    user, owner = module.partition(".")[0], _format.package_of(cls)
+    if user in sys.stdlib_module_names or user == __name__.partition(".")[0]:
+        return owner in cls.__packages__ and user == owner
+    return owner in cls.__packages__ and (user in cls.__packages__ or not _format.is_installed(module))
+
+
+def _built_in(kind: type, name: str) -> Any:
+    return next((vars(it)[name] for it in kind.__mro__ if is_built_in(it) and name in vars(it)), None)
+
+
+def _explained(kind: type, name: str) -> str:
+    return (
+        f"{kind.__module__}.{kind.__qualname__}.{name} does not run on data from a device. "
+        f"If you trust the class with any attributes, pass result_types=[{kind.__qualname__}]"
+    )
+
+
+def _warn(kind: type, name: str) -> None:
+    if name in code_of(kind):
+        warnings.warn(DeviceDiffers(f"Python's default is used, because {_explained(kind, name)}"), stacklevel=3)
+
+
+class _Hidden:
+    """Overrides a member of the class."""
+
+    def __init__(self, kind: type, name: str) -> None:
+        self._kind, self._name = kind, name
+
+    def __get__(self, value: object, owner: type) -> Any:
+        kind, name = self._kind, self._name
+        if (member := _built_in(kind, name)) is not None:
+            if not issubclass(kind, Exception):  # Printing a traceback must not warn.
+                _warn(kind, name)
+        elif _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, sys._getframe(1)):
+            raise Withheld(_explained(kind, name))
+        else:
+            member = code_of(kind)[name]
+        return member.__get__(value, owner) if hasattr(type(member), "__get__") else member
+
+
+def _new(cls: Any, /, *arguments: Any, **named: Any) -> Any:
+    """Serves `type(self)(…)` in a method and `dataclasses.replace`, which need the real constructor."""
+    frame = sys._getframe(1)
+    if frame.f_globals is vars(dataclasses) or _is_trusted(cls, frame):
+        return cls.__bases__[1](*arguments, **named)
+    return _base_of(cls).__new__(cls, *arguments, **named)
+
+
+def _key(value: Any, use: str = "compare") -> Any:
+    """The content of an instance, or else its fields. It runs no property."""
+    if (base := _base_of(type(value))) in _format.STORAGE:
+        return _format.content_of(base, value)
+    fields = _format.fields_of(value)
+    if dataclasses.is_dataclass(type(value)):
+        return {it.name: fields.get(it.name) for it in dataclasses.fields(value) if getattr(it, use)}
+    return dict(sorted(fields.items())) | ({"": value.args} if isinstance(value, Exception) else {})
+
+
+def _compare(name: str) -> Callable[[Any, Any], Any]:
+    def compare(self: Any, other: Any) -> Any:
+        kind, base = class_of(self), _base_of(type(self))
+        if name in code_of(kind) and type(other) is kind and (name in _ORDER or _key(self) != _key(other)):
+            return NotImplemented  # The caller's own instance decides.
+        if base in _format.STORAGE:
+            result = getattr(base, name)(self, other)
+        elif name in _ORDER and name in code_of(kind):
+            raise Withheld(_explained(kind, name))
+        else:
+            is_alike = class_of(other) is kind
+            result = (
+                getattr(operator, name)([*_key(self).items()], [*_key(other).items()]) if is_alike else NotImplemented
+            )
+        if result is False or name in _ORDER:
+            _warn(kind, name)
+        return result
+
+    return compare
+
+
+def _hash(self: Any) -> int:
+    _warn(class_of(self), "__hash__")
+    return hash(tuple(key.values()) if isinstance(key := _key(self), dict) else key)
+
+
+@reprlib.recursive_repr()
+def _repr(self: Any) -> Any:
+    kind = class_of(self)
+    if "__repr__" in _texts.get(id(self), ()):
+        return _texts[id(self)]["__repr__"]
+    if "__repr__" not in code_of(kind) and not dataclasses.is_dataclass(kind):
+        return kind.__repr__(self)
+    if _base_of(kind) is not object:
+        return _built_in(kind, "__repr__")(self)
+    return f"{kind.__qualname__}({', '.join(f'{name}={it!r}' for name, it in _key(self, 'repr').items())})"
+
+
+def _str(self: Any) -> Any:
+    texts = _texts.get(id(self), {})
+    return texts["__str__"] if "__str__" in texts else _Hidden(class_of(self), "__str__").__get__(self, type(self))()
+
+
+def _getattr(self: Any, name: str) -> Any:
+    if isinstance(self, dict) and not _format.is_special(name) and dict.__contains__(self, name):
+        return dict.__getitem__(self, name)
+    raise Withheld(_explained(class_of(self), name))
+
+
+_FIXED: dict[str, Any] = {name: _compare(name) for name in ("__eq__", *_ORDER)}
+_FIXED |= {"__ne__": object.__ne__, "__hash__": _hash, "__repr__": _repr, "__str__": _str}
+_FIXED |= {"__new__": _new, "__getattr__": _getattr}
