@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import doctest
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -30,3 +32,10 @@ def test_readme_examples_pass_with_the_test_server(state: server.State, monkeypa
 def test_readme_examples_pass_with_a_real_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     check()
+
+
+def test_example_script_runs_without_a_warning(state: server.State) -> None:
+    script = README.parents[2] / "examples/birthdays.py"
+    output = subprocess.check_output([sys.executable, "-Werror::UserWarning", script], text=True)
+    chances = [int(it.split()[-1].rstrip("%")) for it in output.splitlines()]
+    assert chances == pytest.approx([12, 51, 89, 99], abs=2)
