@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import importlib
+import importlib.metadata
 import sys
 
 from cluster_client._pickling import _modules
@@ -40,3 +41,10 @@ class Site:
 
 def _digest(text):
     return base64.urlsafe_b64encode(hashlib.sha256(text.encode()).digest()).rstrip(b"=").decode()
+
+
+def offered(**names):
+    """A test server's entries for this machine's packages, given by their modules, so that none is uploaded."""
+    return [
+        {"name": it, "version": importlib.metadata.version(it), "imports": [module]} for module, it in names.items()
+    ]

@@ -289,7 +289,14 @@ class Generator:
 
         def image():
             mode, palette = pick(("L", [None, None]), ("P", ["RGB", ["bytes", Bytes(bytes(3))]]))
-            return [mode, pick(1, MANY), pick(1, 1, 0, MANY), ["bytes", Bytes(b"a")], *palette, attributes()]
+            return [
+                mode,
+                pick(1, 1, 1, MANY),
+                pick(1, 1, 1, 1, 0, MANY),
+                ["bytes", Bytes(b"a")],
+                *palette,
+                attributes(),
+            ]
 
         return {
             "graph": lambda: self.graph(depth),

@@ -61,6 +61,8 @@ class Money:
         self.cents = cents
     def __eq__(self, other):
         return isinstance(other, Money) and self.cents == other.cents
+    def __hash__(self):
+        return hash(self.cents)
     def __add__(self, other):
         return Money(self.cents + other.cents)
     def __repr__(self):

@@ -42,7 +42,7 @@ def imported():
         import arrays
 
         loads(dumps(arrays.examples()))
-    for tag in filter(hostile.is_installed, values.TAGS):
+    for tag in filter(hostile.is_installed, values.tags()):
         for seed in range(10):
             with contextlib.suppress(ClusterError):
                 head = hostile.Generator(random.Random(seed), [("builtins", "OSError")], has_science=HAS_SCIENCE)
@@ -73,7 +73,7 @@ def test_fuzzed_hostile_messages_take_bounded_work():
         return [kind, *itertools.chain.from_iterable(map(subclasses, kind.__subclasses__()))]
 
     errors = sorted({(it.__module__, it.__qualname__) for it in subclasses(Exception) if "__str__" in vars(it)})
-    tags = [it for it in values.TAGS if hostile.is_installed(it) and (HAS_SCIENCE or not hostile.package_of(it))]
+    tags = [it for it in values.tags() if hostile.is_installed(it) and (HAS_SCIENCE or not hostile.package_of(it))]
     tags += ["graph"] * 5
     accepted = collections.Counter()
     for seed in range(int(os.environ.get("FUZZ_INPUTS", 25 * len(tags)))):

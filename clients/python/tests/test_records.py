@@ -9,6 +9,7 @@ import ipaddress
 import pathlib
 import random
 import statistics
+import textwrap
 import time
 import urllib.parse
 import warnings
@@ -17,11 +18,14 @@ import attrs
 import hostile
 import pytest
 import values
+from environment import offered
 
-from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers
+from cluster_client import CannotTravel, Cluster, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._codec._format import Unsupported
+from cluster_client._codec._registry import Policy
+from cluster_client._codec._stand_ins import class_of
 
 
 def returned(value, *classes):
@@ -180,21 +184,67 @@ def test_data_classes_of_any_library_come_back(acme):
     measure.original = "1.50"
     table = acme.Table(code=acme.Code("AB"), rows=acme.Rows([measure]), span=acme.Span(1, 3), box=acme.Box(3))
     table[acme.Code("key")] = acme.Ordered(a=1)
-    back = returned(table)
-    assert back == table and [*map(type, back.values())] == [*map(type, table.values())]
+    exact = loads(dumps(table, ()), (), Policy([acme.Table, *map(type, table.values())]))
+    assert type(exact) is acme.Table and [*map(type, exact.values())] == [*map(type, table.values())]
+    back = loads(dumps(table, ()), (), Policy(packages=frozenset(["acme"])))
+    assert back == table and [*map(class_of, back.values())] == [*map(type, table.values())]
     assert (vars(back), repr(back["rows"])) == ({"source": "device"}, "[Measure(1.50)]")
     assert (back["code"].is_valid, back["span"].length(), back["box"].area()) == (True, 2, 9)
 
 
-def test_impure_library_class_is_rejected_by_encoder_and_decoder(acme):
-    contents = {"Opens": "a", "Constructs": "a", "Hides": 1, "Delegates": ["list"], "Handle": None}
-    contents |= {"Loads": "a", "Formats": "a", "Evaluates": ["dict"], "Restores": ["dict"]}
-    for name, content in contents.items():
-        kind = getattr(acme, name)
-        with pytest.raises(Unsupported, match=f"acme.{name}"):
-            dumps(kind.__new__(kind), ())
-        with pytest.raises(ClusterError, match="cannot be rebuilt"):
-            loads(hostile.message(["library.record", "acme", name, None, content]))
+def test_library_class_with_a_pickling_hook_is_rejected_by_encoder_and_decoder(acme):
+    with pytest.raises(Unsupported, match=r"acme\.Restores"):
+        dumps(acme.Restores(), ())
+    message = hostile.message(["library.record", "acme", "Restores", None, ["dict"]])
+    with pytest.raises(ClusterError, match="cannot be rebuilt"):
+        loads(message)
+    with pytest.warns(DeviceDiffers, match="its __setstate__ did not run"):
+        assert type(loads(message, (), Policy([acme.Restores]))) is acme.Restores
+
+
+def test_stand_in_names_the_remedy_for_each_difference(acme):
+    money, code = loads(dumps([acme.Money(150), acme.Code("AB")], ()))
+    for use in lambda: money + money, lambda: code.is_valid:
+        with pytest.raises(CannotTravel, match=r"acme\.\w+\.\w+ does not run .* result_types=\[(Money|Code)\]"):
+            use()
+    with pytest.warns(DeviceDiffers, match="Code.__eq__ does not run"):
+        assert (code == "ab") is False
+    money.cents = 1
+    with pytest.warns(DeviceDiffers, match="Money.__str__ does not run"):
+        assert str(money) == "Money(cents=1)"
+
+
+class Narrow(textwrap.TextWrapper):
+    pass
+
+
+def test_result_types_admits_further_classes(pool, account):
+    for kind in textwrap.TextWrapper, Narrow:
+        with pytest.raises(CannotTravel, match=f"{kind.__name__}.* result_types="):
+            pool.submit(kind, 3).result()
+        [back] = pool.map(kind, [3], result_types=[kind])
+        assert type(back) is kind and back.wrap("ab cd") == ["ab", "cd"]
+    for wrong in Narrow, ["Narrow"], "Narrow", iter([Narrow]):
+        with pytest.raises(TypeError, match="must be a list of classes"):
+            ClusterExecutor(**account, result_types=wrong)
+    with pytest.raises(TypeError, match="use ClusterExecutor"):
+        Cluster(**account, result_types=[Narrow])
+
+
+@pytest.mark.scientific
+def test_joblib_runs_locally_instead_of_returning_a_stand_in_without_its_operators(state):
+    import joblib
+    from dateutil.relativedelta import relativedelta
+
+    from cluster_client.joblib import RanLocally
+
+    state.packages = offered(joblib="joblib", dateutil="python-dateutil")
+    tasks = [joblib.delayed(relativedelta)(days=1)]
+    with joblib.parallel_config(backend="cluster"), pytest.warns(RanLocally, match="result_types="):
+        assert joblib.Parallel()(tasks)[0] * 2 == relativedelta(days=2)
+    with joblib.parallel_config(backend="cluster", result_types=[relativedelta]), warnings.catch_warnings():
+        warnings.simplefilter("error", RanLocally)
+        assert joblib.Parallel()(tasks)[0] * 2 == relativedelta(days=2)
 
 
 def test_parameters_of_lmfit_come_back_unless_they_have_a_formula():

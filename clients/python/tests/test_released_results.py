@@ -32,6 +32,7 @@ def test_objects_of_an_unknown_library(acme):
             assert isinstance(back, type(value)) and fields_of(back) == fields_of(value)
             assert back == value and value == back and back == returned(value) and (back != value) is False
             assert (repr(back), str(back), f"{back}") == (repr(value), str(value), f"{value}")
+    assert returned(keys := {acme.Money(1), acme.Money(2), acme.Code("a")}) == keys
     assert returned(acme.Money(1)) != acme.Money(2) and returned(acme.Box(1)) != returned(acme.Box(2))
     assert returned(acme.Code("AB")) == acme.Code("ab") and returned(acme.Options(a=1)).a == 1
     assert returned(acme.Span(1, 3))._replace(end=4)._asdict() == {"start": 1, "end": 4}

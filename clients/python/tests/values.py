@@ -7,6 +7,7 @@ import datetime
 import decimal
 import enum
 import fractions
+import importlib.util
 import math
 import pathlib
 import random
@@ -14,7 +15,7 @@ import struct
 import types
 import uuid
 
-from cluster_client._codec import _arrays, _decoder, _objects, _records
+from cluster_client._codec import _decoder, _records, _registry
 
 Pair = collections.namedtuple("Pair", "low high")
 
@@ -59,7 +60,16 @@ class Refusal(Exception):
 
 
 CLASSES = [Pair, Mood, Access, Point, Plain, Slotted, Bag, Refusal]
-TAGS = [*_decoder._BY_TAG, *_arrays.DECODERS, *_objects.DECODERS, *_records.DECODERS]
+
+
+def tags():
+    """All tags, but those of the libraries that are not installed."""
+    packages = [it for it in _registry.MODULES if it == "stdlib" or importlib.util.find_spec(it)]
+    return [
+        *_decoder._BY_TAG,
+        *_records.DECODERS,
+        *(tag for it in packages for tag in _registry.of_module(it).decoders),
+    ]
 
 
 def _float(rng):

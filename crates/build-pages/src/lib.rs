@@ -99,7 +99,9 @@ impl std::error::Error for BuildError {}
 /// Returns the Python client's modules that the Python runtime contains too, for the format of checkpoints.
 pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
     let package = root.join("clients/python/src/cluster_client");
-    let entries = fs::read_dir(package.join("_codec"))?.map(|entry| Ok(entry?.path()));
+    let entries = fs::read_dir(package.join("_codec"))?
+        .chain(fs::read_dir(package.join("_adapters"))?)
+        .map(|entry| Ok(entry?.path()));
     let mut modules = entries.collect::<io::Result<Vec<_>>>()?;
     modules.retain(|path| path.extension().is_some_and(|it| it == "py"));
     modules.sort();
@@ -205,6 +207,7 @@ mod tests {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let modules = python_client_modules(&root).unwrap();
         assert!(modules.iter().any(|it| it.ends_with("_codec/__init__.py")));
+        assert!(modules.iter().any(|it| it.ends_with("_adapters/_numpy.py")));
         assert!(modules.iter().all(|it| it.is_file()));
     }
 

@@ -58,6 +58,8 @@ pub(crate) fn lint() -> Result<()> {
             tools::run(command).with_context(|| program.to_owned())?;
         }
     }
+    let mut layers = Command::new(tools_directory.join("lint-imports"));
+    tools::run(layers.arg("--no-cache").current_dir(directory("python")))?;
     // The jobs that test the Python runtime have no type annotations, so mypy does not apply.
     let mut ruff = Command::new(tools_directory.join("ruff"));
     ruff.args(["check", "--no-cache"]);

@@ -10,6 +10,7 @@ from typing import Any
 
 # The runtime bundle has the client's modules in this package. Type checks and tests use the client itself.
 if sys.platform == 'emscripten':
+    from . import _adapters  # noqa: F401 (fills the registry)
     from ._codec import _decoder, _encoder
     from ._codec._format import Unsupported
 else:

@@ -33,6 +33,7 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
   pyodide.FS.mkdir(`${folder}/_cluster`);
   pyodide.FS.mkdir(`${folder}/_cluster/_codec`);
+  pyodide.FS.mkdir(`${folder}/_cluster/_adapters`);
   for (const name of Object.keys(files)) {
     if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }

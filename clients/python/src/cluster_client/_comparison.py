@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ._codec._format import fields_of
+from ._codec._stand_ins import class_of
 
 # The relative tolerance for floats, because math libraries round differently.
 _TOLERANCE = 1e-9
@@ -43,7 +44,7 @@ def _difference(here: Any, there: Any, path: str, seen: dict[tuple[int, int], ob
     np = sys.modules.get("numpy")
     if np and isinstance(here, np.generic) and isinstance(there, np.generic):
         here, there = here.item(), there.item()
-    if type(here) is not type(there):
+    if class_of(here) is not class_of(there):
         return f"{path} has the type {type(here).__name__} here and {type(there).__name__} on the device"
     members = _members(here, there, path)
     if members is not None:

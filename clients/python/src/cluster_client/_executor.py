@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import contextvars
 import copy
 import itertools
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from ._adapters import UNPICKLING, _dask
+from ._adapters import UNPICKLING
+from ._codec import _registry
 from ._comparison import Comparison, compared
 from ._dispatch._globals import lookups_of
 from ._dispatch._outcomes import SectionReader, exact_outcomes
@@ -36,6 +38,9 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+#: Set around a submission that will run on this machine if it raises `CannotTravel`.
+CAN_RUN_LOCALLY = contextvars.ContextVar("can_run_locally", default=False)
+
 #: Arguments of the standard library's other pools, with their replacements.
 _OTHER_POOL_ARGUMENTS = {
     "processes": "use max_workers",
@@ -58,7 +63,8 @@ class ClusterExecutor(Session):
     files and directories in `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear
     below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
     fields of every submission, such as `redundancy="quorum"` or `group="lab"`. With a group, `results="pickle"` returns
-    anything that can be pickled, and lets the group's devices and the server run code on this machine.
+    anything that can be pickled, and lets the group's devices and the server run code on this machine. `result_types`
+    names further classes that results may contain.
     """
 
     _shows_output = _sends_installed = _may_unpickle = True
@@ -110,8 +116,8 @@ class ClusterExecutor(Session):
         """Calls a function on some device. If the call cannot be sent, its future raises `CannotTravel`."""
         self._check_open()
         try:
-            is_dask = getattr(fn, "__module__", None) == "dask.local"
-            fn, args, finish = (is_dask and _dask.rewrite(fn, args)) or (fn, args, None)
+            adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
+            fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
             return self._submit(self._packer(fn), args, kwargs, finish)
         except CannotTravel as error:
             failed: Future[_T] = Future()
@@ -171,14 +177,15 @@ class ClusterExecutor(Session):
         submission = Submission(self._sharing, self._uploads, notices, has_data=has_data, has_group=has_group)
         sending.shared_bytes = submission.shared_bytes
         checked: Packed | None = None
+        policy = _registry.Policy(sending.options.result_types, is_strict=CAN_RUN_LOCALLY.get())
 
         def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            nonlocal checked
+            nonlocal checked, policy
             source_paths, classes = definitions.source_paths, definitions.classes
             if initializer := self._options.initializer:
                 source_paths, classes = {**initializer.source_paths, **source_paths}, [*classes, *initializer.classes]
             if definitions is not checked:  # The tasks of a batch share their definitions.
-                checked = definitions
+                checked, policy = definitions, policy._replace(packages=_packages_of(definitions, initializer))
                 self._warn_of_differences(definitions, state, sending)
             origin = submitter._replace(name=name)
             explained = {**kinds, "global": lookups_of(definitions, initializer)}
@@ -192,7 +199,7 @@ class ClusterExecutor(Session):
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
             read = partial(exact_outcomes, count=len(parts) - 1, source_paths=source_paths, name=name, classes=classes)
-            read = partial(read, unpickles=sending.options.unpickles)
+            read = partial(read, unpickles=sending.options.unpickles, policy=policy)
             task = Task(
                 sending,
                 name,
@@ -219,7 +226,18 @@ class ClusterExecutor(Session):
             self._warn_once(text)
 
 
+def _packages_of(*code: Packed | None) -> frozenset[str]:
+    """The packages that code imports, except those with an adapter, which lists the classes that are safe."""
+    modules = (name for it in code if it for name in (*it.needs.imports, *it.needs.optional))
+    return frozenset(it.partition(".")[0] for it in modules).difference(_registry.MODULES)
+
+
 def _check_fields(fields: Mapping[str, Any]) -> None:
+    kinds = fields.get("result_types") or ()
+    if not isinstance(kinds, Collection) or not all(isinstance(it, type) for it in kinds):
+        raise TypeError(f"result_types must be a list of classes, not {kinds!r}")
+    for kind in (it for it in kinds if hasattr(it, "__del__")):
+        raise TypeError(f"{kind.__qualname__} cannot be in result_types, because it has __del__: return its data")
     for name in fields.keys() & {"share", "outputs"}:
         raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
     for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():

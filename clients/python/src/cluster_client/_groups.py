@@ -49,6 +49,8 @@ class Guard:
 
     def check(self, fields: Mapping[str, Any]) -> None:
         """Raises unless the server can restrict the job as `fields` say, and its results are safe to read."""
+        if "resultTypes" in fields and not self._may_unpickle:
+            raise TypeError("Cluster returns JSON values: use ClusterExecutor for result_types=")
         if "results" in fields:
             self._check_results(fields)
         names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Literal, TypedDict
 
 
@@ -50,6 +51,8 @@ class ExecutorOptions(_CommonOptions, total=False):
 
     #: Returns anything that can be pickled. Needs `group`, whose devices can then run code on this machine.
     results: Literal["pickle"] | None
+    #: Further classes that results may contain. Their methods then run on attributes that a device has chosen.
+    result_types: Collection[type] | None
 
 
 class JobOptions(_CommonOptions, total=False):

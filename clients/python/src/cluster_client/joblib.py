@@ -32,7 +32,7 @@ from joblib.parallel import (
 from ._device._batches import run_batch
 from ._dispatch._sending import Task
 from ._errors import CannotTravel
-from ._executor import ClusterExecutor
+from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._groups import restrictions_of
 from ._packages._messages import INSTALL_COMMAND
 from ._packages._missing import missing_module_note
@@ -47,7 +47,7 @@ if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect anothe
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
 _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
 #: The options of `ClusterExecutor` that joblib's own arguments can carry.
-_RESTRICTIONS = ("group", "verify_on", "private", "results")
+_RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types")
 
 
 class RanLocally(UserWarning):
@@ -124,6 +124,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         calls = [(_portable(function), arguments, named) for function, arguments, named in func.items]
         batch = functools.partial(run_batch, (self.nesting_level or 0) + 1)
         batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+        token = CAN_RUN_LOCALLY.set(True)
         try:
             self._check_scikit_learn(batch, calls)
             future = self._executor.submit(batch, calls)
@@ -131,6 +132,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         except Exception as error:
             future = Future()
             future.set_exception(error)
+        finally:
+            CAN_RUN_LOCALLY.reset(token)
         self._follow(future, outcome, func)
         return outcome
 
@@ -206,6 +209,8 @@ def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
         meant = difflib.get_close_matches(name.lower(), _RESTRICTIONS, cutoff=0.75)
         if meant or name == "requires" or "group" in name.lower():
             raise TypeError(f"The backend 'cluster' has no option {name}: did you mean {(meant or ['group'])[0]}?")
+    if isinstance(options.get("result_types"), list | set):  # The options are the key of a cache.
+        options = options | {"result_types": tuple(options["result_types"])}
     return {name: options[name] for name in _RESTRICTIONS if options.get(name) is not None}
 
 

@@ -7,8 +7,10 @@ import sys
 import traceback
 import weakref
 from collections.abc import Callable, Sequence
+from importlib import import_module
 from typing import Any
 
+from .._codec._registry import Adapter
 from .._errors import ClusterError
 
 _numbers = itertools.count()
@@ -38,10 +40,9 @@ def _value(number: int, position: int) -> Any:
     return _batches[number].values[position]
 
 
-def rewrite(function: Any, arguments: Sequence[Any]) -> tuple[Any, tuple[Any, ...], Callable[[Any], Any]] | None:
+def _rewrite(function: Any, arguments: Sequence[Any]) -> tuple[Any, tuple[Any, ...], Callable[[Any], Any]] | None:
     """Sends a batch without its pickling. An exception then fails the future, and Dask raises it."""
-    from dask import local
-
+    local = import_module("dask.local")
     if function is not local.batch_execute_tasks or all(it[3] is local.identity for it in arguments[0]):
         return None
     (tasks,) = arguments
@@ -55,3 +56,6 @@ def rewrite(function: Any, arguments: Sequence[Any]) -> tuple[Any, tuple[Any, ..
             task, loads = (found["dsk"][key], data), local.identity
         plain.append((None, task, local.identity, loads, int, local.default_pack_exception))
     return function, (plain,), lambda results: _Batch(tasks, results)
+
+
+ADAPTER = Adapter(rewrite=_rewrite)

@@ -17,7 +17,6 @@ import enum
 import functools
 import json
 import numbers
-import re
 import struct
 import sys
 import types
@@ -27,10 +26,9 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .._errors import CannotTravel, ClusterError, DeviceDiffers
-from . import _exceptions, _exposure, _format, _hashing
+from . import _exceptions, _exposure, _format, _hashing, _records, _registry
 from ._exposure import Exposed
-from ._members import code_of
-from ._stand_ins import stand_in
+from ._registry import Policy
 
 if TYPE_CHECKING:
     from ._graph import Graph
@@ -44,16 +42,14 @@ _MAX_REDUCED_BITS = 4096
 _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
-_RAW_TEXT = ("path", "userstring", "np.scalar", "np.objects", "np.strings", "object", "timezone", "windowspath")
-_MAY_BE_COUNTER = re.compile(r'\["(counter|object)"')
-_REFERENCE = re.compile(r'\["ref", (\d+)')
+_RAW_TEXT = ("path", "userstring", "object", "timezone", "windowspath")
 
 
-def loads(message: bytes | bytearray, classes: Sequence[type] = ()) -> Any:
+def loads(message: bytes | bytearray, classes: Sequence[type] = (), policy: Policy | None = None) -> Any:
     """The value in a message. Raises `ClusterError` if it is malformed, or needs a package that is not installed."""
     try:
         head, body = parse(message)
-        decoder = Decoder(body, len(message), classes)
+        decoder = Decoder(body, len(message), classes, policy)
         value = decoder.value(head)
         decoder.finish()
     except (CannotTravel, DeviceDiffers):
@@ -112,10 +108,8 @@ class _Table:
         self.counters: list[Exposed] = []
 
     @functools.cached_property
-    def text_of_keys(self) -> str:
-        """Those tags of the entries in keys that make comparisons expensive, as they appear in JSON."""
-        text = json.dumps([self._entries[it] for it, cost in self.graph.key_costs.items() if cost])
-        return "".join(it for it in ('["decimal"', '["frozenset"', '["np.', '["pd.') if it in text)
+    def tags_of_keys(self) -> set[str]:
+        return _exposure.tags_in(self._entries[it] for it, cost in self.graph.key_costs.items() if cost)
 
 
 class Decoder:
@@ -124,13 +118,14 @@ class Decoder:
     #: Whether the values stay in a sandbox. If so, any module may be imported, and references cost nothing.
     is_sandboxed = False
 
-    def __init__(self, body: memoryview, size: int, classes: Sequence[type]) -> None:
+    def __init__(self, body: memoryview, size: int, classes: Sequence[type], policy: Policy | None = None) -> None:
         """`size` is the length of the whole message in bytes, and determines the work budget."""
         #: The buffers that have not been read.
         self.rest = body
-        self.classes = classes
+        self.classes, self.policy = classes, policy or Policy()
         #: The members that the values so far stand for without having them in memory.
         self.implied = 0
+        self.paths = 0
         self._budget = 2 * (_format.FREE_WORK + _format.WORK_PER_BYTE * size)
         self._depth = 0
         self.table: _Table | None = None
@@ -187,9 +182,11 @@ class Decoder:
     def for_methods(self, nodes: Sequence[Any]) -> Iterator[None]:
         """Checks the attributes decoded within the block, which belong to a record whose methods compute with them."""
         size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
+        paths = self.paths
         yield
         if not self.is_sandboxed:
-            _exposure.check_attributes([Exposed(nodes, size - len(self.rest), self.implied - implied)], self.spend)
+            part = Exposed(nodes, size - len(self.rest), self.implied - implied, self.paths - paths)
+            _exposure.check_attributes([part], self.spend)
             if self.table:
                 self.table.in_records.update(self.table.references[first:])
 
@@ -199,7 +196,7 @@ class Decoder:
             return self.pairs(nodes)
         is_inner = self._is_in_counter
         # A graph or an outer Counter has been measured as a whole.
-        if not (self.table or is_inner) and _MAY_BE_COUNTER.search(json.dumps(nodes)):
+        if not (self.table or is_inner) and _exposure.tags_in(nodes) & {"counter", "object"}:
             from ._graph import Graph
 
             self.spend(Graph([["counter", *nodes]], self.sent, self._budget).cost)
@@ -261,16 +258,14 @@ class Decoder:
     def spend_on_comparing(self, nodes: Sequence[Any], implied: int) -> None:
         """Accounts for comparing keys with one hash, which stand for `implied` members.
 
-        A numpy scalar turns a range into an array. Decimals and nested sets take up to the product of both sizes.
+        An array's scalar turns a range into an array. Decimals and nested sets take up to the product of both sizes.
         """
-        text = json.dumps(nodes)
-        size = len(text)
-        if self.table and (references := _REFERENCE.findall(text)):
-            size += sum(self.table.graph.key_costs[int(it)] for it in references)
-            text, implied = text + self.table.text_of_keys, implied + size * self.table.implied_in_keys
-        is_quadratic = '["decimal"' in text or '["frozenset"' in text
-        self.spend(size + (size**2 // 256 if is_quadratic else 0))
-        self.spend(8 * len(nodes) * implied if '["np.' in text or '["pd.' in text else 0)
+        size, tags = len(json.dumps(nodes)), _exposure.tags_in(nodes)
+        if self.table and "ref" in tags:
+            size += sum(self.table.graph.key_costs[it[1]] for it in _exposure.tagged(nodes) if it[0] == "ref")
+            tags, implied = tags | self.table.tags_of_keys, implied + size * self.table.implied_in_keys
+        self.spend(size + (size**2 // 256 if tags & {"decimal", "frozenset"} else 0))
+        self.spend(8 * len(nodes) * implied if _exposure.expands(tags) else 0)
 
     def buffer(self, length: Any) -> memoryview:
         """Consumes the next `length` bytes of the body. Each is read once, so a small message cannot fill memory."""
@@ -325,14 +320,16 @@ class Decoder:
                 table.values[number] = _empty(self, entry)
         parts: dict[int, Exposed] = {}
         for number in graph.order:
-            self.rest, before = bodies[number], self.implied
+            self.rest, before, paths = bodies[number], self.implied, self.paths
             if number in table.values:
                 _fill(self, table.values[number], entries[number])
             else:
                 table.values[number] = self.value(entries[number])
             self.finish()
             table.implied_in_keys += self.implied - before if graph.key_costs.get(number) else 0
-            parts[number] = Exposed(entries[number], graph.body_bytes[number], self.implied - before)
+            parts[number] = Exposed(
+                entries[number], graph.body_bytes[number], self.implied - before, self.paths - paths
+            )
         _exposure.check_attributes([parts[it] for it in graph.reachable(table.in_records)], self.spend)
         _exposure.check_counts([*table.counters, *(parts[it] for it in graph.reachable(table.in_counters))], self.spend)
         self.table, self.rest = outer, rest
@@ -341,9 +338,7 @@ class Decoder:
 
 
 def _library_decoder(tag: str) -> Callable[..., Any]:
-    from . import _arrays, _objects, _records
-
-    for decoders in _arrays.DECODERS, _objects.DECODERS, _records.DECODERS:
+    for decoders in _records.DECODERS, _registry.of_tag(tag).decoders, _registry.of_module("stdlib").decoders:
         if tag in decoders:
             return decoders[tag]
     raise ValueError(f"unknown tag {tag!r}")
@@ -455,6 +450,7 @@ def _zone_keys() -> Any:
 
 def _path(decoder: Decoder, is_pure: bool, text: str) -> Any:
     pathlib = import_module("pathlib")
+    decoder.paths += 1
     return (pathlib.PurePosixPath if decoder.value(is_pure, bool) else pathlib.Path)(decoder.value(text, str))
 
 
@@ -485,26 +481,19 @@ def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
     """Returns a class of the caller, and the built-in type that holds the content of its instances."""
     kind = decoder.sent(number)
     if kind not in decoder.rebuilt:
-        base = _format.storage_of(kind, decoder.classes)
+        base = _format.storage_of(kind, decoder.classes, is_admitted=kind in decoder.policy.types)
         if base is None or issubclass(kind, enum.Enum):
             raise TypeError("instances of the class cannot be rebuilt")
         decoder.rebuilt[kind] = base
     return kind, decoder.rebuilt[kind]
 
 
-def _named_error(module: str, name: str) -> Any:
-    kind = _exceptions.imported(module, name)
-    is_error = isinstance(kind, type) and issubclass(kind, Exception)
-    return (
-        stand_in(kind, frozenset())
-        if is_error and module not in ("subprocess", "json.decoder", "numpy.exceptions") and code_of(kind)
-        else kind
-    )
-
-
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:
     kinds = [
-        (_named_error(module, name) if number is None else decoder.sent(number), decoder.value(name, str))
+        (
+            _records.error_class(decoder, module, name) if number is None else decoder.sent(number),
+            decoder.value(name, str),
+        )
         for number, module, name in lineage[:_MAX_LINEAGE]
     ]
     # The checks below read the nodes, so these cannot refer to anything outside the exception.
@@ -532,7 +521,7 @@ def _shows_controls(nodes: Sequence[Any], uses_repr: bool) -> bool:
         tag = node[0] if node and type(node[0]) is str else ""
         if tag == "library.record" or (tag == "namespace" and is_shown(node[1::2], False)):
             return True
-        is_escaped &= not tag.startswith(("pd.", "scipy.", "graph"))
+        is_escaped &= tag != "graph" and not _registry.of_tag(tag).is_numeric
         for it in node:  # noqa: SIM110 (one frame for each level)
             if is_shown(it, is_escaped):
                 return True

@@ -12,7 +12,7 @@ import types
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
 
-from . import _exceptions, _format
+from . import _exceptions, _format, _registry
 from ._format import Unsupported
 
 _json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
@@ -116,7 +116,11 @@ class Encoder:
     #: Whether the receiver runs in a sandbox, where the work that references stand for is not limited.
     is_for_sandbox = False
 
-    def __init__(self, classes: Sequence[type] = ()) -> None:
+    def __init__(self, classes: Sequence[type] = (), admitted: Collection[str] = ()) -> None:
+        #: The qualified names of the caller's `result_types`.
+        self.admitted = admitted
+        #: The number of library objects whose text was too long to send.
+        self.long_texts = 0
         self._sent = list(classes)
         self._classes = {kind: number for number, kind in enumerate(classes)}
         # Whether records and enums of libraries may be encoded, by the name of their class.
@@ -193,6 +197,10 @@ class Encoder:
     def parts(self, *values: Any) -> list[Any]:
         """Encodes several values inline, like `part`."""
         return [self.node(it, is_part=True) for it in values]
+
+    def is_in_cycle(self) -> bool:
+        """Whether the parts so far of the current object lead to a cycle, or very deep."""
+        return bool(self._scope and self._scope.current.is_open)
 
     def _has_identity(self, value: Any, scope: _Scope) -> bool:
         """Whether repeats of `value` become references. Never if Python may intern it, as devices would differ."""
@@ -293,12 +301,9 @@ class Encoder:
             return self._exception(value)
         if kind in self._classes:
             return self._instance(value)
-        from . import _arrays, _objects, _records
+        from . import _records
 
-        package = kind.__module__.partition(".")[0]
-        node = _objects.encode(self, value)
-        if node is None and package in ("numpy", "pandas", "scipy"):
-            node = _arrays.encode(self, value)
+        node = _registry.of_module(kind.__module__).encode(self, value)
         if node is None and self.names_classes:
             node = _records.encode(self, value)
         if node is None:
@@ -312,7 +317,7 @@ class Encoder:
             return ["flag", number, self.node(value.value)]
         if isinstance(value, enum.Enum):
             return ["enum", number, value.name]
-        base = _format.storage_of(kind, self._classes)
+        base = _format.storage_of(kind, self._classes, is_admitted=kind.__qualname__ in self.admitted)
         if base is None:
             raise Unsupported.of(value)
         content = None if base is object else self.node(_format.content_of(base, value), is_part=True)

@@ -1,26 +1,46 @@
 """Checks the values that the code of a library will compute with when the caller prints them. Also runs on devices.
 
-The methods of a record expand whatever its attributes stand for. The `repr` of a Counter compares its values, and numpy
-expands the other side of a comparison. So neither may get far more implied members than the message has bytes for.
+The methods of a record expand whatever its attributes stand for. The `repr` of a Counter compares its values, and an
+array expands the other side. So neither may get far more implied members than the message has bytes for.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
+
+from . import _registry
 
 # The implied members allowed for each byte: enough for empty arrays, index ranges and ordinary decimal exponents.
 _IMPLIED_PER_BYTE = 4
-_EXPANDING = ('["np.', '["pd.', '["scipy.', '["library.record"')
 
 
 class Exposed(NamedTuple):
-    """Some nodes, with the bytes of their buffers and their implied members."""
+    """Some nodes, with the bytes of their buffers, their implied members, and the number of paths among them."""
 
     nodes: Sequence[Any]
     body_bytes: int
     implied: int
+    paths: int = 0
+
+
+def tagged(nodes: Iterable[Any]) -> Iterator[list[Any]]:
+    """Yields the nodes with a tag, at any depth."""
+    pending = list(nodes)
+    for node in pending:
+        if type(node) is list:
+            pending += node
+            if node and type(node[0]) is str:
+                yield node
+
+
+def tags_in(nodes: Iterable[Any]) -> set[str]:
+    return {it[0] for it in tagged(nodes)}
+
+
+def expands(tags: Iterable[str]) -> bool:
+    return any(it == "library.record" or _registry.of_tag(it).is_numeric for it in tags)
 
 
 def _is_inflated(part: Exposed, text: str) -> bool:
@@ -30,6 +50,8 @@ def _is_inflated(part: Exposed, text: str) -> bool:
 def check_attributes(parts: Iterable[Exposed], spend: Callable[[int], None]) -> None:
     """Raises `ValueError` unless the methods of a record may get these parts."""
     for part in parts:
+        if part.paths:  # `text.replace(other)` would move a file.
+            raise ValueError("an object of a library has a path in place of a number or a string")
         if part.implied:
             spend(len(text := json.dumps(part.nodes)))
             if _is_inflated(part, text):
@@ -44,9 +66,11 @@ def check_counts(parts: Sequence[Exposed], spend: Callable[[int], None]) -> None
     for part in parts:
         texts.append(json.dumps(part.nodes))
         spend(len(texts[-1]))
-    text = "".join(texts)
-    if any(map(_is_inflated, parts, texts)) and any(it in text for it in _EXPANDING):
-        raise ValueError("a Counter has values of numpy, and ranges or arrays that stand for far more than their size")
+    tags = tags_in(list(it.nodes) for it in parts)
+    if any(map(_is_inflated, parts, texts)) and expands(tags):
+        raise ValueError(
+            "a Counter has numeric values of a library, and ranges that stand for far more than their size"
+        )
     # A chain map looks for each key in each map, and a decimal converts a long integer digit by digit.
-    if '["chainmap"' in text or ('["decimal"' in text and '["int"' in text):
-        spend(len(text) ** 2 // 256)
+    if "chainmap" in tags or {"decimal", "int"} <= tags:
+        spend(sum(map(len, texts)) ** 2 // 256)

@@ -10,6 +10,8 @@ import types
 from collections.abc import Container
 from typing import Any
 
+from . import _registry
+
 MAX_DEPTH = 200
 TOO_DEEP = f"is nested more than {MAX_DEPTH} levels deep"
 #: The work that a message's references may stand for. A decoder allows twice as much, for all kinds of work together.
@@ -37,13 +39,8 @@ EXCEPTION_FIELDS: dict[type, dict[str, Any]] = {
 STORAGE = (tuple, list, dict, set, frozenset, str, bytes, int, float, collections.OrderedDict)
 MUTABLE = (object, list, set, dict, collections.OrderedDict)
 #: Modules whose classes have no state but Python attributes, and run no native code on them.
-_PLAIN_BASES: tuple[str, ...] = ("abc", "typing", "collections.abc", "collections")
-_PLAIN_BASES += ("pydantic.main", "pydantic.root_model", "pydantic.v1.main", "pydantic.v1.utils", "pydantic.utils")
-#: Modules that give classes with slots a `__getstate__` and a `__setstate__` which only copy the attributes.
-_STATE_COPIERS = ("dataclasses", "attr._make")
+_PLAIN_BASES = ("abc", "typing", "collections.abc", "collections")
 _HEAP_TYPE = 1 << 9
-# The attribute in which attrs caches an instance's hash, which differs between machines.
-_CACHED_HASH = "_attrs_cached_hash"
 
 
 class Unsupported(TypeError):
@@ -70,25 +67,27 @@ class Unsupported(TypeError):
         return f"{root}{''.join(self._steps[:12])}{'…' if len(self._steps) > 12 else ''} {self}"
 
 
-def storage_of(kind: type, classes: Container[type]) -> type | None:
+def storage_of(kind: type, classes: Container[type], *, is_admitted: bool = False) -> type | None:
     """The built-in type that holds the content of instances: `object` if they only have attributes.
 
     None if a base is not among the sent `classes` but a library's, whose native code may trust the attributes.
+    With `is_admitted`, only a native base is an obstacle.
     """
     found: type = object
     for base in kind.__mro__[:-1]:
         if base in STORAGE:
             found = base if found is object else found
-        elif not (base in classes or "_fields" in vars(base) or _is_plain(base)):
+        elif not (
+            base in classes or "_fields" in vars(base) or _is_plain(base) or (is_admitted and is_python_class(base))
+        ):
             return None
     return found
 
 
 def _is_plain(kind: type) -> bool:
     is_container = kind in (collections.defaultdict, collections.deque)
-    # pydantic makes a subclass for `Box[int]`, which only adds validation.
-    is_parametrized = bool(vars(kind).get("__pydantic_generic_metadata__", {}).get("origin"))
-    return (kind.__module__ in _PLAIN_BASES or is_parametrized) and not is_container and is_python_class(kind)
+    is_plain = kind.__module__ in _PLAIN_BASES or bool(_registry.of_bases(kind).is_plain_base(kind))
+    return is_plain and not is_container and is_python_class(kind)
 
 
 def package_of(kind: type) -> str:
@@ -105,8 +104,9 @@ def is_special(name: str) -> bool:
 
 
 def is_python_class(kind: type) -> bool:
-    """False for static native classes. `object.__new__` rejects other native classes that have state."""
-    return bool(kind.__flags__ & _HEAP_TYPE)
+    """False for native classes, whose state is not in their attributes."""
+    is_native = isinstance(vars(kind).get("__new__"), types.BuiltinFunctionType)
+    return bool(kind.__flags__ & _HEAP_TYPE) and not is_native
 
 
 def skipped_method(kind: type) -> str | None:
@@ -114,13 +114,13 @@ def skipped_method(kind: type) -> str | None:
     for base in kind.__mro__[:-1]:
         for name in ("__new__", "__reduce__", "__reduce_ex__", "__setstate__", "__getstate__"):
             function = getattr(vars(base).get(name), "__func__", vars(base).get(name))
-            if not isinstance(function, types.FunctionType) or base.__module__ in _PLAIN_BASES:
+            if not isinstance(function, types.FunctionType) or _is_plain(base):
                 continue
             if name == "__new__":
                 # Subclasses of built-in values need `__new__` just to set their content.
                 only_copies = issubclass(kind, STORAGE)
             elif name in ("__setstate__", "__getstate__"):
-                only_copies = function.__globals__.get("__name__") in _STATE_COPIERS
+                only_copies = function.__globals__.get("__name__") in _registry.STATE_COPIERS
             else:
                 only_copies = bool({"__class__", "type", "super", base.__name__} & {*function.__code__.co_names})
             if not only_copies:
@@ -167,8 +167,8 @@ def fields_of(value: object) -> dict[str, Any]:
     for name, slot in slots_of(type(value)).items():
         with contextlib.suppress(AttributeError):
             fields[name] = slot.__get__(value)
-    if _CACHED_HASH in fields:
-        fields[_CACHED_HASH] = None
+    for name in _registry.CACHES & fields.keys():
+        fields[name] = None
     return fields
 
 

@@ -11,23 +11,20 @@ import graphlib
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from . import _format
+from . import _format, _registry
 from ._methods import HASHING, SHOWING, attributes_read, printed_without_guard
 
 #: Containers that exist, empty, before any entry is built, so that they can be part of a cycle.
 CONTAINERS = frozenset(("list", "set", "dict", "ordereddict", "counter", "defaultdict", "namespace"))
 CONTAINERS |= {"userlist", "userdict", "chainmap"}
 
-_PAIRS, _ALL = slice(1, None, 2), slice(1, None)
 #: The positions of the parts that are hashed or converted while a node is decoded.
 _KEYS = {
-    **dict.fromkeys(("dict", "ordereddict", "counter", "userdict", "namespace", "scipy.OptimizeResult"), _PAIRS),
-    **dict.fromkeys(("set", "frozenset", "pd.Index", "pd.RangeIndex", "pd.MultiIndex", "pd.Categorical"), _ALL),
-    **dict.fromkeys(("pd.Interval", "pd.intervals", "pd.dtype"), _ALL),
-    **dict.fromkeys(("pd.Series", "np.masked"), slice(3, 4)),
+    **dict.fromkeys(("dict", "ordereddict", "counter", "userdict", "namespace"), _registry.PAIRS),
+    **dict.fromkeys(("set", "frozenset"), _registry.ALL),
     "defaultdict": slice(2, None, 2),
 }
-_BUFFERED = ("bytes", "bytearray", "floats", "np.array")
+_BUFFERED = ("bytes", "bytearray", "floats")
 # Nesting limits. Python hashes nested tuples, and frees nested arrays and deques, on the C stack without a check.
 _MAX_HEIGHT, _MAX_KEY_HEIGHT = _format.MAX_DEPTH + 8, 1000
 # The nesting limit between two objects that define `__hash__`. Python's stack holds a few hundred such objects.
@@ -42,8 +39,7 @@ _MAPPINGS = frozenset(("dict", "ordereddict", "counter", "defaultdict", "userdic
 
 _TOO_LARGE = (
     "repeats its parts so often that printing or comparing it would take too long. If the links are attributes of your "
-    "classes, leave them out of __repr__ and __eq__, as field(repr=False, compare=False) and pydantic's "
-    "Field(repr=False) do. Else store indices"
+    "classes, leave them out of __repr__ and __eq__, as field(repr=False, compare=False) does. Else store indices"
 )
 
 
@@ -154,7 +150,7 @@ class Graph:
                 if is_printed and is_printed(name):
                     printed.append(part)
                     members.append(node)
-                if name == "__pydantic_extra__":
+                if part.references and _registry.of_bases(kind).iterates(name):
                     self._iterated += part.references
             # The `repr` of a list's or a dict's subclass relies on that of its base.
             if is_printed and (entry[2] is None or issubclass(kind, tuple | collections.Counter)):
@@ -186,9 +182,10 @@ class Graph:
             self._buffer(sum(inner.body_bytes))
             self.size -= inner.cost
             return inner.size + inner.cost + self._buffer(node[1])
-        if tag in _BUFFERED or tag == "np.dtype":  # The field of a dtype could be mistaken for a node.
-            return len(str(node)) + (0 if tag == "np.dtype" else self._buffer(node[-1]))
-        size, keys = len(node), range(len(node))[_KEYS.get(tag, slice(0))]
+        adapter = _registry.of_tag(tag)
+        if tag in _BUFFERED or tag in adapter.leaves:
+            return len(str(node)) + (self._buffer(node[-1]) if adapter.leaves.get(tag, True) else 0)
+        size, keys = len(node), range(len(node))[_KEYS.get(tag) or adapter.keys.get(tag, slice(0))]
         if tag in ("object", "library.record"):  # The names of attributes.
             keys = range(3 if tag == "object" else 5, len(node), 2)
         first, nested = len(references), 0
@@ -197,7 +194,7 @@ class Graph:
                 nested += self._scan(part, references, is_key or position in keys, depth + 1)
             else:
                 size += len(str(part))
-        if tag == "scipy.OptimizeResult" or (tag == "library.record" and node[1].startswith("scipy")):
+        if (_registry.of_module(node[1]) if tag == "library.record" else adapter).iterates(None):
             self._iterated += references[first:]
         elif nested and self._extra is not None and self._is_counter(tag, node):
             self._rereading += nested * (_COUNTER_READS - 1)
@@ -314,7 +311,7 @@ class _Printing:
         """`direct` entries print their references with no guard at all. A cycle of those ends in `RecursionError`."""
         self._parts, self._guards, self._direct, self._limit = parts, guards, direct, limit
         #: Up to this work, an estimate is as good as the exact figure.
-        self._sanitized = _format.FREE_WORK + _format.WORK_PER_BYTE * size
+        self._negligible = _format.FREE_WORK + _format.WORK_PER_BYTE * size
         self._bounds = {number: it.size for number, it in enumerate(parts) if not it.references}
         self._steps = 0
 
@@ -378,7 +375,7 @@ class _Printing:
             for number, count in visit.escapes.items():
                 is_counted = number == visit.parent and (self._guards[visit.number] or self._is_mutual(visit))
                 work += count * (bounds[number] - (visit.work if is_counted else 0))
-            is_estimate = work > max(visit.work, self._sanitized)
+            is_estimate = work > max(visit.work, self._negligible)
             bounds[visit.number] = self._walk(visit.number, None) if is_estimate else max(work, visit.work)
         self._bounds |= bounds
 

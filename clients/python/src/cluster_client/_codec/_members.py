@@ -27,12 +27,13 @@ def code_of(kind: type) -> dict[str, Any]:
     """The members of a class that can run, except for those of built-in bases and those that Python has generated."""
     found = {}
     for base in reversed(kind.__mro__):
-        generated = _generated(base)
+        generated, built_in = _generated(base), [*filter(is_built_in, base.__mro__)]
         for name, member in vars(base).items():
             can_run = callable(member) or hasattr(type(member), "__get__")
             is_field = type(member) in _FIELD_TYPES or name in ("__dict__", "__weakref__")
             is_generated = name in generated and _bytecode(member) == _bytecode(generated[name])
-            is_code = can_run and not (is_built_in(base) or is_field or is_generated or name in _MAKERS)
+            is_inherited = any(vars(it).get(name) is member for it in built_in)  # Or `__hash__ = str.__hash__`.
+            is_code = can_run and not (is_inherited or is_field or is_generated or name in _MAKERS)
             found[name] = member if is_code else None
     return {name: it for name, it in found.items() if it is not None}
 

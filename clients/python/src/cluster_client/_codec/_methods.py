@@ -8,6 +8,8 @@ import types
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from . import _registry
+
 HASHING = ("__hash__", "__eq__")
 SHOWING = ("__repr__", "__str__", "__format__", "__lt__", *HASHING)
 _IMPLICIT = ("__iter__", "__getitem__", "__getattr__")
@@ -15,8 +17,6 @@ _IMPLICIT = ("__iter__", "__getitem__", "__getattr__")
 _REFLECTION = frozenset(("__dict__", "vars", "getattr", "attrgetter", "asdict", "astuple"))
 #: After these instructions, a value has only been tested, or one of its own attributes or members is used.
 _INSPECTING = ("LOAD_ATTR", "LOAD_METHOD", "POP_JUMP", "JUMP_IF", "TO_BOOL", "COPY", "GET_ITER")
-#: The variables in which `reprlib`, `dataclasses` and attrs keep the instances that are being printed.
-_GUARDS = frozenset(("repr_running", "already_repring"))
 
 
 @functools.lru_cache(maxsize=256)
@@ -48,7 +48,10 @@ def attributes_read(kind: type, methods: tuple[str, ...], *, is_printed: bool = 
 
 
 def _names_in(code: types.CodeType) -> Iterator[str]:
-    return (name for it in nested_code(code) for name in it.co_names)
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from _names_in(constant)
 
 
 def _names_used(code: types.CodeType) -> Iterator[str]:
@@ -69,20 +72,9 @@ def _names_used(code: types.CodeType) -> Iterator[str]:
 def printed_without_guard(kind: Any) -> Callable[[str], bool] | None:
     """Returns a predicate for the attributes that `repr` prints. None if `repr` guards against recursion."""
     code = getattr(kind.__repr__, "__code__", None)
-    if code and _GUARDS & {*code.co_freevars, *code.co_names, *code.co_varnames}:
+    if code and _registry.REPR_GUARDS & {*code.co_freevars, *code.co_names, *code.co_varnames}:
         return None
-    methods = kind.__repr__, getattr(kind, "__repr_args__", None)
-    if all(str(getattr(it, "__module__", "")).startswith("pydantic.") for it in methods):
-        fields = getattr(kind, "model_fields", None) or getattr(kind, "__fields__", {})
-        omitted = {name for name, it in fields.items() if not getattr(it, "field_info", it).repr}
-        return lambda name: name not in omitted and name != "__pydantic_private__"
+    if printed := _registry.of_bases(kind).printed(kind):
+        return printed
     names = attributes_read(kind, ("__repr__",), is_printed=True)
     return lambda name: names is None or name in names
-
-
-def nested_code(code: types.CodeType) -> Iterator[types.CodeType]:
-    """A code object, and those of the functions and comprehensions inside it."""
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from nested_code(constant)

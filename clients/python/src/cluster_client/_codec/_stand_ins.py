@@ -7,6 +7,7 @@ replaced with fixed ones. The others are hidden from all but the call's own code
 from __future__ import annotations
 
 import abc
+import contextlib
 import dataclasses
 import functools
 import operator
@@ -15,17 +16,21 @@ import sys
 import types
 import warnings
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeVar
 
 from .._errors import CannotTravel, DeviceDiffers
 from . import _format
 from ._members import code_of, is_built_in
 
+_T = TypeVar("_T")
+
+#: The methods that a device describes in a text. These are the first pairs of a record.
+DESCRIBED = ("__repr__", "__str__", "__hash__")
 #: Code that expects plain data uses these names, and a device may have put a stand-in in place of that data.
 _OF_PLAIN_DATA = frozenset(name for it in _format.STORAGE for name in dir(it))
 _ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
-#: The results of `repr` and `str` on the device, by method, by the `id` of the stand-in. An attribute would be a field.
-_texts: dict[int, dict[str, str]] = {}
+#: By the `id` of a stand-in: its `_version`, and the device's texts by method. An attribute would count as a field.
+_texts: dict[int, tuple[list[int], dict[str, str]]] = {}
 
 
 class Withheld(CannotTravel, AttributeError):
@@ -58,17 +63,42 @@ def class_of(value: object) -> Any:
     return type(value).__bases__[1] if issubclass(type(value), StandIn) else type(value)
 
 
-def with_texts(value: Any, texts: dict[str, str]) -> Any:
-    if isinstance(value, StandIn):
-        _texts[id(value)] = texts
+def described(value: Any) -> dict[str, str]:
+    """On a device: the results of a class's `repr` and `str`, and the names of the fields that give its hash."""
+    texts = {}
+    for method in (it for it in DESCRIBED if it in code_of(class_of(value))):
+        with contextlib.suppress(Exception):
+            if method == "__hash__":
+                names = [name for name, it in _format.fields_of(value).items() if type(it).__hash__ is not None]
+                forms = (*names, *(",".join(names[: it + 1]) + "," for it in range(len(names))))
+                texts[method] = next(it for it in forms if _hash_by(value, it) == hash(value))
+            elif " at 0x" not in (text := str(getattr(value, method)())) and f"{id(value):x}" not in text:
+                texts[method] = text  # With an address, devices that check each other would disagree.
+    return texts
+
+
+def with_texts(value: _T, texts: dict[str, str]) -> _T:
+    if texts and isinstance(value, StandIn):
+        _texts[id(value)] = _version(value), texts
     return value
+
+
+def _version(value: Any) -> list[int]:
+    size = _built_in(type(value), "__len__")
+    return [size(value) if size else 0, *map(id, _format.fields_of(value).values())]
+
+
+def _texts_of(value: Any) -> dict[str, str]:
+    """The result of `described` on the device, until a field is replaced or the length changes."""
+    version, texts = _texts.get(id(value), ([], {}))
+    return texts if _version(value)[: len(version)] == version else {}
 
 
 def reduced(value: Any, packages: frozenset[str] | None) -> tuple[Any, ...]:
     """Reduces a stand-in for `pickle` and `copy`. Without `packages` it gets its real class, which is for devices."""
     base = _base_of(type(value))
     content = value.args if isinstance(value, Exception) else _format.content_of(base, value)
-    state = content, _format.fields_of(value), _texts.get(id(value), {})
+    state = content, _format.fields_of(value), _texts_of(value)
     arguments = class_of(value), packages, None if base in _format.MUTABLE else content
     return _revived, arguments, state, *((None, None, StandIn.__setstate__) if packages is None else ())
 
@@ -89,7 +119,8 @@ def _base_of(kind: type) -> Any:
 def stand_in(kind: Any, packages: frozenset[str]) -> Any:
     """Returns the stand-in of a class. `packages` are those that count as the call's own code."""
     code = code_of(kind)
-    members: dict[str, Any] = {name: _Hidden(kind, name) for name in code if name not in vars(StandIn)}
+    hiders = {name: _HiddenProperty if hasattr(type(it), "__set__") else _Hidden for name, it in code.items()}
+    members: dict[str, Any] = {name: it(kind, name) for name, it in hiders.items() if name not in vars(StandIn)}
     generated = ("__eq__", "__hash__", *_ORDER) if dataclasses.is_dataclass(kind) else ()
     replaced = {*code, *(it for it in generated if getattr(kind, it) not in (None, _built_in(kind, it)))}
     members |= {name: it for name, it in _FIXED.items() if name in replaced}
@@ -128,8 +159,8 @@ def _explained(kind: type, name: str) -> str:
 
 
 def _warn(kind: type, name: str) -> None:
-    if name in code_of(kind):
-        warnings.warn(DeviceDiffers(f"Python's default is used, because {_explained(kind, name)}"), stacklevel=3)
+    if name in code_of(kind) and not issubclass(kind, Exception):  # Printing a traceback must not warn.
+        warnings.warn(DeviceDiffers(f"Python's default is used, because {_explained(kind, name)}"), stacklevel=1)
 
 
 class _Hidden:
@@ -139,15 +170,22 @@ class _Hidden:
         self._kind, self._name = kind, name
 
     def __get__(self, value: object, owner: type) -> Any:
+        member = self._member(owner, sys._getframe(1))
+        return member.__get__(value, owner) if hasattr(type(member), "__get__") else member
+
+    def _member(self, owner: type, frame: types.FrameType) -> Any:
         kind, name = self._kind, self._name
         if (member := _built_in(kind, name)) is not None:
-            if not issubclass(kind, Exception):  # Printing a traceback must not warn.
-                _warn(kind, name)
-        elif _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, sys._getframe(1)):
+            _warn(kind, name)
+            return member
+        if _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, frame):
             raise Withheld(_explained(kind, name))
-        else:
-            member = code_of(kind)[name]
-        return member.__get__(value, owner) if hasattr(type(member), "__get__") else member
+        return code_of(kind)[name]
+
+
+class _HiddenProperty(_Hidden):
+    def __set__(self, value: object, field: object) -> None:
+        self._member(type(value), sys._getframe(1)).__set__(value, field)
 
 
 def _new(cls: Any, /, *arguments: Any, **named: Any) -> Any:
@@ -171,7 +209,10 @@ def _key(value: Any, use: str = "compare") -> Any:
 def _compare(name: str) -> Callable[[Any, Any], Any]:
     def compare(self: Any, other: Any) -> Any:
         kind, base = class_of(self), _base_of(type(self))
-        if name in code_of(kind) and type(other) is kind and (name in _ORDER or _key(self) != _key(other)):
+        if name in code_of(kind) and type(other) is kind:
+            with contextlib.suppress(ValueError):  # The comparison of arrays has no truth value.
+                if name == "__eq__" and _key(self) == _key(other):
+                    return True
             return NotImplemented  # The caller's own instance decides.
         if base in _format.STORAGE:
             result = getattr(base, name)(self, other)
@@ -189,16 +230,28 @@ def _compare(name: str) -> Callable[[Any, Any], Any]:
     return compare
 
 
+def _hash_by(value: Any, form: str) -> int:
+    """The hash of the field `a`, or of the tuple of the fields `a,b,`."""
+    fields = _format.fields_of(value)
+    return hash(tuple(map(fields.get, dict.fromkeys(form.split(",")[:-1]))) if "," in form else fields.get(form))
+
+
 def _hash(self: Any) -> int:
+    if form := _texts.get(id(self), ([], {}))[1].get("__hash__"):
+        return _hash_by(self, form)
+    if class_of(self).__eq__ is object.__eq__:
+        return object.__hash__(self)
     _warn(class_of(self), "__hash__")
-    return hash(tuple(key.values()) if isinstance(key := _key(self), dict) else key)
+    if isinstance(key := _key(self), dict):
+        key = tuple(it for it in key.values() if type(it).__hash__ is not None)
+    return hash(key if key.__hash__ else len(key))
 
 
 @reprlib.recursive_repr()
 def _repr(self: Any) -> Any:
     kind = class_of(self)
-    if "__repr__" in _texts.get(id(self), ()):
-        return _texts[id(self)]["__repr__"]
+    if "__repr__" in (texts := _texts_of(self)):
+        return texts["__repr__"]
     if "__repr__" not in code_of(kind) and not dataclasses.is_dataclass(kind):
         return kind.__repr__(self)
     if _base_of(kind) is not object:
@@ -207,7 +260,7 @@ def _repr(self: Any) -> Any:
 
 
 def _str(self: Any) -> Any:
-    texts = _texts.get(id(self), {})
+    texts = _texts_of(self)
     return texts["__str__"] if "__str__" in texts else _Hidden(class_of(self), "__str__").__get__(self, type(self))()
 
 

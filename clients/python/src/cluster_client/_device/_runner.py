@@ -19,7 +19,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from .. import _current
+from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
 from . import _notices, _pickled
@@ -182,7 +182,7 @@ def _run_calls(
         for own in notices[1:]:
             own += notices[0]
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
-    encoder = Encoder(classes)
+    encoder = Encoder(classes, item.args.get("types", ()))
     failures: dict[int, Any] = {}
     for position, call in enumerate(calls):
         if item.again:

@@ -11,37 +11,21 @@ import functools
 import pickle
 import re
 import sys
-import warnings
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from .._adapters import _options
+from .._codec import _registry
+from .._codec._registry import Setting, Values
 from . import _environment, _logs, _notices, _remote, _time_zone
 from ._concern import Concern, Item
 from ._import_hooks import when_imported
 
-#: The state of one module. The order matters for warning filters.
-Values = dict[Any, Any]
-
 #: Imports and the runtime need this much depth, so a lower limit only holds during calls.
 _MIN_RECURSION_LIMIT = 1000
 _DECIMAL_FIELDS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
-#: Options of Matplotlib that describe the caller's screen and programs.
-_MACHINE_OPTIONS = re.compile(
-    r"backend|interactive|toolbar|webagg\.|tk\.|macosx\.|keymap\.|savefig\.directory|figure\.hooks|animation\.\w+_path"
-)
 _REMOVED = object()
-
-
-class Setting(NamedTuple):
-    """A row of `SETTINGS`."""
-
-    # Reads the values from the module.
-    read: Callable[[Any], Values]
-    # Takes the module, the new values and the previous ones. Keys that are gone return to their defaults.
-    write: Callable[[Any, Values, Values], None]
-    # The name of the setting in messages.
-    title: str
 
 
 class Pickled(NamedTuple):
@@ -86,16 +70,6 @@ def _write_decimal(decimal: Any, values: Values, _: Values) -> None:
     decimal.setcontext(decimal.Context(**values | limited, flags=[]))
 
 
-def _read_numpy(numpy: Any) -> Values:
-    modes: Values = numpy.geterr()
-    return modes | {"call": numpy.geterrcall()} if {"call", "log"} & set(modes.values()) else modes
-
-
-def _write_numpy(numpy: Any, values: Values, _: Values) -> None:
-    numpy.seterrcall(values.get("call"))
-    numpy.seterr(**{name: mode for name, mode in values.items() if name != "call"})
-
-
 class _ByName(type):
     """The class of stand-ins for warning categories, which match by name because their modules may not be loaded."""
 
@@ -134,53 +108,7 @@ def _write_filters(module: Any, values: Values, before: Values) -> None:
     module.filters.extend([*(it for described in values for it in _filters(described)), *others])
 
 
-def _is_changed(value: Any, default: Any) -> bool:
-    try:
-        return value is not default and bool(value != default)
-    except (TypeError, ValueError):  # An array, or `pandas.NA`.
-        return True
-
-
-def _pandas_defaults() -> Values:
-    return {name: it.defval for name, it in sys.modules["pandas._config.config"]._registered_options.items()}
-
-
-def _read_pandas(_: Any) -> Values:
-    # `get_option` is slow, and warns of deprecated options.
-    root_of = sys.modules["pandas._config.config"]._get_root
-    found = ((name, default, *root_of(name)) for name, default in _pandas_defaults().items())
-    return {name: root[key] for name, default, root, key in found if _is_changed(root[key], default)}
-
-
-def _write_pandas(pandas: Any, values: Values, before: Values) -> None:
-    _write_options(pandas.set_option, _pandas_defaults(), values, before)
-
-
-def _read_matplotlib(matplotlib: Any) -> Values:
-    # The methods of `RcParams` are slow, and choose a backend.
-    defaults = dict(dict.items(matplotlib.rcParamsDefault))
-    changed = (it for it in dict.items(matplotlib.rcParams) if _is_changed(it[1], defaults.get(it[0])))
-    return {name: value for name, value in changed if not _MACHINE_OPTIONS.match(name)}
-
-
-def _write_matplotlib(matplotlib: Any, values: Values, before: Values) -> None:
-    _write_options(matplotlib.rcParams.__setitem__, dict(dict.items(matplotlib.rcParamsDefault)), values, before)
-
-
-def _write_options(write: Callable[[str, Any], None], defaults: Values, values: Values, before: Values) -> None:
-    rejected = []
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # The caller was told of deprecated options when it set them.
-        for name, value in ({name: defaults[name] for name in before if name in defaults} | values).items():
-            try:
-                write(name, value)
-            except Exception as error:
-                rejected.append(f"{name} ({error})")
-    if rejected:
-        raise ValueError(", ".join(rejected))
-
-
-# The settings that are sent, by the name of their module.
+# The settings of the standard library, by the name of their module. Adapters have the others.
 SETTINGS = {
     "os": Setting(_environment.read, _environment.write, "environment variables"),
     "sys": Setting(_read_limits, _write_limits, "limits on recursion and on the digits of integers"),
@@ -188,14 +116,20 @@ SETTINGS = {
     "warnings": Setting(lambda it: dict.fromkeys(map(_described, list(it.filters))), _write_filters, "warning filters"),
     "logging": Setting(_logs.read, _logs.write, "logging levels"),
     "decimal": Setting(_read_decimal, _write_decimal, "decimal context"),
-    "numpy": Setting(_read_numpy, _write_numpy, "numpy.errstate"),
-    "pandas": Setting(_read_pandas, _write_pandas, "options of pandas"),
-    "matplotlib": Setting(_read_matplotlib, _write_matplotlib, "options of Matplotlib"),
 }
 
 
+def setting_of(name: str) -> Any:
+    """Returns the `Setting` of an imported module, or None."""
+    return SETTINGS.get(name) or _registry.of_module(name).setting
+
+
+def imported_settings() -> list[str]:
+    return [it for it in (*SETTINGS, *_registry.MODULES) if sys.modules.get(it) and setting_of(it)]
+
+
 class Settings(Concern):
-    """Applies the state of an item, which is a compressed pickle of `Values` by the names in `SETTINGS`."""
+    """Applies the state of an item, which is a compressed pickle of `Values` by the names of modules."""
 
     def __init__(self) -> None:
         self._state = b""
@@ -230,7 +164,7 @@ class Settings(Concern):
     def end_initializer(self) -> None:
         for name, after in self._read().items():
             before = self._uninitialized.get(name, self._written.get(name, {}))
-            changed = {key: it for key, it in after.items() if _is_changed(it, before.get(key, _REMOVED))}
+            changed = {key: it for key, it in after.items() if _options.is_changed(it, before.get(key, _REMOVED))}
             # An initializer that runs again finds its own changes.
             changed = self._pinned.get(name, {}) | changed
             self._pinned[name] = changed | dict.fromkeys(before.keys() - after.keys(), _REMOVED)
@@ -250,9 +184,9 @@ class Settings(Concern):
 
     def _read(self) -> dict[str, Values]:
         found = {}
-        for name in SETTINGS.keys() & sys.modules.keys():
+        for name in imported_settings():
             with self._reporting(name):
-                found[name] = SETTINGS[name].read(sys.modules[name])
+                found[name] = setting_of(name).read(sys.modules[name])
         return found
 
     def _write(self, name: str, module: Any) -> None:
@@ -265,14 +199,14 @@ class Settings(Concern):
                     values[key] = value.loaded() if isinstance(value, Pickled) else value
         before, self._written[name] = self._written.get(name, {}), values
         with self._reporting(name):
-            SETTINGS[name].write(module, values, before)
+            setting_of(name).write(module, values, before)
 
     @contextlib.contextmanager
     def _reporting(self, name: str) -> Iterator[None]:
         try:
             yield
         except Exception as error:
-            text = f"{SETTINGS[name].title}: {error}"
+            text = f"{setting_of(name).title}: {error}"
             if self._is_checked:  # Only the first item that uses the module gets here.
                 sys.stderr.write(f"Cannot apply the caller's {text}\n")
             else:

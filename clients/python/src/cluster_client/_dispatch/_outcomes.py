@@ -10,6 +10,7 @@ from typing import Any
 
 from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
+from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from .._task import MISSING_FILE, Outcome
@@ -68,6 +69,7 @@ def exact_outcomes(
     checks: Mapping[str, Callable[[object], None]] | None = None,
     *,
     unpickles: bool = False,
+    policy: Policy | None = None,
 ) -> list[Outcome]:
     """Like `json_outcomes`, for a `ClusterExecutor`. Shows the calls' output, and warnings that are not in `shown`.
 
@@ -76,7 +78,7 @@ def exact_outcomes(
     submission, never from a response.
     """
     message = _value_of(line)
-    match _decoder.loads(message, classes) if isinstance(message, bytes) else None:
+    match _decoder.loads(message, classes, policy) if isinstance(message, bytes) else None:
         case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
@@ -113,7 +115,7 @@ def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exc
         case ("result", None, str(problem)):
             return CannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "
-                "Return plain data, arrays, frames or instances of your own classes, "
+                "Return plain data, arrays, frames or instances of your own classes, name the class in result_types=, "
                 'or use devices that you trust, with group= and results="pickle"'
             )
     return _malformed()

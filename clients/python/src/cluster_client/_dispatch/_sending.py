@@ -56,8 +56,12 @@ class Options:
 
     @property
     def unpickles(self) -> bool:
-        """Whether results are pickles. This is the one field that stays in the client."""
+        """Whether results are pickles. This field and the next stay in the client."""
         return bool(self.fields.get("results") == "pickle")
+
+    @property
+    def result_types(self) -> Sequence[type]:
+        return tuple(self.fields.get("resultTypes") or ())
 
 
 class Sending:
@@ -240,8 +244,13 @@ class Batch:
         imports, uses_job = frozenset(self._needs.imports), self._needs.uses_job
         code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
         names = list(dict.fromkeys(task.name for task in self.tasks))
-        calls = {"definitions": self._entries, "initializer": self._initializer, "isCaptured": options.is_captured}
+        calls: dict[str, Any] = {
+            "definitions": self._entries,
+            "initializer": self._initializer,
+            "isCaptured": options.is_captured,
+        }
         calls |= {"pickles": True} if options.unpickles else {}
+        calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
@@ -249,7 +258,7 @@ class Batch:
             "args": {"calls": calls | ({"state": self._state} if self._state else {})},
             "files": {name: blob.hash for name, blob in files.items()},
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
-            **{name: it for name, it in options.fields.items() if name != "results"},
+            **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes")},
             **({"session": self._session} if self._session else {}),
         }
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'

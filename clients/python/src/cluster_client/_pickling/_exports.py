@@ -9,7 +9,7 @@ from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
 from .._device._exports import State
-from .._device._settings import SETTINGS
+from .._device._settings import setting_of
 from . import _modules
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
@@ -19,9 +19,7 @@ _MAX_DEPTH = 6
 
 
 def state_of(value: object) -> State | None:
-    """Returns a library object's plain state, or None. The standard library's objects and `SETTINGS` are sent
-    otherwise.
-    """
+    """A library object's plain state, or None. The standard library's objects and settings are sent otherwise."""
     if not _is_of_library(value):
         return None
     state, _ = _state(value, {id(value)})
@@ -30,7 +28,7 @@ def state_of(value: object) -> State | None:
 
 def _is_of_library(value: object) -> bool:
     package = str(type(value).__module__).partition(".")[0]
-    return package not in sys.stdlib_module_names and package not in SETTINGS and not isinstance(value, type)
+    return package not in sys.stdlib_module_names and not setting_of(package) and not isinstance(value, type)
 
 
 def _state(value: object, seen: set[int]) -> tuple[State, bool]:

@@ -13,11 +13,9 @@ import types
 import typing
 from typing import Any
 
-from .._codec import _decoder, _encoder
-from .._codec._format import Unsupported
+from .._codec import _registry, _stand_ins
 from .._device import _remote
-from .._errors import CannotTravel
-from . import _exports, _modules, _shared, _units
+from . import _exports, _modules, _shared
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
@@ -50,6 +48,8 @@ class Reducer:
         kind: type = type(value)
         if sys.platform == "win32" and (portable := _portable(value)):
             return portable
+        if _stand_ins.class_of(value) is not kind:
+            return _stand_ins.reduced(value, None)
         if isinstance(value, types.ModuleType):
             needs.note(value.__name__, f"the module {value.__name__}")
             return _remote.imported, (value.__name__,)
@@ -68,18 +68,19 @@ class Reducer:
         package = str(kind.__module__).partition(".")[0]
         if reduced := _shared.reduce(value) or (package == "typing" and _typing(value)):
             return reduced
-        if package == "pint" and (reduced := _units.reduce(value, needs)) is not NotImplemented:
+        if package in _registry.MODULES and self._mode is not Mode.CLUSTER and _shared.mapped_file(value):
+            if self._mode is Mode.ARGUMENT:
+                raise TypeError("devices cannot write to a memmap of this machine")
+            return _remote.read_only, (value.__array__().copy(),)
+        if reduced := _registry.of_module(package).reduce(value):
+            needs.note(package, f"a {kind.__name__}")
             return reduced
         if _is_own_reducer(kind) and kind not in copyreg.dispatch_table:
             reduced = value.__reduce_ex__(5)
             # A name means a global of the caller's module, which devices do not have.
             is_name = isinstance(reduced, str)
             return (_remote.singleton, (kind, reduced), getattr(value, "__dict__", None)) if is_name else reduced
-        if callable(value):
-            return _callable(value, needs)
-        if package == "pandas":
-            return _pandas(value, needs)
-        return _numpy(value, self._mode) if package == "numpy" else NotImplemented
+        return _callable(value, needs) if callable(value) else NotImplemented
 
     def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
         """Reduces a library's global object to a reference. Returns None if it is to be copied instead."""
@@ -186,28 +187,4 @@ def _callable(value: Any, needs: Needs) -> Any:
         home = pickle.whichmodule(value, value.__name__)  # type: ignore[attr-defined]
     if isinstance(home, str):
         needs.note(home, getattr(value, "__qualname__", None) or type(value).__qualname__)
-    return NotImplemented
-
-
-def _pandas(value: Any, needs: Needs) -> Any:
-    """Reduces a pandas value to the closed format, which unlike pandas' pickles does not depend on its version."""
-    try:
-        message = _encoder.dumps(value)
-    except Unsupported:
-        return NotImplemented
-    needs.note("pandas", f"a {type(value).__name__}")
-    return _decoder.loads, (pickle.PickleBuffer(bytearray(message)),)
-
-
-def _numpy(value: Any, mode: Mode) -> Any:
-    np = sys.modules["numpy"]
-    if isinstance(value, np.dtype) and value.char in "gG":
-        raise CannotTravel(f"the dtype {value} has another layout on devices: convert it with astype()")
-    if mode is not Mode.CLUSTER and _shared.mapped_file(value):
-        if mode is Mode.ARGUMENT:
-            raise TypeError("devices cannot write to a memmap of this machine")
-        return _remote.read_only, (np.array(value, order="C"),)
-    if type(value) is np.memmap or (type(value) is np.ndarray and not value.flags.forc):
-        # Only the buffer of a contiguous array travels separately, and so only once.
-        return np.array(value, order="C").__reduce_ex__(5)
     return NotImplemented

@@ -26,7 +26,7 @@ from ._stamp import Stamp
 
 #: The parts of this package that also run on devices.
 _DEVICE_MODULES = ("_current", "_errors")
-_DEVICE_PACKAGES = ("_codec", "_device")
+_DEVICE_PACKAGES = ("_adapters", "_codec", "_device")
 #: The name of `sources()` among the files of a job.
 SOURCES_FILE = ".cluster-client.json"
 

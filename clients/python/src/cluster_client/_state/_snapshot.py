@@ -12,8 +12,9 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._codec._registry import Values
 from .._device import _floating_point, _logs
-from .._device._settings import SETTINGS, Pickled, Values
+from .._device._settings import SETTINGS, Pickled, imported_settings, setting_of
 from .._errors import CannotTravel
 from .._pickling._program import packed_all
 from . import _time_zone
@@ -21,8 +22,6 @@ from ._environment import Environment, Variables
 from ._logs import Logs
 
 _ATOMS = (str, int, float, bool, type(None))
-#: Modules whose settings may hold any object.
-_WITH_OBJECTS = ("numpy", "pandas", "matplotlib")
 
 
 class Snapshot:
@@ -38,14 +37,13 @@ class Snapshot:
             "logging": functools.partial(_logs.read, kind=logging.Handler),
         }
         settings: dict[str, Values] = {}
-        for name, setting in SETTINGS.items():
-            if module := sys.modules.get(name):
-                try:
-                    values = readers.get(name, setting.read)(module)
-                except Exception as error:  # Another thread is importing the module, or its internals have changed.
-                    self._report(name, f"Cannot read the {setting.title} for devices: {error!r}")
-                else:
-                    settings[name] = dict(self._portable(name, values)) if name in _WITH_OBJECTS else values
+        for name in imported_settings():
+            try:
+                values = readers.get(name, setting_of(name).read)(sys.modules[name])
+            except Exception as error:  # Another thread is importing the module, or its internals have changed.
+                self._report(name, f"Cannot read the {setting_of(name).title} for devices: {error!r}")
+            else:  # A library's settings may hold any object.
+                settings[name] = values if name in SETTINGS else dict(self._portable(name, values))
         if _relies_on_floating_point_errors(settings):
             self.problems += [(name, _floating_point.EXPLANATION) for name in _floating_point.PACKAGES]
         file = io.BytesIO()
@@ -61,7 +59,7 @@ class Snapshot:
             try:
                 yield name, value if _is_plain(value) else Pickled(packed_all([value]).payload)
             except CannotTravel as error:
-                self._report(module, f"Devices do not get {name!r} of the {SETTINGS[module].title}: {error}")
+                self._report(module, f"Devices do not get {name!r} of the {setting_of(module).title}: {error}")
 
     def _report(self, module: str, text: str) -> None:
         self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))
