@@ -118,7 +118,7 @@ def elementwise() -> Any:
 
 def group_by() -> Any:
     import numpy as np
-    import pandas as pd  # type: ignore[import-untyped]
+    import pandas as pd
 
     values = pd.Series(normal(600_000))
     groups = values.groupby(np.arange(len(values), dtype="int64") % 997)

@@ -91,6 +91,11 @@ class Generated:
     name: str
     exec("def __repr__(self): return open(self.name).read()")
 
+class Proxy(str):
+    @property
+    def __dict__(self):
+        return {"text": open(self).read()}
+
 class Unreadable(Exception):
     def __str__(self):
         return open(self.name).read()

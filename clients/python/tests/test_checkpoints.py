@@ -164,3 +164,17 @@ def test_a_damaged_checkpoint_is_an_error(host):
         host.file.write_bytes(damaged)
         with pytest.raises(CheckpointError, match="the checkpoint of this shard is damaged"):
             _ = host.job().restored
+
+
+def test_runtime_of_devices_has_the_adapters(real_pool, science):
+    def round_trip():
+        import numpy as np
+        import pandas as pd
+        from scipy import stats
+
+        checkpoints = __import__("_cluster.checkpoints").checkpoints
+        value = random.Random(1), np.arange(3), pd.Series([1.5]), stats.linregress([1, 2], [2, 4])
+        return checkpoints.loads(checkpoints.dumps(value, (), {}), tuple, {})
+
+    generator, array, series, line = science.submit(round_trip).result()
+    assert (generator.random(), [*array], [*series], line.slope) == (random.Random(1).random(), [0, 1, 2], [1.5], 2)

@@ -64,6 +64,8 @@ def test_special_methods_and_overrides_of_an_unlisted_class_never_run(acme, tmp_
     assert repr(forged("Opens", name)) == repr(forged("Formats", name, "template", "{0.__class__}")) == repr(name)
     assert (len(forged("Loads", name)), len(forged("Delegates", ["list"], "path", path))) == (len(name), 0)
     assert (forged("Evaluates", ["dict", 1, "1/0"]).get(1), forged("Constructs", "a") + "b") == ("1/0", "ab")
+    with pytest.raises(CannotTravel, match="does not run"):
+        forged("Proxy", name, "a", 1)
     assert file.exists() and "this" not in sys.modules
 
 

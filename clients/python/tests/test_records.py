@@ -72,6 +72,25 @@ def test_record_in_an_exception_is_kept_unless_it_is_printed():
     assert (back.args, back.options) == (("Namespace(a=1)",), error.options)
 
 
+def test_exception_arrives_without_an_attribute_whose_class_is_not_imported(acme):
+    error = ValueError("kept")
+    error.box, error.data = acme.Box(b"a"), b"b"
+    back = loads(dumps(error, ()).replace(b'"acme"', b'"acne"'))
+    assert (repr(back), vars(back)) == (repr(error), {"box": None, "data": b"b"})
+
+
+def test_generated_methods_are_recognized_on_devices(pool):
+    def make():
+        import difflib
+        import pstats
+
+        return difflib.SequenceMatcher(a="a", b="a").find_longest_match(), pstats.StatsProfile(1.0, {})
+
+    local = make()
+    back = pool.submit(make).result()
+    assert back == local and [*map(type, back)] == [*map(type, local)]
+
+
 def test_skipped_pickling_hook_gives_a_warning():
     class Interned:
         def __new__(cls):

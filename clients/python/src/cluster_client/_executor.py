@@ -229,7 +229,7 @@ class ClusterExecutor(Session):
 def _packages_of(*code: Packed | None) -> frozenset[str]:
     """The packages that code imports, except those with an adapter, which lists the classes that are safe."""
     modules = (name for it in code if it for name in (*it.needs.imports, *it.needs.optional))
-    return frozenset(it.partition(".")[0] for it in modules).difference(_registry.MODULES)
+    return frozenset(it.partition(".")[0] for it in modules).difference(_registry.MODULES, [__package__])
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:

@@ -126,6 +126,8 @@ class Decoder:
         #: The members that the values so far stand for without having them in memory.
         self.implied = 0
         self.paths = 0
+        #: An exception must arrive, so an attribute whose class this program lacks becomes None.
+        self.open_errors = 0
         self._budget = 2 * (_format.FREE_WORK + _format.WORK_PER_BYTE * size)
         self._depth = 0
         self.table: _Table | None = None
@@ -498,7 +500,9 @@ def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fi
     ]
     # The checks below read the nodes, so these cannot refer to anything outside the exception.
     implied, table, decoder.table = decoder.implied, decoder.table, None
+    decoder.open_errors += 1
     content = decoder.value(arguments, tuple), decoder.pairs(fields)
+    decoder.open_errors -= 1
     decoder.table = table
     arguments = arguments if arguments[0] == "tuple" else [arguments]
     if _exceptions.has_own_text(kinds[0][0]):

@@ -12,8 +12,9 @@ import types
 import typing
 from typing import Any
 
-#: Python calls these to make a class or an instance, and never with an instance that a decoder has made.
-_MAKERS = ("__init__", "__post_init__", "__init_subclass__", "__class_getitem__", "__annotate__", "__annotate_func__")
+#: Python calls these for a class or a new instance, and never with one that a decoder has made.
+_MAKERS = {"__init__", "__post_init__", "__init_subclass__", "__class_getitem__", "__subclasshook__"}
+_MAKERS |= {"__annotate__", "__annotate_func__"}
 _FIELD_TYPES = (types.MemberDescriptorType, type(vars(collections.namedtuple("_", "field"))["field"]))
 
 
@@ -22,7 +23,7 @@ def is_built_in(kind: Any) -> bool:
     return vars(builtins).get(kind.__name__) is kind or any(kind is it for it in others)
 
 
-@functools.lru_cache(maxsize=256)
+@functools.cache
 def code_of(kind: type) -> dict[str, Any]:
     """The members of a class that can run, except for those of built-in bases and those that Python has generated."""
     found = {}
@@ -30,7 +31,9 @@ def code_of(kind: type) -> dict[str, Any]:
         generated, built_in = _generated(base), [*filter(is_built_in, base.__mro__)]
         for name, member in vars(base).items():
             can_run = callable(member) or hasattr(type(member), "__get__")
-            is_field = type(member) in _FIELD_TYPES or name in ("__dict__", "__weakref__")
+            is_field = type(member) in _FIELD_TYPES or (
+                name in ("__dict__", "__weakref__") and type(member) is types.GetSetDescriptorType
+            )
             is_generated = name in generated and _bytecode(member) == _bytecode(generated[name])
             is_inherited = any(vars(it).get(name) is member for it in built_in)  # Or `__hash__ = str.__hash__`.
             is_code = can_run and not (is_inherited or is_field or is_generated or name in _MAKERS)

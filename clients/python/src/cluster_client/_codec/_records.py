@@ -88,7 +88,7 @@ def _is_rebound(value: object, name: str, field: object) -> bool:
     return is_method and hasattr(type(value), name)
 
 
-def _class(decoder: Any, module: Any, name: Any) -> type:
+def _class(decoder: Any, module: Any, name: Any) -> Any:
     """Finds a library's class. Its private module may differ between versions, so its package is searched too."""
     module, name = decoder.value(module, str), decoder.value(name, str)
     package = ".".join(module.split(".")[:2])
@@ -102,7 +102,7 @@ def _class(decoder: Any, module: Any, name: Any) -> type:
         decoder.spend(len(sys.modules))
         inner = (it for it in sorted(sys.modules) if it.startswith(f"{package}."))
         kind = next(filter(None, (_exceptions.imported(it, name) for it in inner)), None)
-    if not isinstance(kind, type):
+    if kind is None and not decoder.open_errors:
         raise _missing(module, name, "import its module here, in the devices' version")
     return kind
 
@@ -113,8 +113,10 @@ def _missing(module: str, name: str, remedy: str) -> CannotTravel:
 
 
 def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nodes: Any) -> Any:
-    kind: Any = _class(decoder, module, name)
-    if (storage := _storage_of(kind, is_admitted=decoder.policy.admits(kind))) is None:
+    if (kind := _class(decoder, module, name)) is None:
+        decoder.values((content, *nodes))
+        return None
+    if (storage := _storage_of(kind, is_admitted=decoder.is_sandboxed or decoder.policy.admits(kind))) is None:
         raise TypeError("instances of the class cannot be rebuilt")
     if names != _field_names(kind):
         raise _missing(module, f"{name} with other fields", "install the devices' version of its package")
@@ -122,6 +124,7 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
     if (
         built is not kind
         and policy.is_strict
+        and not decoder.open_errors
         and (_stand_ins.loses_operators(kind) or _format.package_of(kind) not in policy.packages)
     ):
         raise CannotTravel(f"A result has the type {kind.__module__}.{kind.__qualname__}: add it to result_types=")
@@ -137,7 +140,8 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
 
 
 def _member(decoder: Any, module: Any, name: Any, member: Any) -> Any:
-    kind = _class(decoder, module, name)
+    if (kind := _class(decoder, module, name)) is None:
+        return None
     if not issubclass(kind, enum.Enum):
         raise TypeError("the class is not an enum")
     if decoder.value(member, str) not in kind.__members__:
