@@ -72,7 +72,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     parallel: Any = None
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
-        super().__init__(**options)
+        super().__init__(nesting_level=options.get("nesting_level"))  # joblib 1.3 rejects options that it lacks.
         self._options, self._is_given = options, executor is not None
         self._executor = executor or _shared_executor(account(None, None), os.getpid())
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
