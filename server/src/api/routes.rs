@@ -245,10 +245,9 @@ fn control(description: &'static str) -> Operation {
         .gives::<Controlled>(200)
         .error(
             400,
-            "job_not_found, not_sharded, or terminal (the job has ended)",
+            "job_not_found (also for another key's private job), not_sharded, or terminal (the job has ended)",
         )
         .error(403, NOT_YOURS)
-        .error(404, "the job is private to another key")
 }
 
 fn data() -> Vec<Route> {

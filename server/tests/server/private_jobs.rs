@@ -33,8 +33,12 @@ async fn assert_hidden(client: &Client, job: &str) {
             let response = client
                 .send(&method, &format!("{path}{query}"), &headers, Vec::new())
                 .await;
+            let is_control = ["/pause", "/resume", "/cancel"]
+                .iter()
+                .any(|it| path.ends_with(it));
             assert_eq!(
-                response.status, 404,
+                response.status,
+                if is_control { 400 } else { 404 },
                 "{method} {path}{query}: {}",
                 response.text
             );

@@ -80,10 +80,7 @@ async fn known(
     client: &Submitter,
     job: Result<Path<String>, PathRejection>,
 ) -> Result<JobState, ApiError> {
-    let state = match lookup::job_id(job) {
-        Ok(job) if !lookup::is_visible(app, &client.viewer(), job).await? => {
-            return Err(ApiError::UnknownJob);
-        }
+    let state = match lookup::visible_job(app, client, job).await {
         Ok(job) => {
             lookup::check_owner(app, client, job).await?;
             lookup::progress(app, job).await
