@@ -3,6 +3,7 @@
 //! Bytes are written before their index row and deleted after it. So a row always names a complete blob, and a blob
 //! without a row is deleted at the next start. Only the copy of a result file for other nodes follows its row.
 
+mod access;
 mod account;
 mod backpressure;
 mod backup;
@@ -24,7 +25,8 @@ mod results;
 pub mod slices;
 mod usage;
 
-pub use crate::blobs::directory::BlobDir;
+pub(crate) use crate::blobs::directory::BlobDir;
+pub use access::{ReadableFile, ReadableFiles, Reader};
 pub use budget::Exhausted;
 pub use checkpoints::CheckpointSpace;
 pub use draft::{Draft, FileDraft, Receive};

@@ -1,7 +1,6 @@
 //! Content downloads for workers: a job's code and args, its items, and the files that it reads.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Extension;
@@ -15,6 +14,7 @@ use shared::ids::{DatasetId, Digest32, SessionId, ShardIndex};
 use shared::job::SharedText;
 use store::Stored;
 use store::blobs::slices::Slice;
+use store::blobs::{ReadableFile, Reader};
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
 
@@ -75,10 +75,10 @@ pub(crate) async fn show(
             read.map(respond).map_err(|error| unreadable(hash, &error))
         }
         Content::File => {
-            app.storage.bring_if_it_can(Stored::File(hash)).await;
+            let file = app.storage.file(hash, &Reader::AssignedWorker).await?;
             // Tabs bypass their HTTP cache for the files of items, which running shards wait for.
             let is_of_item = request.headers().contains_key(header::PRAGMA);
-            let response = serve(app.storage.file_path(hash), request).await?;
+            let response = serve(file.ok_or(ApiError::UnknownContent)?, request).await?;
             Ok(match is_of_item {
                 true => response,
                 false => queued(&app, session, response),
@@ -134,8 +134,8 @@ fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {
     ([content_type, IMMUTABLE], Bytes::from_owner(text)).into_response()
 }
 
-async fn serve(file: PathBuf, request: Request) -> Result<Response, ApiError> {
-    let served = ServeFile::new(file).oneshot(request).await;
+async fn serve(file: ReadableFile, request: Request) -> Result<Response, ApiError> {
+    let served = ServeFile::new(file.path()).oneshot(request).await;
     let served = served.map_err(|_| ApiError::Internal)?;
     if served.status().is_client_error() {
         return Err(ApiError::UnknownContent);

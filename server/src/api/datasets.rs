@@ -46,7 +46,8 @@ pub(crate) async fn create(
     let account = client.account(&app).await?;
     let (text, hash) = if body::media_type(request.headers()) == Some(PIECES_CONTENT_TYPE) {
         let list = body::read(request, app.max_body_bytes).await?;
-        let text = app.storage.join_files(pieces(&list)?, account).await?;
+        let (parts, reader) = (pieces(&list)?, client.reader());
+        let text = app.storage.join_files(parts, &reader, account).await?;
         (text, Digest32::of(&list))
     } else {
         let draft = match attempt.is_named() {

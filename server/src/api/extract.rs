@@ -12,7 +12,7 @@ use shared::api::KeyRole;
 use shared::ids::{SessionId, WorkerId};
 use shared::mnemonic;
 use store::Viewer;
-use store::blobs::{Account, BlobError};
+use store::blobs::{Account, BlobError, Reader};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::api::response_budget::Requester;
@@ -72,6 +72,11 @@ impl ApiClient {
             KeyRole::Admin => Viewer::Admin,
             KeyRole::Read | KeyRole::Submit => Viewer::Key(self.owner()),
         }
+    }
+
+    /// Returns the right to download files: the key's uploads, and those in the results that it may see.
+    pub(crate) fn reader(&self) -> Reader {
+        Reader::Viewer(self.owner(), self.viewer())
     }
 
     pub(crate) const fn role(&self) -> KeyRole {

@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use shared::api::{FileList, FileStored};
 use shared::ids::Digest32;
-use store::blobs::FileDraft;
+use store::blobs::{FileDraft, Reader};
 use store::{Page, Removal};
 use tower::ServiceExt;
 use tower_http::services::ServeFile;
@@ -36,9 +36,11 @@ pub(crate) async fn put(
     request: Request,
 ) -> Result<Response, ApiError> {
     let hash = parse(hash)?;
+    let owner = Reader::Owner(client.owner());
     if asks_first(request.headers())
-        && let Some(bytes) = app.storage.use_file(hash, client.owner()).await?
+        && let Some(file) = app.storage.file(hash, &owner).await?
     {
+        let bytes = file.bytes();
         return Ok(Json(FileStored { hash, bytes }).into_response());
     }
     store(app, client, Some(hash), request).await
@@ -94,18 +96,13 @@ pub(crate) async fn show(
     request: Request,
 ) -> Result<Response, ApiError> {
     let hash = parse(hash)?;
-    // A key that may read a result may read the files in it.
-    if !app.storage.use_result_file(hash, client.viewer()).await? {
-        let found = app.storage.use_file(hash, client.owner()).await?;
-        found.ok_or(ApiError::UnknownFile)?;
-    }
+    let file = app.storage.file(hash, &client.reader()).await?;
+    let file = file.ok_or(ApiError::UnknownFile)?;
     let tag = format!("\"{hash}\"");
     let mut response = if knows(request.headers(), &tag) {
         StatusCode::NOT_MODIFIED.into_response()
     } else {
-        let served = ServeFile::new(app.storage.file_path(hash))
-            .oneshot(request)
-            .await;
+        let served = ServeFile::new(file.path()).oneshot(request).await;
         served.into_response()
     };
     if response.status() == StatusCode::NOT_FOUND {

@@ -9,10 +9,9 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use futures_util::future::try_join_all;
-use shared::api::{FileStored, PackageList};
-use shared::ids::Digest32;
+use shared::api::PackageList;
 use shared::job::{Found, Package};
-use store::blobs::{BlobError, FileDraft};
+use store::blobs::{BlobError, FileDraft, ReadableFile, ReadableFiles, Reader};
 
 use crate::api::extract::ApiClient;
 use crate::app::App;
@@ -39,12 +38,14 @@ async fn scan(app: &App) -> Result<Arc<Catalog>, ApiError> {
     catalog.map_err(|_| ApiError::Internal)
 }
 
-/// Adds a job's wheels to `found`: the uploaded ones, and the server's own with their dependencies.
+/// Adds a job's wheels to `found`: the uploaded ones, and the server's own with their dependencies. The
+/// latter are also added to `files`.
 pub(super) async fn find(
     app: &App,
     client: &ApiClient,
     packages: &[Package],
     found: &mut Found,
+    files: &mut ReadableFiles,
 ) -> Result<(), ApiError> {
     let (mut requirements, mut hashes) = (Vec::new(), BTreeSet::new());
     for package in packages {
@@ -57,7 +58,7 @@ pub(super) async fn find(
     }
     let mut uploaded = Vec::new();
     for hash in hashes {
-        uploaded.push(uploaded_wheel(app, client, hash).await?);
+        uploaded.push(uploaded_wheel(app, client, files.get(hash)?.clone()).await?);
         found.packages.insert(format!("{hash}.whl"), hash);
     }
     if requirements.is_empty() && uploaded.iter().all(|wheel| wheel.needs.is_empty()) {
@@ -71,12 +72,12 @@ pub(super) async fn find(
     let wheels = Vec::from_iter(wheels.map_err(ApiError::BadRequest)?.into_values().cloned());
     // Concurrent lookups share one commit.
     for wheels in wheels.chunks(WHEELS_AT_ONCE) {
-        let files = try_join_all(wheels.iter().map(|wheel| store_for(app, client, wheel))).await?;
-        for (wheel, FileStored { hash, bytes }) in wheels.iter().zip(files) {
+        let stored = try_join_all(wheels.iter().map(|wheel| store_for(app, client, wheel))).await?;
+        for (wheel, file) in wheels.iter().zip(stored) {
             found
                 .packages
-                .insert(format!("{}.whl", wheel.metadata.name), hash);
-            found.files.insert(hash, bytes);
+                .insert(format!("{}.whl", wheel.metadata.name), file.hash());
+            files.insert(file);
         }
     }
     Ok(())
@@ -85,13 +86,14 @@ pub(super) async fn find(
 async fn uploaded_wheel(
     app: &App,
     client: &ApiClient,
-    hash: Digest32,
+    file: ReadableFile,
 ) -> Result<Arc<Metadata>, ApiError> {
+    let hash = file.hash();
     if let Some(wheel) = app.packages.uploaded(hash) {
         return Ok(wheel);
     }
-    let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
-    let read = move || Ok(wheels::usable(storage.open_file(hash)?));
+    let account = client.account(app).await?;
+    let read = move || Ok(wheels::usable(file.open()?));
     let wheel = app.storage.run_parser(&account, read).await?;
     let wheel = wheel
         .map_err(|reason| ApiError::BadRequest(format!("packages: the file {hash} {reason}.")))?;
@@ -101,11 +103,12 @@ async fn uploaded_wheel(
 }
 
 /// Stores one of the server's wheels as a file of the client, so that the job references it like any other file.
-async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<FileStored, ApiError> {
+async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<ReadableFile, ApiError> {
+    let reader = Reader::NewJob(client.owner());
     if let Some(hash) = wheel.hash()
-        && let Some(bytes) = app.storage.use_file_for_job(hash, client.owner()).await?
+        && let Some(file) = app.storage.file(hash, &reader).await?
     {
-        return Ok(FileStored { hash, bytes });
+        return Ok(file);
     }
     let path = path_of(app, wheel).await?;
     let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
@@ -122,7 +125,8 @@ async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<FileS
     if let Source::Directory { hash, .. } = &wheel.source {
         hash.get_or_init(|| stored.hash);
     }
-    Ok(stored)
+    let file = app.storage.file(stored.hash, &reader).await?;
+    file.ok_or_else(|| ApiError::MissingFiles(vec![stored.hash]))
 }
 
 async fn path_of(app: &App, wheel: &Wheel) -> Result<PathBuf, ApiError> {

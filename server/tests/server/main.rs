@@ -17,6 +17,7 @@ mod edge;
 mod events;
 mod faults;
 mod files;
+mod foreign_keys;
 mod frames;
 mod freed_results;
 mod gone_clients;

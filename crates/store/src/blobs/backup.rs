@@ -11,7 +11,7 @@ use crate::blobs::directory::BlobDir;
 
 impl BlobDir {
     /// Links or copies all blobs of `other` into this directory. Blobs that are deleted meanwhile are skipped.
-    pub fn add_all_of(&self, other: &Self) -> io::Result<()> {
+    pub(crate) fn add_all_of(&self, other: &Self) -> io::Result<()> {
         if !other.path().exists() {
             return Ok(());
         }
@@ -54,7 +54,7 @@ impl BlobDir {
     }
 
     /// Deletes all blobs except the `known` ones, and returns how many remain.
-    pub fn keep_only(&self, known: &BTreeSet<Stored>) -> io::Result<usize> {
+    pub(crate) fn keep_only(&self, known: &BTreeSet<Stored>) -> io::Result<usize> {
         if !self.path().exists() {
             return Ok(0);
         }

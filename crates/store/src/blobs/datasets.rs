@@ -11,6 +11,7 @@ use shared::api::{DatasetItems, DatasetList, DatasetSummary, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 use tempfile::TempDir;
 
+use super::access::Reader;
 use super::draft::Draft;
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
@@ -37,21 +38,16 @@ impl BlobStore {
     pub async fn join_files(
         self: &Arc<Self>,
         parts: Vec<Digest32>,
+        reader: &Reader,
         account: Account,
     ) -> Result<Draft, BlobError> {
-        for part in &parts {
-            self.bring(Stored::File(*part)).await?;
-        }
+        let hashes = parts.iter().copied().collect();
+        let files = self.require_files(hashes, reader).await?;
         let storage = Arc::clone(self);
         blocking(move || {
-            let is_missing = |part: &Digest32| !storage.file_path(*part).exists();
-            let missing: Vec<_> = parts.iter().copied().filter(is_missing).collect();
-            if !missing.is_empty() {
-                return Err(BlobError::Missing(missing));
-            }
             let mut draft = Draft::new(&storage, account)?;
             for part in parts {
-                draft.append(&mut storage.open_file(part)?)?;
+                draft.append(&mut files.get(part)?.open()?)?;
             }
             Ok(draft)
         })

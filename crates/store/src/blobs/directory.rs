@@ -22,27 +22,27 @@ const DRAFTS: &str = "drafts";
 pub(super) const BLOCK_BYTES: u64 = 4096;
 
 #[derive(Debug, Clone)]
-pub struct BlobDir(PathBuf);
+pub(crate) struct BlobDir(PathBuf);
 
 impl BlobDir {
     /// Returns the blob directory that belongs to a database file.
-    pub fn of(database: &Path) -> Self {
+    pub(crate) fn of(database: &Path) -> Self {
         Self(files_of(database))
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.0
     }
 
     /// Creates any missing subdirectories, accessible only to their owner.
-    pub fn make(&self) -> io::Result<()> {
+    pub(crate) fn make(&self) -> io::Result<()> {
         for part in [FILES, DATASETS, DRAFTS] {
             platform::create_private_dir(&self.0.join(part))?;
         }
         Ok(())
     }
 
-    pub fn path_of(&self, stored: Stored) -> PathBuf {
+    pub(crate) fn path_of(&self, stored: Stored) -> PathBuf {
         match stored {
             Stored::File(hash) => self.0.join(FILES).join(hash.to_string()),
             Stored::Dataset(dataset) => self.0.join(DATASETS).join(dataset.to_string()),
@@ -50,17 +50,17 @@ impl BlobDir {
     }
 
     /// Creates an empty temporary file, which is deleted on drop unless it is published.
-    pub fn draft(&self) -> io::Result<NamedTempFile> {
+    pub(crate) fn draft(&self) -> io::Result<NamedTempFile> {
         NamedTempFile::new_in(self.0.join(DRAFTS))
     }
 
     /// Creates an empty temporary directory for a dataset, like [`Self::draft`].
-    pub fn draft_dir(&self) -> io::Result<TempDir> {
+    pub(crate) fn draft_dir(&self) -> io::Result<TempDir> {
         TempDir::new_in(self.0.join(DRAFTS))
     }
 
     /// Publishes a draft durably under its hash. Returns false if that file already exists.
-    pub fn publish_file(&self, draft: NamedTempFile, hash: Digest32) -> io::Result<bool> {
+    pub(crate) fn publish_file(&self, draft: NamedTempFile, hash: Digest32) -> io::Result<bool> {
         let path = self.path_of(Stored::File(hash));
         draft.as_file().sync_all()?;
         match draft.persist_noclobber(&path) {
@@ -72,7 +72,7 @@ impl BlobDir {
     }
 
     /// Publishes a dataset's directory durably. Its files must already be synced.
-    pub fn publish_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
+    pub(crate) fn publish_dataset(&self, draft: TempDir, dataset: DatasetId) -> io::Result<()> {
         let path = self.path_of(Stored::Dataset(dataset));
         platform::sync_entries(draft.path())?;
         fs::rename(draft.path(), &path)?;
@@ -82,7 +82,7 @@ impl BlobDir {
     }
 
     /// Deletes a blob if it exists, and returns the bytes freed.
-    pub fn remove(&self, stored: Stored) -> io::Result<u64> {
+    pub(crate) fn remove(&self, stored: Stored) -> io::Result<u64> {
         let path = self.path_of(stored);
         let bytes = match disk_bytes(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
@@ -96,7 +96,7 @@ impl BlobDir {
     }
 
     /// Deletes drafts and all blobs that are not `known`. Returns the count and disk bytes of the rest.
-    pub fn tidy(&self, known: &BTreeSet<Stored>) -> io::Result<(usize, u64)> {
+    pub(crate) fn tidy(&self, known: &BTreeSet<Stored>) -> io::Result<(usize, u64)> {
         for draft in fs::read_dir(self.0.join(DRAFTS))? {
             remove(&draft?.path())?;
         }

@@ -1,7 +1,6 @@
 //! Upload, listing and removal of files.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use shared::api::{FileList, FileRow, FileStored, IsoTime};
 use shared::ids::{Digest32, JobId, ShardIndex};
@@ -10,11 +9,7 @@ use super::draft::FileDraft;
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use crate::blobs::directory::in_blocks;
-use crate::viewer::Viewer;
 use crate::{IdempotencyRecord, NewFile, Page, Removal, StoreError, Stored};
-
-/// Far below the time for which a use protects a file from eviction.
-const RECENT: Duration = Duration::from_secs(60);
 
 impl BlobStore {
     /// Stores an uploaded file. The flag in the result says whether it is new to `owner`.
@@ -82,54 +77,6 @@ impl BlobStore {
         self.usage.add(owner, Stored::File(hash), in_blocks(bytes));
         self.budget.remove_remote(&[Stored::File(hash)]);
         self.changed.notify_one();
-    }
-
-    /// Returns whether a file is part of a result that `viewer` may see, and if so copies it to this node.
-    pub async fn use_result_file(
-        self: &Arc<Self>,
-        hash: Digest32,
-        viewer: Viewer,
-    ) -> Result<bool, StoreError> {
-        let is_known = self.store.is_result_file(hash, viewer).await?;
-        if is_known {
-            self.bring_if_it_can(Stored::File(hash)).await;
-        }
-        Ok(is_known)
-    }
-
-    /// Returns the size of a file of `owner` and marks it as used, which postpones its eviction.
-    pub async fn use_file(
-        self: &Arc<Self>,
-        hash: Digest32,
-        owner: String,
-    ) -> Result<Option<u64>, StoreError> {
-        let bytes = self.store.use_file(hash, owner).await?;
-        if bytes.is_some() {
-            self.bring_if_it_can(Stored::File(hash)).await;
-        }
-        // A backup may have been restored without its files.
-        let is_there = self.file_path(hash).exists();
-        Ok(bytes.filter(|_| is_there))
-    }
-
-    /// Like [`Self::use_file`], but without a commit if the file was used so recently that it cannot be evicted before
-    /// the job is stored. From then on the job keeps it, and marks it as used when it ends.
-    pub async fn use_file_for_job(
-        self: &Arc<Self>,
-        hash: Digest32,
-        owner: String,
-    ) -> Result<Option<u64>, StoreError> {
-        let within = self
-            .settings
-            .retention
-            .map_or(RECENT, |it| RECENT.min(it / 2));
-        let recent = self
-            .store
-            .recent_file(hash, owner.clone(), within.as_millis() as u64);
-        match recent.await? {
-            Some(bytes) if self.file_path(hash).exists() => Ok(Some(bytes)),
-            _ => self.use_file(hash, owner).await,
-        }
     }
 
     pub async fn files(&self, owner: String, page: Page) -> Result<FileList, StoreError> {

@@ -1,15 +1,14 @@
 //! The blob store's handle and its read operations.
 
 use std::collections::HashMap;
-use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quota::KeyedSemaphore;
 use shared::api::{DatasetView, IsoTime};
-use shared::ids::{DatasetId, Digest32};
+use shared::ids::DatasetId;
 use tempfile::TempDir;
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -116,16 +115,6 @@ impl BlobStore {
         Ok(items)
     }
 
-    /// Opens a stored file. The handle stays readable even if the file is deleted.
-    pub fn open_file(&self, hash: Digest32) -> io::Result<File> {
-        File::open(self.file_path(hash))
-    }
-
-    /// Returns the path of a file, whether or not it exists.
-    pub fn file_path(&self, hash: Digest32) -> PathBuf {
-        self.directory.path_of(Stored::File(hash))
-    }
-
     /// Creates a temporary directory, such as for an export. It does not count against the quota.
     pub fn scratch_dir(&self) -> Result<TempDir, BlobError> {
         Ok(self.directory.draft_dir()?)
@@ -160,6 +149,11 @@ impl BlobStore {
     ) -> Result<Option<DatasetView>, StoreError> {
         let stored = self.store.dataset(dataset, viewer).await?;
         Ok(stored.map(|stored| self.view(stored)))
+    }
+
+    /// Returns the size limit of one upload.
+    pub const fn max_file_bytes(&self) -> u64 {
+        self.settings.max_file_bytes
     }
 
     /// Returns the size limit of one dataset item.

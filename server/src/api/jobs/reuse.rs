@@ -5,8 +5,9 @@
 //! neither enter a group from other devices nor leave a private job.
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::{Digest32, JobId};
+use shared::ids::JobId;
 use shared::job::{CheckRule, Program};
+use store::blobs::ReadableFile;
 use store::{Outcome, ReusedRange, ReusedResults, shards_between};
 
 use super::stored_file;
@@ -20,7 +21,7 @@ const MAX_RANGES_BYTES: u64 = 16 << 20;
 pub(super) async fn plan(
     app: &App,
     owner: &str,
-    (job, ranges): (JobId, Digest32),
+    (job, ranges): (JobId, &ReadableFile),
     program: &Program,
 ) -> Result<(Option<ReusedResults>, String), ApiError> {
     let none = |reason: &str| Ok((None, format!("Reused no results: {reason}.")));
@@ -49,7 +50,7 @@ pub(super) async fn plan(
         return none("the earlier results were not checked as this job requires");
     }
     let total = program.run.plan.total_shards();
-    let bytes = stored_file::read(app, ranges, MAX_RANGES_BYTES).await?;
+    let bytes = stored_file::read(ranges, MAX_RANGES_BYTES).await?;
     let ranges = bytes.and_then(|it| read_ranges(&it, done.run.plan.total_shards(), total));
     let ranges = ranges.ok_or_else(|| {
         ApiError::BadRequest(format!(

@@ -1,15 +1,12 @@
 //! Submission of programs, with the files and dataset that they reference.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use futures_util::future::try_join_all;
 use serde_json::Value;
 use shared::api::{ControlState, JobCreated, Language};
-use shared::ids::Digest32;
 use shared::job::{Found, JobSpec, ProgramRequest, Source};
+use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
 
 use super::submit::accept;
@@ -22,9 +19,6 @@ use crate::http::problem::ApiError;
 
 /// Size limit of a program given as a stored file. The server and every worker keep it in memory while the job runs.
 const MAX_PROGRAM_BYTES: u64 = 4 * 1024 * 1024;
-
-/// Well below the length of the database's write queue.
-const LOOKUPS_AT_ONCE: usize = 64;
 
 /// `POST /api/jobs/run`
 pub(crate) async fn submit_program(
@@ -48,7 +42,7 @@ pub(super) async fn submit(
                 .into(),
         ));
     }
-    let found = find(app, &origin.client, &request).await?;
+    let (found, files) = find(app, &origin.client, &request).await?;
     let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
     let earlier = request.reuse;
@@ -60,7 +54,8 @@ pub(super) async fn submit(
     ];
     // After `checking`, which may require checks that the request does not ask for.
     let (reused, reuse_note) = match earlier {
-        Some(earlier) => {
+        Some((job, ranges)) => {
+            let earlier = (job, files.get(ranges)?);
             let (reused, note) =
                 reuse::plan(app, &origin.client.owner(), earlier, &program).await?;
             (reused, Some(note))
@@ -81,16 +76,20 @@ pub(super) async fn submit(
         note: note.clone(),
     };
     let spec = JobSpec::Program(Box::new(program));
-    accept(app, origin, spec, reused, created).await
+    accept(app, origin, spec, &files, reused, created).await
 }
 
 /// Looks up the files, packages and dataset that a request references.
-async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result<Found, ApiError> {
-    let mut found = Found {
-        files: file_sizes(app, client, request.hashes()).await?,
-        ..Found::default()
-    };
-    packages::find(app, client, &request.packages, &mut found).await?;
+async fn find(
+    app: &App,
+    client: &ApiClient,
+    request: &ProgramRequest,
+) -> Result<(Found, ReadableFiles), ApiError> {
+    let reader = Reader::NewJob(client.owner());
+    let mut files = app.storage.require_files(request.hashes(), &reader).await?;
+    let mut found = Found::default();
+    packages::find(app, client, &request.packages, &mut found, &mut files).await?;
+    found.files = files.sizes();
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {
@@ -103,38 +102,13 @@ async fn find(app: &App, client: &ApiClient, request: &ProgramRequest) -> Result
     if let Source::File(hash) = request.source
         && request.language != Language::Wasm
     {
-        found.code = Some(read_program(app, hash).await?);
+        found.code = Some(read_program(files.get(hash)?).await?);
     }
-    Ok(found)
+    Ok((found, files))
 }
 
-/// Returns the sizes of the client's files, and marks them as used. Concurrent lookups share one commit.
-async fn file_sizes(
-    app: &App,
-    client: &ApiClient,
-    hashes: BTreeSet<Digest32>,
-) -> Result<BTreeMap<Digest32, u64>, ApiError> {
-    let hashes = Vec::from_iter(hashes);
-    let (mut sizes, mut missing) = (BTreeMap::new(), Vec::new());
-    for hashes in hashes.chunks(LOOKUPS_AT_ONCE) {
-        let lookups = hashes
-            .iter()
-            .map(|hash| app.storage.use_file_for_job(*hash, client.owner()));
-        for (hash, bytes) in hashes.iter().zip(try_join_all(lookups).await?) {
-            match bytes {
-                Some(bytes) => sizes.extend([(*hash, bytes)]),
-                None => missing.push(*hash),
-            }
-        }
-    }
-    match missing.is_empty() {
-        true => Ok(sizes),
-        false => Err(ApiError::MissingFiles(missing)),
-    }
-}
-
-async fn read_program(app: &App, hash: Digest32) -> Result<String, ApiError> {
-    let bytes = stored_file::read(app, hash, MAX_PROGRAM_BYTES).await?;
+async fn read_program(file: &ReadableFile) -> Result<String, ApiError> {
+    let bytes = stored_file::read(file, MAX_PROGRAM_BYTES).await?;
     let bytes = bytes.ok_or_else(|| {
         ApiError::BadRequest(format!(
             "The program exceeds {MAX_PROGRAM_BYTES} bytes; pass large data as 'files' instead."

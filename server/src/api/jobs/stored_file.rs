@@ -2,22 +2,16 @@
 
 use std::io::Read;
 
-use shared::ids::Digest32;
+use store::blobs::ReadableFile;
 
-use crate::app::App;
 use crate::http::problem::ApiError;
 
 /// Returns a file's content, or `None` if it has more than `max_bytes`.
-pub(super) async fn read(
-    app: &App,
-    hash: Digest32,
-    max_bytes: u64,
-) -> Result<Option<Vec<u8>>, ApiError> {
-    let storage = app.storage.clone();
+pub(super) async fn read(file: &ReadableFile, max_bytes: u64) -> Result<Option<Vec<u8>>, ApiError> {
+    let (hash, file) = (file.hash(), file.clone());
     let read = tokio::task::spawn_blocking(move || {
         let mut bytes = Vec::new();
-        let file = storage.open_file(hash)?;
-        file.take(max_bytes + 1).read_to_end(&mut bytes)?;
+        file.open()?.take(max_bytes + 1).read_to_end(&mut bytes)?;
         std::io::Result::Ok(bytes)
     });
     let bytes = read.await.map_err(|_| ApiError::Internal)?;

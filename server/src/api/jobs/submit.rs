@@ -6,8 +6,9 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
 use shared::ids::JobId;
-use shared::job::{JobSpec, advice, downgrade, parse_add, parse_run_js};
+use shared::job::{JobSpec, Program, advice, downgrade, parse_add, parse_run_js};
 use shared::plan::Plan;
+use store::blobs::ReadableFiles;
 use store::{NewJob, ReusedResults, Reusing, random};
 
 use super::{checking, misspelt};
@@ -24,7 +25,8 @@ pub(crate) async fn submit_add(
 ) -> Result<(StatusCode, Json<AddCreated>), ApiError> {
     groups::check_not_ignored(&app, &body).await?;
     let created = |job_id, status| AddCreated { job_id, status };
-    accept(&app, origin, parse_add(&body)?, None, created).await
+    let spec = parse_add(&body)?;
+    accept(&app, origin, spec, &ReadableFiles::default(), None, created).await
 }
 
 /// `POST /api/jobs/run-js`
@@ -52,7 +54,7 @@ pub(crate) async fn submit_run_js(
         execution_model,
         note: note.clone(),
     };
-    accept(&app, origin, spec, None, created).await
+    accept(&app, origin, spec, &ReadableFiles::default(), None, created).await
 }
 
 /// Adapts a script's sharding to the cluster's current capacity. Returns a note for the submitter, if any.
@@ -71,9 +73,14 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     app: &App,
     origin: Origin,
     spec: JobSpec,
+    files: &ReadableFiles,
     reused: Option<ReusedResults>,
     respond: impl Fn(JobId, JobStatus) -> T + Send + 'static,
 ) -> Result<(StatusCode, Json<T>), ApiError> {
+    // Workers may fetch whatever a stored job needs, so no hash may enter one unchecked.
+    for hash in spec.program().into_iter().flat_map(Program::needed_files) {
+        files.get(hash)?;
+    }
     groups::check_exists(app, spec.access()).await?;
     let claim = app.client_keys.claim_to_submit(origin.client.owner());
     check_share(app, &claim.key).await?;

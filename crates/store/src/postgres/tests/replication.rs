@@ -3,8 +3,7 @@
 use std::io::Write;
 
 use super::*;
-use crate::Stored;
-use crate::blobs::{Account, BlobLimits, BlobStore, FileDraft};
+use crate::blobs::{Account, BlobLimits, BlobStore, FileDraft, Reader};
 use crate::clock::Clock;
 
 const CONTENT: &[u8] = b"the same bytes";
@@ -53,8 +52,8 @@ async fn start(node: &TestNode) -> Arc<BlobStore> {
 async fn assert_another_node_has_the_file(node: &TestNode) {
     let (other, hash) = (node.another(), Digest32::of(CONTENT));
     let blobs = open_blobs(&other, other.open());
-    blobs.bring(Stored::File(hash)).await.unwrap();
-    assert_eq!(std::fs::read(blobs.file_path(hash)).unwrap(), CONTENT);
+    let file = blobs.file(hash, &Reader::AssignedWorker).await.unwrap();
+    assert_eq!(std::fs::read(file.unwrap().path()).unwrap(), CONTENT);
 }
 
 #[tokio::test]

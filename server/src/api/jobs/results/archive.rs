@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use shared::ids::Digest32;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
 use store::StoreError;
+use store::blobs::ReadableFiles;
 use store::blobs::items::Items;
 use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, ZipWriter};
@@ -65,6 +66,8 @@ pub(super) struct Archive {
     source: Source,
     layout: Layout,
     steps: VecDeque<Step>,
+    /// The stored files that `steps` name.
+    files: ReadableFiles,
     index_bytes: usize,
     /// `None` once the archive is complete.
     zip: Option<ZipWriter<StreamWriter<Sink>>>,
@@ -94,6 +97,7 @@ impl Archive {
             // The archive may be unpacked on any system.
             layout: Layout::new(template, true),
             steps: VecDeque::new(),
+            files: ReadableFiles::default(),
             index_bytes: 0,
             zip: Some(ZipWriter::new_stream(Sink(sink))),
             written,
@@ -137,7 +141,10 @@ impl Archive {
         let checked = match placed {
             Ok(placed) => {
                 let checked = check_files(&this.source.export, &placed).await?;
-                checked.map(|()| placed)
+                checked.map(|files| {
+                    this.files = files;
+                    placed
+                })
             }
             Err(message) => Err(message),
         };
@@ -172,7 +179,7 @@ impl Archive {
                     zip.start_file(path, options)?;
                 }
                 Step::Open { hash, is_base64 } => {
-                    let file = self.source.export.app.storage.open_file(hash)?;
+                    let file = self.files.get(hash)?.open()?;
                     self.steps.push_front(Step::Copy(Box::new(file), is_base64));
                 }
                 Step::Copy(mut content, is_base64) => {
@@ -211,13 +218,16 @@ fn step_of(piece: Piece) -> Step {
 async fn check_files(
     export: &source::Export,
     placed: &Placement,
-) -> Result<Result<(), String>, StoreError> {
-    let mut total = 0;
+) -> Result<Result<ReadableFiles, String>, StoreError> {
+    let (mut files, mut total) = (ReadableFiles::default(), 0);
     for file in &placed.files {
         for piece in &file.pieces {
             if let Piece::File(hash) | Piece::Base64(hash) = piece {
-                match export.open(*hash).await? {
-                    Ok((_, size)) => total += size,
+                match export.file(*hash).await? {
+                    Ok(file) => {
+                        total += file.bytes();
+                        files.insert(file);
+                    }
                     Err(message) => return Ok(Err(message)),
                 }
             }
@@ -227,5 +237,5 @@ async fn check_files(
             }
         }
     }
-    Ok(Ok(()))
+    Ok(Ok(files))
 }

@@ -1,7 +1,6 @@
 //! A finished job's results beside their items, for the formats that are built from both.
 
 use std::collections::VecDeque;
-use std::fs::File;
 use std::io::{self, Read};
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,9 +10,10 @@ use shared::api::ItemError;
 use shared::ids::{Digest32, JobId, ShardIndex};
 use shared::outputs::{json_file, json_text};
 use shared::wire::ShardResult;
+use store::StoreError;
 use store::blobs::items::Items;
 use store::blobs::slices::Slice;
-use store::{StoreError, Viewer};
+use store::blobs::{ReadableFile, Reader};
 use tokio::sync::OnceCell;
 
 use crate::api::extract::ApiClient;
@@ -27,7 +27,7 @@ const MAX_JSON_BYTES: u64 = 256 << 20;
 pub(super) struct Export {
     pub(super) app: App,
     key: String,
-    viewer: Viewer,
+    reader: Reader,
     /// Held until the last clone is dropped.
     permit: Arc<OnceCell<Permit<String>>>,
 }
@@ -37,7 +37,7 @@ impl Export {
         Self {
             app,
             key: client.owner(),
-            viewer: client.viewer(),
+            reader: client.reader(),
             permit: Arc::default(),
         }
     }
@@ -48,24 +48,21 @@ impl Export {
         self.permit.get_or_init(acquire).await;
     }
 
-    /// Opens a file that a result names, and returns it with its size. A device can name any hash, so the key must be
-    /// allowed to download it. The inner error is the message for that item.
-    pub(super) async fn open(
+    /// Finds a file that a result names. A device can name any hash, so the key must be allowed to download it. The
+    /// inner error is the message for that item.
+    pub(super) async fn file(
         &self,
         hash: Digest32,
-    ) -> Result<Result<(File, u64), String>, StoreError> {
-        let storage = &self.app.storage;
-        let is_readable = storage.use_result_file(hash, self.viewer.clone()).await?
-            || storage.use_file(hash, self.key.clone()).await?.is_some();
-        let file = is_readable.then(|| storage.open_file(hash).ok()).flatten();
-        let file = file.and_then(|file| file.metadata().ok().map(|it| (file, it.len())));
+    ) -> Result<Result<ReadableFile, String>, StoreError> {
+        let file = self.app.storage.file(hash, &self.reader).await?;
         Ok(file.ok_or_else(|| unavailable(&format!("the file {hash} is not on the server"))))
     }
 
     async fn read_json(&self, hash: Digest32) -> Result<Result<String, String>, StoreError> {
-        let file = match self.open(hash).await? {
-            Ok((file, size)) if size <= MAX_JSON_BYTES => file,
-            Ok((_, size)) => {
+        let file = match self.file(hash).await? {
+            Ok(file) if file.bytes() <= MAX_JSON_BYTES => file,
+            Ok(file) => {
+                let size = file.bytes();
                 return Ok(Err(unavailable(&format!(
                     "the value has {size} bytes, and this format takes {MAX_JSON_BYTES}; use format=ndjson"
                 ))));
@@ -75,7 +72,7 @@ impl Export {
         self.reserve().await;
         let text = read(move || {
             let mut bytes = Vec::new();
-            file.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?;
+            file.open()?.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?;
             Ok(json_text(bytes))
         });
         let not_json = || unavailable(&format!("the file {hash} is not JSON"));
