@@ -149,7 +149,9 @@ const commands = (host) => {
   element('commands').append(fold);
   const form = /** @type {HTMLFormElement} */ (fold.closest('form'));
   // Deferred, so that the Rust form handles the event first.
-  for (const kind of ['input', 'change']) form.addEventListener(kind, () => setTimeout(() => host.signal.aborted || show()));
+  const update = () => setTimeout(() => host.signal.aborted || show());
+  for (const kind of ['input', 'change']) form.addEventListener(kind, update);
+  for (const button of form.querySelectorAll('.kept button')) button.addEventListener('click', update);
 };
 
 // ---- Explanations of the form's terms ----------------------------------------------------------

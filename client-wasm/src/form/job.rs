@@ -66,6 +66,7 @@ impl Draft {
             && self.typed(Field::Redundancy).is_empty()
             && self.typed(Field::Gpu).is_empty()
             && self.kept().is_empty()
+            && self.restrictions().is_empty()
     }
 
     /// Builds the request of the script form, or returns the first invalid field.

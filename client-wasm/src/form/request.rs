@@ -28,15 +28,29 @@ impl RawFields {
 
     /// Sets `requires.gpu`, and keeps the other requirements. Returns its earlier value.
     fn replace_gpu(&mut self, gpu: bool) -> bool {
+        self.edit_requires(|it| std::mem::replace(&mut it.gpu, gpu))
+    }
+
+    fn edit_requires<T>(&mut self, edit: impl FnOnce(&mut Requires) -> T) -> T {
         let earlier = self.0.remove("requires");
         let earlier = earlier.and_then(|it| serde_json::from_str(it.get()).ok());
         let mut requires: Requires = earlier.unwrap_or_default();
-        let had_gpu = std::mem::replace(&mut requires.gpu, gpu);
+        let outcome = edit(&mut requires);
         if requires != Requires::default() {
             let json = to_raw_value(&requires).expect("requirements are JSON");
             self.0.insert("requires".to_owned(), json);
         }
-        had_gpu
+        outcome
+    }
+
+    /// Moves `requires.group`, `verifyOn` and `private` into an object of their own.
+    fn take_restrictions(&mut self) -> Self {
+        let entries = ["verifyOn", "private"].map(|name| self.0.remove_entry(name));
+        let mut taken = Self(BTreeMap::new());
+        taken.0.extend(entries.into_iter().flatten());
+        let group = self.edit_requires(|it| it.group.take());
+        taken.edit_requires(|it| it.group = group);
+        taken
     }
 
     /// Serializes the fields as JSON without braces.
@@ -215,7 +229,15 @@ impl Draft {
         Some(draft)
     }
 
-    /// Describes the files, packages and restrictions copied from a cloned job; empty if there are none.
+    /// Splits the text of [`Field::Kept`] into the restrictions and all other fields.
+    pub fn split_kept(&self) -> (String, String) {
+        let split = self
+            .kept_fields()
+            .map(|mut kept| (kept.take_restrictions().to_json(), kept.to_json()));
+        split.unwrap_or_default()
+    }
+
+    /// Describes the files and packages copied from a cloned job; empty if there are none.
     pub fn kept(&self) -> String {
         let Some(kept) = self.kept_fields() else {
             return String::new();
@@ -229,6 +251,14 @@ impl Draft {
         let files = (!files.is_empty()).then(|| format!("the files {}", files.join(", ")));
         let packages =
             (!packages.is_empty()).then(|| format::counted(packages.len() as u64, "package"));
+        Vec::from_iter(files.into_iter().chain(packages)).join(" and ")
+    }
+
+    /// Describes the restrictions copied from a cloned job; empty if there are none.
+    pub fn restrictions(&self) -> String {
+        let Some(kept) = self.kept_fields() else {
+            return String::new();
+        };
         let (group, verifiers) = (
             kept.object("requires").typed("group"),
             kept.typed("verifyOn"),
@@ -238,9 +268,7 @@ impl Draft {
             (!verifiers.is_empty()).then(|| format!("checks by the group {verifiers}")),
             (kept.typed("private") == "true").then(|| "private visibility".to_owned()),
         ];
-        let all = [files, packages].into_iter().chain(restrictions);
-        let all: Vec<String> = all.flatten().collect();
-        all.join(" and ")
+        Vec::from_iter(restrictions.into_iter().flatten()).join(" and ")
     }
 }
 
@@ -286,7 +314,20 @@ mod tests {
             (&body["requires"], &body["private"]),
             (&request["requires"], &request["private"])
         );
-        assert!(draft.kept().contains("group lab"));
+        assert!(draft.restrictions().contains("group lab"));
+    }
+
+    #[test]
+    fn files_and_restrictions_are_left_out_separately() {
+        let request = json!({"code": "x", "files": {"a": "ab"}, "requires": {"group": "lab", "memoryMb": 5},
+            "verifyOn": "lab", "private": true});
+        let draft = Draft::of_request(&request.to_string()).unwrap().draft;
+        let (restrictions, others) = draft.split_kept();
+        assert_eq!(
+            restrictions,
+            r#""private":true,"requires":{"group":"lab"},"verifyOn":"lab""#
+        );
+        assert_eq!(others, r#""files":{"a":"ab"},"requires":{"memoryMb":5}"#);
     }
 
     #[test]

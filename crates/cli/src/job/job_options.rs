@@ -41,7 +41,7 @@ pub(crate) struct JobOptions {
     #[arg(long, value_name = "NAME")]
     group: Option<GroupName>,
     /// Let every device compute, and have this group check the results; its own results are final
-    #[arg(long, value_name = "GROUP", conflicts_with = "group")]
+    #[arg(long, value_name = "GROUP")]
     verify_on: Option<GroupName>,
     /// Hide the job from other keys, except admin keys
     #[arg(long)]

@@ -205,3 +205,39 @@ async fn equivalent_commands_shown_by_the_dashboard_work() -> Result<()> {
     tab.check_console(&[])?;
     cluster.close().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_of_a_job_keeps_its_restrictions_in_the_command() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let api = cluster.api();
+    api.post("/api/invites/worker", &json!({"group": "lab"}))?;
+    let file = api.post("/api/files", &json!("data"))?.body;
+    let request = json!({
+        "code": "return 1", "files": {"a": file["hash"]}, "requires": {"group": "lab"}, "verifyOn": "lab",
+        "tolerance": 1e-9,
+    });
+    let job = api.post("/api/jobs/run", &request)?.body;
+    let job = job["jobId"].as_str().context("a job")?;
+    api.cancel(job)?;
+    let page = open_signed_in(&cluster).await?;
+    page.evaluate(&format!("location.hash = 'jobs/{job}'; 0"))
+        .await?;
+    page.click("#clone").await?;
+    page.wait_until(IS_EDITOR).await?;
+    page.click("#commands summary").await?;
+    let has = "document.querySelector('#commands pre')?.innerText.includes";
+    page.wait_until(&format!(
+        "{has}('--file a') && {has}('curl command has: tolerance')"
+    ))
+    .await?;
+    page.click(".kept button").await?;
+    page.wait_until(&format!("!{has}('--file a')")).await?;
+    let command = page.text("#commands pre").await?;
+    for option in ["--group lab", "--verify-on lab", "--private"] {
+        assert!(command.contains(option), "{command}");
+    }
+    page.click(".kept:not([hidden]) button").await?;
+    page.wait_until(&format!("!{has}('--group')")).await?;
+    page.check_console(&[])?;
+    cluster.close().await
+}
