@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use shared::api::{AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
+use shared::ids::JobId;
 use store::StoreError;
 
 use crate::api::extract::ApiClient;
@@ -26,7 +27,8 @@ pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
 /// `GET /readyz`: whether the server accepts jobs, which needs a readable and writable database.
 pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiError> {
     let check = async {
-        app.store.invites(1).await?;
+        // Any read by an index will do.
+        app.store.owner(JobId::from_bytes([0; 16])).await?;
         app.store.check_writable().await
     };
     let outcome = tokio::time::timeout(STORE_TIMEOUT, check).await;
@@ -49,6 +51,7 @@ pub(crate) async fn public_config(State(app): State<App>) -> Json<PublicConfig> 
         previous_job_signing_public_key_spki_b64: app.signing_key.previous_spki_b64.clone(),
         job_signing_key_announcement: app.gateway.announcement.clone(),
         signed_job_ttl_sec: app.signed_job_ttl_sec,
+        max_file_bytes: Some(app.storage.max_file_bytes()),
         custom_job_limits: CustomJobLimits {
             max_code_bytes: jobs.max_code_bytes,
             max_args_bytes: jobs.max_args_bytes,

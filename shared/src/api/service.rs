@@ -52,6 +52,9 @@ pub struct PublicConfig {
     pub job_signing_key_announcement: Option<String>,
     /// Maximum seconds between signing an assignment and starting it.
     pub signed_job_ttl_sec: u64,
+    /// Maximum size of one uploaded file. Earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_file_bytes: Option<u64>,
     /// Limits of scripts.
     pub custom_job_limits: CustomJobLimits,
 }
@@ -143,6 +146,7 @@ mod tests {
             previous_job_signing_public_key_spki_b64: None,
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
+            max_file_bytes: None,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 32_768,
                 max_args_bytes: 32_768,

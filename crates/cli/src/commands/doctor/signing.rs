@@ -74,6 +74,7 @@ mod tests {
             previous_job_signing_public_key_spki_b64: None,
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
+            max_file_bytes: None,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 1,
                 max_args_bytes: 1,
