@@ -17,7 +17,8 @@ pub trait InviteStore {
     /// Returns the invite behind a short link, which may have expired, or `None` if the link is unknown.
     fn linked_invite(&self, link: InviteLink) -> StoreFuture<Option<LinkedInvite>>;
 
-    /// Returns up to `most` invites, newest first.
+    /// Returns the `most` newest invites, newest first. Older ones follow if they still grant a group, because an
+    /// operator must be able to revoke them, or if they are the latest of their group or of the public.
     fn invites(&self, most: usize) -> StoreFuture<Vec<ListedInvite>>;
 }
 

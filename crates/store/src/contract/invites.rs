@@ -164,6 +164,9 @@ pub(crate) async fn device_stays_in_one_group_until_its_invite_is_revoked(
         record(jti, None).await;
     }
     record("office", Some("office")).await;
+    let listed = store.invites(1).await.unwrap();
+    let listed: Vec<_> = listed.iter().map(|it| it.record.jti.as_str()).collect();
+    assert_eq!(listed, ["office", "public-3", "lab"]);
     let newest = store.newest_invites().await.unwrap();
     let newest: Vec<_> = newest.iter().map(|(_, it)| it.jti.as_str()).collect();
     assert_eq!(newest, ["lab", "public-3", "office"]);
@@ -179,6 +182,9 @@ pub(crate) async fn device_stays_in_one_group_until_its_invite_is_revoked(
         .unwrap();
     assert_eq!(store.groups().await, Ok(vec![group("office")]));
     assert_eq!(admit("second-tab", "office").await, Admission::Noted);
+    record("office-2", Some("office")).await;
+    let listed = store.invites(1).await.unwrap();
+    assert_eq!(listed[1].record.jti, "office", "replaced, but has a member");
 }
 
 pub(crate) async fn private_job_is_visible_to_its_owner_and_admins(location: &dyn StoreLocation) {

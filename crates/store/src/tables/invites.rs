@@ -46,11 +46,13 @@ impl<S: SqlStore> InviteStore for S {
 
     fn invites(&self, limit: usize) -> StoreFuture<Vec<ListedInvite>> {
         self.query(move |db| {
-            let sql = "SELECT jti, issued_sec, expires_sec, label, max_uses, device_group, code, phrase, \
+            let sql = format!("SELECT jti, issued_sec, expires_sec, label, max_uses, device_group, code, phrase, \
                        (SELECT count(*) FROM invite_uses u WHERE u.jti = i.jti) AS uses, \
                        EXISTS (SELECT 1 FROM revoked_invites r WHERE r.jti = i.jti) AS revoked \
-                       FROM invites i ORDER BY serial DESC LIMIT $1";
-            db.all(sql, &[&limit], |row| {
+                       FROM invites i WHERE serial IN (SELECT serial FROM invites ORDER BY serial DESC LIMIT $1) \
+                       OR serial IN (SELECT max(serial) FROM invites GROUP BY device_group) \
+                       OR ({GRANTS_GROUP}) ORDER BY serial DESC");
+            db.all(&sql, &[&limit], |row| {
                 Ok(ListedInvite {
                     record: invite_record(row)?,
                     uses: row.get("uses")?,
