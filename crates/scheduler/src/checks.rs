@@ -9,7 +9,8 @@
 //! whatever the reducer.
 //!
 //! *Verifiers*: if the job names a group for its checks, a result from that group counts at once and decides the vote.
-//! Other devices then confirm nothing, however many agree, and the checks are never switched off.
+//! Other devices then confirm nothing, however many agree, and the checks are never switched off. One result against
+//! another does not show whether the device or the program is at fault, so reputation suffers only when the job ends.
 //!
 //! Only votes referred to other nodes (`referral`) are stored. Workers keep results that have no disposition
 //! yet, and resend them after a restart.
@@ -70,12 +71,11 @@ pub(crate) struct ResultSource<'a> {
     pub(crate) may_wait: bool,
 }
 
-/// An outvoted device, and the trust that it lost.
+/// An outvoted device.
 #[derive(Debug)]
 struct Outvoted {
     profile: Profile,
     worker: WorkerId,
-    lost: Vec<(TrustScope, TrustEvidence)>,
     is_foreign: bool,
 }
 
@@ -140,6 +140,11 @@ pub(crate) struct Checks {
     /// Number of outvoted entries already examined for strikes.
     judged: usize,
     struck: BTreeSet<Profile>,
+    /// The trust that devices had before they first differed. They get it back if the program is at fault.
+    lost: BTreeMap<TrustScope, TrustEvidence>,
+    /// With verifiers: the devices that they confirmed, and those of other numeric classes that differed from them.
+    verified: BTreeSet<Profile>,
+    doubted: BTreeSet<TrustScope>,
     dissent: Dissent,
     stats: CheckStats,
     shown: Checked,
@@ -173,6 +178,9 @@ impl Checks {
                 outvoted_workers: Vec::new(),
                 judged: 0,
                 struck: BTreeSet::new(),
+                lost: BTreeMap::new(),
+                verified: BTreeSet::new(),
+                doubted: BTreeSet::new(),
                 dissent: Dissent::default(),
                 stats: CheckStats::default(),
                 shown: Checked::default(),

@@ -212,15 +212,15 @@ impl Trust {
         lost
     }
 
-    /// Resets trust in one scope.
-    pub(crate) fn doubt(&mut self, trust_scope: TrustScope) {
-        if self.known.proofs.remove(&trust_scope).is_some() {
-            self.changed_proofs.insert(trust_scope);
-        }
+    /// Resets trust in one scope. Returns the lost evidence.
+    pub(crate) fn doubt(&mut self, trust_scope: TrustScope) -> Option<(TrustScope, TrustEvidence)> {
+        let lost = self.known.proofs.remove_entry(&trust_scope)?;
+        self.changed_proofs.insert(trust_scope);
+        Some(lost)
     }
 
     /// Restores trust that a device lost through no fault of its own.
-    pub(crate) fn restore(&mut self, lost: Vec<(TrustScope, TrustEvidence)>) {
+    pub(crate) fn restore(&mut self, lost: BTreeMap<TrustScope, TrustEvidence>) {
         for (trust_scope, lost) in lost {
             let proof = self.known.proofs.entry(trust_scope).or_default();
             proof.results = proof.results.saturating_add(lost.results);

@@ -9,7 +9,7 @@ use shared::wire::{ResultStatus, ShardResult};
 use super::vote_set::{Vote, difference};
 use super::{Checks, Confirmed, Decision, FIRST_CHECKS, MAX_DIFFERING, Outvoted};
 use crate::event::{DeviceIdentity, Profile};
-use crate::trust::Trust;
+use crate::trust::{Trust, TrustEvidence, TrustScope};
 
 impl Checks {
     /// Decides a shard from all its votes, `result` being the last. The `agreed` result counts, if there is
@@ -48,6 +48,9 @@ impl Checks {
                 if !vote.is_foreign {
                     trust.confirm(trust_scope, shard_us);
                 }
+                if self.verifiers.is_some() && !self.is_verifier(vote.device) {
+                    self.verified.insert(profile);
+                }
                 self.stats.confirmed(profile, vote.is_sample);
                 if vote.is_sample {
                     self.vouch(profile, vote.position, &mut follows.accepted);
@@ -60,18 +63,22 @@ impl Checks {
                 self.outvoted_workers.push(Outvoted {
                     profile,
                     worker,
-                    lost: trust.reset_trust(profile),
                     is_foreign: vote.is_foreign,
                 });
+                if self.verifiers.is_none() {
+                    self.note_lost(trust.reset_trust(profile));
+                }
                 self.retract(profile, &mut follows);
                 self.expelled.insert(profile);
                 self.shown.undone += self.discard(profile, &mut follows.dropped);
             } else if agreed.is_some() {
                 // The device reports another numeric class, so it gets no blame. A liar could report that too, so it
                 // loses its trust in this scope.
-                trust.doubt(trust_scope);
                 if self.verifiers.is_some() {
                     self.stats.outvoted(profile, vote.is_sample);
+                    self.doubted.insert(trust_scope);
+                } else {
+                    self.note_lost(trust.doubt(trust_scope));
                 }
                 self.discard(profile, &mut follows.dropped);
             } else {
@@ -103,21 +110,47 @@ impl Checks {
         Decision::Counts(result, Box::new(follows))
     }
 
-    /// Gives outvoted devices one strike per job, once the program is clearly not at fault. Returns the
-    /// workers with their strike counts.
+    fn note_lost(&mut self, lost: impl IntoIterator<Item = (TrustScope, TrustEvidence)>) {
+        for (trust_scope, evidence) in lost {
+            self.lost.entry(trust_scope).or_insert(evidence);
+        }
+    }
+
+    /// Whether a non-deterministic program explains the differences better than faulty devices do.
+    fn is_program_suspect(&self) -> bool {
+        let is_frequent = self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING;
+        if self.verifiers.is_none() {
+            return is_frequent && self.dissent.is_widespread;
+        }
+        // A device is excluded at its first difference, so few differences can cover all devices.
+        is_frequent || self.verified.difference(&self.outvoted).count() < self.outvoted.len()
+    }
+
+    /// Gives outvoted devices one strike per job once the program is clearly not at fault, and otherwise leaves them
+    /// their trust. Returns the workers with their strike counts.
     pub(crate) fn strike(&mut self, is_over: bool, trust: &mut Trust) -> Vec<(WorkerId, u32)> {
-        let is_clear = is_over || self.shown.checked > FIRST_CHECKS;
-        if self.judged == self.outvoted_workers.len() || !is_clear {
+        let is_clear = is_over || (self.verifiers.is_none() && self.shown.checked > FIRST_CHECKS);
+        if !is_clear {
             return Vec::new();
         }
         let judged = std::mem::replace(&mut self.judged, self.outvoted_workers.len());
-        // One verifier outvotes every honest device if the program is non-deterministic.
-        if self.shown.differing * FIRST_CHECKS > self.shown.checked * MAX_DIFFERING
-            && (self.dissent.is_widespread || self.verifiers.is_some())
-        {
+        let (lost, doubted) = (
+            std::mem::take(&mut self.lost),
+            std::mem::take(&mut self.doubted),
+        );
+        if self.is_program_suspect() {
+            trust.restore(lost);
             return Vec::new();
         }
         let outvoted = self.outvoted_workers.iter().skip(judged);
+        if self.verifiers.is_some() {
+            for trust_scope in doubted {
+                trust.doubt(trust_scope);
+            }
+            for device in outvoted.clone() {
+                trust.reset_trust(device.profile);
+            }
+        }
         let struck = outvoted.filter(|it| !it.is_foreign && self.struck.insert(it.profile));
         let strikes = struck.map(|it| {
             let strikes = trust.strike(it.profile, &it.worker);
@@ -145,8 +178,8 @@ impl Checks {
         self.shown.is_unrepeatable = true;
         self.shown.refuted = 0;
         self.judged = 0;
-        for Outvoted { worker, lost, .. } in std::mem::take(&mut self.outvoted_workers) {
-            trust.restore(lost);
+        trust.restore(std::mem::take(&mut self.lost));
+        for Outvoted { worker, .. } in std::mem::take(&mut self.outvoted_workers) {
             follows.cleared.push(worker);
         }
         follows.cleared.extend(std::mem::take(&mut self.aliases));

@@ -94,6 +94,20 @@ fn nondeterministic_program_causes_no_strikes() {
 }
 
 #[test]
+fn frequent_and_widespread_differences_cost_no_trust_under_a_quorum() {
+    let mut bench = Bench::new();
+    for name in 1..=5 {
+        bench.scheduler.remember(trusted(name, 0));
+        bench.join(name, 1);
+    }
+    let job = bench.submit_with(1, 4, checked(CheckRule::Quorum(2)));
+    let (checks, struck) = bench.run_checked(job, |name, _| u64::from(name.max(2)));
+    assert_eq!((checks.refuted, struck), (3, vec![]));
+    let workers = bench.scheduler.workers();
+    assert!(workers.iter().all(|it| it.confirmed >= 1_000_000));
+}
+
+#[test]
 fn one_dispute_after_many_agreements_does_not_stop_checks() {
     let mut bench = Bench::new();
     for name in 1..=5 {

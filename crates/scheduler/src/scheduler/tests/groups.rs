@@ -2,6 +2,7 @@
 
 use shared::job::CheckRule;
 
+use super::checks::trusted;
 use super::*;
 use crate::Group;
 
@@ -190,4 +191,56 @@ fn non_deterministic_program_neither_ends_the_checks_nor_earns_strikes() {
         "{checked:?}"
     );
     assert!(bench.scheduler.workers().iter().all(|it| it.strikes == 0));
+}
+
+/// Runs a verified job on four trusted volunteers of a numeric class. `differs` takes a volunteer and a shard. Returns
+/// those whose reputation has suffered, with their strikes.
+fn penalised(class: u64, differs: impl Fn(u8, u64) -> bool) -> Vec<(u8, u32)> {
+    let mut bench = Bench::new();
+    for name in 1..=4 {
+        bench.scheduler.remember(trusted(name, class));
+        bench.join_as(
+            name,
+            DeviceIdentity {
+                class,
+                ..device(name)
+            },
+        );
+    }
+    let verifier = bench.join_lab(9);
+    bench.submit_with(1, 400, |it| {
+        (it.verifiers, it.redundancy.rule) = (lab(), CheckRule::Adaptive(10_000))
+    });
+    let has_ended = (0..1_000).any(|_| {
+        for name in 1..=4 {
+            bench.answer(session(name), |it| match differs(name, it.shard) {
+                true => wrong(it),
+                false => right(it),
+            });
+        }
+        let deltas = bench.answer(verifier, right);
+        deltas.iter().any(|it| it.end.is_some())
+    });
+    assert!(has_ended);
+    let trust = &bench.scheduler.trust;
+    let strikes = (1..=4).map(|name| (name, trust.strikes(device(name).profile)));
+    strikes
+        .filter(|(name, strikes)| {
+            *strikes > 0 || trust.confirmed(device(*name).profile) < 1_000_000
+        })
+        .collect()
+}
+
+#[test]
+fn non_deterministic_program_costs_no_reputation() {
+    for class in [0, 7] {
+        assert_eq!(penalised(class, |_, _| true), []);
+        assert_eq!(penalised(class, |_, shard| shard > 100), []);
+    }
+}
+
+#[test]
+fn only_device_that_differs_from_the_verifiers_loses_its_reputation() {
+    assert_eq!(penalised(0, |name, _| name == 2), [(2, 1)]);
+    assert_eq!(penalised(7, |name, _| name == 2), [(2, 0)]);
 }
