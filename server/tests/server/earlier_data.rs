@@ -1,6 +1,6 @@
 //! Data directories of released versions, taken after `kill -9`: this version must open them and return the same responses.
 //!
-//! `released/data-COMMIT.tar.gz` holds a data directory and `must-be-found.json`. `docs/DURABILITY.md` says how to add
+//! `released/data-COMMIT.tar.gz` holds a data directory and `must-be-found.json`. `ARCHITECTURE.md` says how to add
 //! one.
 
 use std::fs::File;
@@ -68,6 +68,16 @@ async fn released_data_directories_return_the_same_responses() {
             let submitted = reader.post("/api/jobs", &json!({"a": 1, "b": 2})).await;
             assert_eq!(submitted.status, 403);
         }
+    }
+}
+
+#[test]
+fn every_released_data_directory_is_documented() {
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/DURABILITY.md");
+    let manual = std::fs::read_to_string(manual).unwrap();
+    for release in Release::all() {
+        let (_, commit) = release.home.to_str().unwrap().rsplit_once('-').unwrap();
+        assert!(manual.contains(commit), "{commit}");
     }
 }
 

@@ -5,26 +5,34 @@
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab, artifacts};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_job_resumes_from_its_checkpoint() -> Result<()> {
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    for release in ["data-1322653", "data-1b98fd6"] {
+        resume(&browser, release).await.context(release)?;
+    }
+    browser.close().await
+}
+
+async fn resume(browser: &Browser, release: &str) -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let archive = artifacts::root().join("server/tests/released/data-1322653.tar.gz");
+    let archive = artifacts::root().join(format!("server/tests/released/{release}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.arg("xzf").arg(archive).current_dir(directory.path());
     ensure!(tar.status()?.success(), "cannot unpack the archive");
-    let home = directory.path().join("data-1322653");
+    let home = directory.path().join(release);
     let expected: Value = serde_json::from_slice(&std::fs::read(home.join("must-be-found.json"))?)?;
     let text = |pointer| expected.pointer(pointer).unwrap().as_str().unwrap();
 
     let program = artifacts::program("cluster-server")?;
     let setup = ServerSetup::new(program, &home.join("data"), text("/key"))?;
     let server = setup.env("RECLAIM_SEC", "0").start()?;
-    let (api, browser) = (server.api(), Browser::launch(BrowserKind::Chromium).await?);
-    let _tab = WorkerTab::join(&browser, &api.invite_url()?).await?;
+    let api = server.api();
+    let _tab = WorkerTab::join(browser, &api.invite_url()?).await?;
     let result = api
         .result(text("/resumes/id"), Duration::from_secs(180))
         .await?;
@@ -32,5 +40,5 @@ async fn a_released_job_resumes_from_its_checkpoint() -> Result<()> {
         result.to_string().contains(text("/resumes/contains")),
         "{result}"
     );
-    browser.close().await
+    Ok(())
 }
