@@ -195,7 +195,10 @@ impl Server {
         app.gateway.stop();
         app.streams.close();
         app.dispatch.dismiss_all().await;
-        let _ = tokio::time::timeout(grace(shutdown_grace), &mut served).await;
+        let finished = tokio::time::timeout(grace(shutdown_grace), &mut served).await;
+        if finished.is_err() {
+            tracing::warn!("the grace period is over; aborting the remaining requests");
+        }
         served.abort();
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), app.gateway.closed()).await;
         last_results.cancel();

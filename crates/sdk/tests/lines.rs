@@ -73,10 +73,8 @@ fn timeout_applies_to_inactivity_not_total_time() {
             std::thread::sleep(Duration::from_millis(200));
             stream.write_all(b"1").unwrap();
         }
-        // The second connection gets no response.
-        let (stream, _) = listener.accept().unwrap();
-        std::thread::sleep(Duration::from_secs(3));
-        drop(stream);
+        // The second connection gets no response, and stays open until the client has given up.
+        listener.accept().unwrap()
     });
     let options = HttpOptions {
         limit: Duration::from_millis(800),
@@ -84,9 +82,11 @@ fn timeout_applies_to_inactivity_not_total_time() {
     };
     let http = Http::new(host.parse().unwrap(), &options);
     assert_eq!(http.get("/", &[]).unwrap().body, b"11111111");
-    let start = Instant::now();
-    http.get("/", &[]).unwrap_err();
-    assert!(start.elapsed() < Duration::from_secs(2));
+    let error = http.get("/", &[]).unwrap_err();
+    assert!(
+        format!("{error:?}").to_lowercase().contains("time"),
+        "{error:?}"
+    );
     served.join().unwrap();
 }
 
@@ -95,8 +95,9 @@ fn behind_buffering_proxy(states: &'static [&'static str]) -> Routes {
     let polls = AtomicUsize::new(0);
     Routes::new(move |request: &Request| {
         if request.line.ends_with("/stream") || request.line.contains("follow=1") {
-            std::thread::sleep(Duration::from_secs(60));
-            return Reply::Cut;
+            loop {
+                std::thread::park();
+            }
         }
         let index = polls.fetch_add(1, Ordering::Relaxed);
         Reply::Json(200, states[index.min(states.len() - 1)].into())
@@ -112,13 +113,11 @@ fn buffered_event_stream_falls_back_to_polling() {
         r#"{"status":"done"}"#,
     ];
     let server = behind_buffering_proxy(STATES);
-    let start = Instant::now();
     let on_state = |state: Result<&Value, &CallError>| {
         Ok::<_, CallError>(state.is_ok_and(|state| state["status"] == "done"))
     };
     let ended = client(&server.host).watch("j", poll(true), on_state);
     assert_eq!(ended.unwrap().unwrap()["status"], "done");
-    assert!(start.elapsed() < Duration::from_secs(12));
     assert_eq!(server.requests("get /api/jobs/j/stream").len(), 1);
 }
 

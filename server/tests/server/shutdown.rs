@@ -1,5 +1,7 @@
 //! Tests of signals while requests, streams and worker connections are open.
 
+use std::fs::{self, File};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
@@ -14,8 +16,16 @@ use crate::support::{Process, Worker};
 const BODY: &str = "{\"a\":2,\"b\":40}";
 /// A grace period far longer than any test here needs.
 const LONG_GRACE: [(&str, &str); 1] = [("SHUTDOWN_GRACE_SEC", "60")];
-/// A time well below [`LONG_GRACE`] that is enough even on a busy machine.
-const SOON: Duration = Duration::from_secs(20);
+
+fn start(directory: &Path, values: &[(&str, &str)]) -> Process {
+    let log = File::create(directory.join("log")).unwrap();
+    Process::start_with_log(directory, values, log)
+}
+
+fn has_used_up_grace(directory: &Path) -> bool {
+    let log = fs::read_to_string(directory.join("log")).unwrap();
+    log.contains("the grace period is over")
+}
 
 fn authority(server: &Process) -> &str {
     server.url.strip_prefix("http://").unwrap()
@@ -51,7 +61,7 @@ async fn ended(server: Process) -> std::process::ExitStatus {
 #[tokio::test]
 async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     let directory = tempfile::tempdir().unwrap();
-    let server = Process::start(directory.path(), &LONG_GRACE);
+    let server = start(directory.path(), &LONG_GRACE);
     let client = &server.client;
     let job = json!({"code": "return 1"});
     let id = client.submit("/api/jobs/run-js", &job).await;
@@ -63,7 +73,6 @@ async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     let mut idle = TcpStream::connect(authority(&server)).await.unwrap();
     let mut request = half_submitted(&server).await;
 
-    let began = Instant::now();
     server.signal(Signal::TERM);
     assert_eq!(worker.bye().await, ByeReason::ShuttingDown);
     assert_eq!(stranger.bye().await, ByeReason::ShuttingDown);
@@ -76,7 +85,7 @@ async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
     assert!(response.starts_with("HTTP/1.1 201 "), "{response}");
     let ended = ended(server).await;
     assert_eq!(ended.code(), Some(0));
-    assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+    assert!(!has_used_up_grace(directory.path()));
 
     let (_, body) = response.split_once("\r\n\r\n").unwrap();
     let created: serde_json::Value = serde_json::from_str(body).unwrap();
@@ -88,7 +97,7 @@ async fn shutdown_finishes_requests_and_closes_streams_and_sockets() {
 #[tokio::test]
 async fn shutdown_aborts_requests_after_the_grace_period() {
     let directory = tempfile::tempdir().unwrap();
-    let server = Process::start(directory.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
+    let server = start(directory.path(), &[("SHUTDOWN_GRACE_SEC", "1")]);
     let mut request = half_submitted(&server).await;
     let began = Instant::now();
     server.signal(Signal::INT);
@@ -97,21 +106,22 @@ async fn shutdown_aborts_requests_after_the_grace_period() {
     assert_eq!(response, b"");
     assert_eq!(ended(server).await.code(), Some(0));
     assert!(began.elapsed() >= Duration::from_secs(1));
-    assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+    assert!(has_used_up_grace(directory.path()));
 }
 
 #[tokio::test]
 async fn second_signal_skips_the_grace_period() {
     let directory = tempfile::tempdir().unwrap();
     for [first, second] in [[Signal::TERM, Signal::TERM], [Signal::INT, Signal::TERM]] {
-        let mut server = Process::start(directory.path(), &LONG_GRACE);
-        let _request = half_submitted(&server).await;
-        let began = Instant::now();
+        let mut server = start(directory.path(), &LONG_GRACE);
+        let mut request = half_submitted(&server).await;
         server.signal(first);
         closed_to_newcomers(&server).await;
         assert!(server.is_running(), "it waits for the request");
         server.signal(second);
         assert_eq!(ended(server).await.code(), Some(0));
-        assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
+        assert!(!has_used_up_grace(directory.path()));
+        let read = request.read(&mut [0; 16]).await.unwrap_or(0);
+        assert_eq!(read, 0, "the request was cut off before its own timeout");
     }
 }

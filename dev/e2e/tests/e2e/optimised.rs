@@ -32,7 +32,9 @@ async fn job_code_reaches_turbofan_and_math_stays_fast() -> Result<()> {
     });
     let job = cluster.api().run_js(&shards)?;
     let result = cluster.api().result(&job, JOB_LIMIT).await?;
-    for shard in result["aggregate"].as_array().into_iter().flatten() {
+    let shards = result["aggregate"].as_array().unwrap();
+    assert_eq!(shards.len(), 4, "{result}");
+    for shard in shards {
         let expected = json!({"isCompiled": true, "isMathFast": true});
         assert_eq!(shard["returnValue"], expected, "{shard}");
     }

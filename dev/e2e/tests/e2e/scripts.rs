@@ -227,7 +227,8 @@ async fn slow_shards_that_were_batched_as_fast_ones_are_assigned_again() -> Resu
     let job = net.api().run_js(&sharded(code, 6_000, 1))?;
     let result = net.api().result(&job, JOB_LIMIT).await?;
     assert_eq!(result["aggregate"]["samples"], 5_999 * 3_000);
-    assert_ne!(result["aggregate"]["hits"], 0);
+    let reassigned = result["aggregate"]["hits"].as_u64();
+    assert!(matches!(reassigned, Some(1..=12)), "{result}");
     net.close().await
 }
 
