@@ -13,8 +13,8 @@ settings! {
 
     /// Maximum size of one uploaded file, in bytes.
     UPLOAD_MAX_BYTES = "256mb", size(1, 1024 * 1024 * MIB) => max_file_bytes: u64;
-    /// Disk quota for all files and datasets, in bytes; 0 uses half of the space that would be free without them, up to
-    /// 10 GiB. 1 GiB of the disk is always left free.
+    /// Disk quota for all files, datasets, jobs and results, in bytes; 0 uses half of the space that would be free
+    /// without them, up to 10 GiB. 1 GiB of the disk is always left free.
     STORAGE_MAX_BYTES = "0", size(0, 1024 * 1024 * 1024 * MIB) => max_bytes: u64;
     /// Hours to keep an unused file or dataset that no job needs; 0 keeps it until its space is needed.
     FILE_RETENTION_HOURS = "24", int_as(0, 87_600, |hours| Some(retention(hours))) => retention: Option<Duration>;
