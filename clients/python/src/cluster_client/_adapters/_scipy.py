@@ -26,7 +26,7 @@ _CLASSES = """
     RelativeRiskResult SenSeasonalSlopesResult SiegelslopesResult SignificanceResult SobolResult TheilslopesResult
     TtestResult TukeyHSDResult WilcoxonResult BootstrapMethod MonteCarloMethod PermutationMethod DirectionalStats
     EmpiricalDistributionFunction OdeSolution BdfDenseOutput ConstantDenseOutput Dop853DenseOutput LsodaDenseOutput
-    RadauDenseOutput RkDenseOutput CubatureRegion Bounds LbfgsInvHessProduct ClusterNode DisjointSet
+    RadauDenseOutput RkDenseOutput CubatureRegion Bounds LbfgsInvHessProduct ClusterNode DisjointSet MannwhitneyuResult
 """
 _HOLDERS = "_RichResult OptimizeResult RootResults OdeResult BVPResult _Bunch CrosstabResult MaximumFlowResult"
 _PACKAGES = "cluster differentiate integrate interpolate linalg optimize signal sparse spatial special stats"
