@@ -79,6 +79,8 @@ pub const SESSION_TOKEN_TTL_SEC: u64 = 24 * 3600;
 /// How long an assignment should keep a worker busy, in milliseconds.
 pub const BATCH_TARGET_MS: u64 = 300;
 
+/// Shards of this length are not queued behind one another in an executor, in milliseconds.
+pub const MAX_BATCHED_SHARD_MS: u64 = 50;
 /// Shards longer than this are never queued behind a running one, in milliseconds.
 pub const MAX_QUEUED_SHARD_MS: u64 = 30_000;
 

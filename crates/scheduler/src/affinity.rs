@@ -40,8 +40,6 @@ pub(crate) struct Affinity {
     pub(crate) idle_warm: IdleIndex,
     pub(crate) idle_with_files: IdleIndex,
     pub(crate) idle_by_resources: IdleByResources,
-    /// Workers that hold attempts for a costly environment and have no executor for it yet.
-    pub(crate) starting: BTreeSet<(Environment, SessionId)>,
     /// The number of workers that load each environment, and that are warm for it.
     loading: BTreeMap<Environment, usize>,
     warm: BTreeMap<Environment, usize>,
@@ -90,25 +88,6 @@ impl Affinity {
         for files in status.files() {
             self.idle_with_files.shift(*files, id, old, new);
         }
-    }
-
-    pub(crate) fn move_starting(
-        &mut self,
-        id: SessionId,
-        old: &[Environment],
-        new: &[Environment],
-    ) {
-        for environment in old {
-            self.starting.remove(&(*environment, id));
-        }
-        self.starting.extend(new.iter().map(|it| (*it, id)));
-    }
-
-    pub(crate) fn starting(&self, environment: Environment) -> impl Iterator<Item = SessionId> {
-        let found = self
-            .starting
-            .range((environment, FIRST)..=(environment, LAST));
-        found.map(|(_, id)| *id)
     }
 
     pub(crate) fn loading(&self, environment: Environment) -> usize {

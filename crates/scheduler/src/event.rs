@@ -33,6 +33,14 @@ pub enum Event {
     WorkerDetached {
         session: SessionId,
     },
+    /// A connected worker does not respond to pings. It gets no work, and others get what it holds.
+    WorkerSilent {
+        session: SessionId,
+    },
+    /// A silent worker responds again. This must precede its messages.
+    WorkerResponsive {
+        session: SessionId,
+    },
     /// A worker resumed its session, which may be unknown here after a restart. Produces `Welcome`.
     WorkerResumed {
         session: SessionId,

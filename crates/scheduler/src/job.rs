@@ -18,7 +18,6 @@ use range_set_blaze::RangeSetBlaze;
 use shared::api::Checked;
 use shared::ids::{JobId, SessionId, WorkerId};
 use shared::job::Policy;
-use shared::limits::BATCH_TARGET_MS;
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
@@ -54,8 +53,15 @@ const MAX_CRASHED_SHARDS: usize = 3;
 /// of the limit and the limit plus `LATE_MS`, which leaves time for suspended tabs.
 const LATE_FACTOR: u64 = 2;
 const LATE_MS: u64 = 30_000;
-/// A shard that runs longer than this multiple of the 95th percentile is a straggler.
-const STRAGGLER_FACTOR: u64 = 2;
+
+/// The time by which the workers would finish all unassigned shards, if each went where it finishes first.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Horizon {
+    pub(crate) at: Millis,
+    /// The number of unassigned shards when it was computed.
+    pub(crate) backlog: u64,
+    pub(crate) valid_until: Millis,
+}
 
 #[derive(Debug)]
 pub(crate) struct Job {
@@ -73,9 +79,9 @@ pub(crate) struct Job {
     pub(crate) owner: Owner,
     /// Position among its owner's jobs that have work.
     pub(crate) queue_entry: QueuePosition,
-    /// Scan cursors for workers that are free for a suspect shard, or idle for a straggler.
+    /// Scan cursor for workers that are free for a suspect shard.
     pub(crate) free_round: Round<(u64, SessionId)>,
-    pub(crate) idle_round: Round<(u64, SessionId)>,
+    pub(crate) horizon: Option<Horizon>,
     pub(crate) exclusions: Exclusions,
     pub(crate) environment: Environment,
     pub(crate) files: Option<Environment>,
@@ -165,7 +171,7 @@ impl Job {
             owner: outline.owner,
             queue_entry: QueuePosition::default(),
             free_round: Round::default(),
-            idle_round: Round::default(),
+            horizon: None,
             exclusions: Exclusions::new(
                 Resources {
                     group: outline.group,
@@ -424,6 +430,14 @@ impl Job {
         self.start.is_costly() && session.status.lacks(self.environment)
     }
 
+    /// Returns how long the worker must load before it can run the job.
+    pub(crate) fn start_ms_on(&self, session: &Session) -> f64 {
+        match self.needs_start_on(session) {
+            true => self.start.ms() as f64,
+            false => 0.0,
+        }
+    }
+
     pub(crate) const fn usage_key(&self) -> UsageKey {
         UsageKey {
             owner: self.owner,
@@ -451,17 +465,20 @@ impl Job {
         !self.is_ending && !self.is_paused && !self.is_over_quota
     }
 
-    /// Run time after which a shard is a straggler, in milliseconds; `None` while shards are left to start or
-    /// there are too few samples.
-    pub(crate) fn straggler_ms(&self) -> Option<u64> {
-        let is_tail = self.is_open()
-            && self.pending_shards.in_flight() > 0
-            && self.pending_shards.remaining() == 0;
-        if !is_tail || !self.policy.speculation {
-            return None;
-        }
-        let p95_us = self.run_times.p95_us()?;
-        Some((STRAGGLER_FACTOR * p95_us / 1_000).max(BATCH_TARGET_MS))
+    pub(crate) const fn sends_items(&self) -> bool {
+        self.max_held < u32::MAX
+    }
+
+    /// Whether shards may be copied for being slow.
+    pub(crate) const fn may_copy(&self) -> bool {
+        self.policy.speculation
+    }
+
+    /// Returns how many more overdue shards may be copied now. They may all just be long, so a job that has run for n
+    /// rounds risks only one in n of its `slots`, and can afford to try them in turn.
+    pub(crate) fn guesses_left(&self, slots: u64) -> u64 {
+        let most = 1 + slots * slots / self.completed_count.max(1);
+        most.saturating_sub(self.pending_shards.guesses())
     }
 
     /// Run time after which an attempt is late, in milliseconds; `None` without a time limit.

@@ -24,6 +24,7 @@ mod migrated;
 mod model;
 mod nonces;
 mod outbox;
+mod pace;
 mod pending_shards;
 mod queue_position;
 mod resources;

@@ -29,9 +29,9 @@ pub(crate) const MAX_WAITING: usize = 512;
 /// Once this many shards wait for confirmation, no new ones are started.
 const MAX_AWAITING_VOTES: usize = 1 << 16;
 
-/// Timeout of a straggler's speculative copy: this multiple of the straggler threshold, at least
+/// Timeout of an overdue shard's copy: this multiple of a typical run time, at least
 /// `MIN_COPY_MS`, doubled for each further copy up to `MAX_COPY_DOUBLINGS` times.
-const COPY_FACTOR: u64 = 4;
+const COPY_FACTOR: u64 = 8;
 const MIN_COPY_MS: u64 = 5_000;
 const MAX_COPY_DOUBLINGS: u32 = 6;
 
@@ -42,11 +42,15 @@ pub(crate) struct Holder {
     pub(crate) attempt: AttemptId,
 }
 
-/// A speculative second attempt of a straggling shard.
-#[derive(Debug, Clone, Copy)]
-struct Copied {
-    holder: Holder,
-    since: Millis,
+/// How an idle worker takes over a shard that another one holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Takeover {
+    /// The shard has not started, and is revoked.
+    Move,
+    /// The shard runs on a worker that is known to be slower, or silent.
+    Copy,
+    /// The shard is overdue, and is copied in case its worker is the cause.
+    Guess,
 }
 
 /// An assigned shard.
@@ -95,8 +99,8 @@ pub(crate) struct PendingShards {
     tracked: BTreeMap<u64, Tracked>,
     /// Workers that were lost, and the shards that are blamed for it.
     blamed: BTreeSet<(WorkerId, u64)>,
-    /// Speculative copies of tracked shards.
-    copies: BTreeMap<u64, Copied>,
+    /// Tracked shards whose last holder is a speculative copy.
+    copies: BTreeMap<u64, Takeover>,
     in_flight: u64,
 }
 
@@ -340,24 +344,24 @@ impl PendingShards {
             && !self.suspects.has_any(is_for_others, |_| true)
     }
 
-    /// Assigns a speculative copy of a shard that `first` holds to `second` on `worker`.
-    pub(crate) fn double(
+    /// Assigns a shard that `first` holds to `second` on `worker` too. A moved attempt keeps its number, since workers
+    /// isolate repeated ones at a cost.
+    pub(crate) fn add_attempt(
         &mut self,
         shard: u64,
         first: Holder,
-        second: Holder,
-        worker: &WorkerId,
-        now: Millis,
+        (second, worker): (Holder, &WorkerId),
+        takeover: Takeover,
     ) -> Issued {
         self.track_plain(shard, first);
         let entry = self.entry(shard);
         entry.note_given(worker);
-        entry.copies += 1;
-        let copied = Copied {
-            holder: second,
-            since: now,
-        };
-        self.copies.insert(shard, copied);
+        if takeover == Takeover::Move {
+            entry.attempts = entry.attempts.saturating_sub(1);
+        } else {
+            entry.copies += 1;
+            self.copies.insert(shard, takeover);
+        }
         self.issue_tracked(shard, second)
     }
 
@@ -369,28 +373,43 @@ impl PendingShards {
         }
     }
 
-    /// Speculative copies that have timed out, given the straggler threshold.
-    pub(crate) fn overdue_copies(&self, straggler_ms: u64, now: Millis) -> Vec<Holder> {
-        let copy_timeout_ms = (COPY_FACTOR * straggler_ms).max(MIN_COPY_MS);
-        let overdue = self.copies.iter().filter(|(shard, copied)| {
-            let doublings = self.tracked[shard].copies.saturating_sub(1);
-            let copy_timeout_ms = copy_timeout_ms << doublings.min(MAX_COPY_DOUBLINGS);
-            copied.since.plus(copy_timeout_ms) <= now
-        });
-        overdue.map(|(_, copied)| copied.holder).collect()
+    /// Returns each shard that has a speculative copy, with its first attempt and the copy.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = (u64, Holder, Holder)> {
+        self.copies.keys().filter_map(|shard| {
+            let holders = self.holders(*shard);
+            Some((*shard, *holders.first()?, *holders.last()?))
+        })
     }
 
-    /// Whether a held shard may get a speculative copy: it has only one holder.
-    pub(crate) fn may_double(&self, shard: u64, is_tracked: bool) -> bool {
-        match self.tracked.get(&shard) {
-            Some(it) => it.holders.len() == 1,
-            None => !is_tracked,
-        }
+    /// Returns the number of overdue shards that have a copy.
+    pub(crate) fn guesses(&self) -> u64 {
+        self.copies
+            .values()
+            .filter(|it| **it == Takeover::Guess)
+            .count() as u64
     }
 
-    /// Number of shards with a speculative copy.
-    pub(crate) fn doubled(&self) -> u64 {
-        self.copies.len() as u64
+    /// Returns the timeout of the shard's copy. One on a worker that is known to be faster gets the longest.
+    pub(crate) fn copy_timeout_ms(&self, shard: u64, typical_ms: u64) -> u64 {
+        let doublings = match self.copies.get(&shard) == Some(&Takeover::Guess) {
+            true => self
+                .copies_of(shard)
+                .saturating_sub(1)
+                .min(MAX_COPY_DOUBLINGS),
+            false => MAX_COPY_DOUBLINGS,
+        };
+        let first_ms = typical_ms.saturating_mul(COPY_FACTOR).max(MIN_COPY_MS);
+        first_ms.saturating_mul(1 << doublings)
+    }
+
+    /// Returns the held attempts of a shard, oldest first; empty unless it is tracked.
+    pub(crate) fn holders(&self, shard: u64) -> &[Holder] {
+        self.tracked.get(&shard).map_or(&[], |entry| &entry.holders)
+    }
+
+    /// Whether any shard waits for a worker that has not tried it.
+    pub(crate) fn has_failed_shards(&self) -> bool {
+        self.requeued.len() > self.requeued.len_of(&[])
     }
 
     /// Returns the number of speculative copies ever made of the shard.
@@ -422,11 +441,6 @@ impl PendingShards {
             attempt: entry.attempts,
             is_tracked: true,
         }
-    }
-
-    /// Whether `worker` has already tried the shard without success.
-    pub(crate) fn was_tried_by(&self, shard: u64, worker: &WorkerId) -> bool {
-        self.tried(shard).binary_search(worker).is_ok()
     }
 
     /// Workers that have tried the shard without success.
@@ -687,8 +701,7 @@ impl PendingShards {
         let before = holders.len();
         holders.retain(|holder| *holder != by);
         let left = holders.len();
-        let copy = self.copies.get(&shard);
-        if copy.is_some_and(|copy| left < 2 || copy.holder == by) {
+        if left < 2 {
             self.copies.remove(&shard);
         }
         if before > 0 && left == 0 {
@@ -859,10 +872,7 @@ impl PendingShards {
         let tracked = self.tracked.values();
         let losses: usize = tracked.map(|entry| entry.lost_on().count()).sum();
         assert_eq!(self.blamed.len(), losses, "blame");
-        for (shard, copied) in &self.copies {
-            let holders = &self.tracked[shard].holders;
-            assert!(holders.len() > 1 && holders.contains(&copied.holder));
-        }
+        assert!(self.copies.keys().all(|it| self.holders(*it).len() > 1));
         let known = completed + self.tracked.len() as u64 + plain + self.unchecked();
         let withheld = u64::try_from(self.withheld.len()).unwrap();
         let fresh: u64 = self.fresh.iter().map(|it| it.end - it.start).sum();

@@ -33,20 +33,6 @@ impl<T: Copy + Ord> Round<T> {
         self.note(rest.chain(before).take(most).copied().collect())
     }
 
-    /// Like `look`, from back to front.
-    pub(crate) fn look_back(&mut self, queue: &BTreeSet<T>, most: usize) -> Vec<T> {
-        let last = self.last.filter(|_| queue.len() > most);
-        let before = last.map_or(Bound::Unbounded, Bound::Excluded);
-        let rest = queue.range((Bound::Unbounded, before)).rev();
-        let behind = last.into_iter().flat_map(|last| queue.range(last..).rev());
-        self.note(rest.chain(behind).take(most).copied().collect())
-    }
-
-    /// Resets the cursor to the start.
-    pub(crate) const fn restart(&mut self) {
-        self.last = None;
-    }
-
     fn note(&mut self, found: Vec<T>) -> Vec<T> {
         self.last = found.last().copied();
         found
@@ -73,17 +59,6 @@ mod tests {
         queue.remove(&1);
         assert_eq!(round.look(&queue, 2), [2, 3]);
         assert_eq!(round.look(&queue, 2), [4, 0]);
-        round.restart();
-        assert_eq!(round.look(&queue, 2), [0, 2]);
-    }
-
-    #[test]
-    fn reverse_scan_wraps_around() {
-        let queue: BTreeSet<u32> = (0..5).collect();
-        let mut round = Round::default();
-        assert_eq!(round.look_back(&queue, 2), [4, 3]);
-        assert_eq!(round.look_back(&queue, 2), [2, 1]);
-        assert_eq!(round.look_back(&queue, 2), [0, 4]);
     }
 
     #[test]
@@ -92,7 +67,6 @@ mod tests {
         let mut round = Round::default();
         for _ in 0..3 {
             assert_eq!(round.look(&queue, 3), [0, 1, 2]);
-            assert_eq!(round.look_back(&queue, 4), [2, 1, 0]);
         }
     }
 }

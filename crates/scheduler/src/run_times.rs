@@ -4,7 +4,7 @@
 const PER_DOUBLING: u32 = 2;
 /// Buckets cover up to 2⁴⁰ µs, twelve days. Longer times go into the last one.
 const BUCKETS: usize = 40 * PER_DOUBLING as usize;
-/// Minimum number of samples for a percentile.
+/// Minimum number of samples for a median.
 const MIN_SHARDS: u64 = 5;
 
 /// A histogram of run times. Each bucket ends at most 1.5 times as late as the one before.
@@ -30,24 +30,16 @@ impl RunTimes {
         self.total += 1;
     }
 
-    /// Returns the 95th percentile in microseconds, rounded up to the end of a bucket; `None` with too few samples.
-    pub(crate) fn p95_us(&self) -> Option<u64> {
-        self.exceeded_by_one_in(20)
-    }
-
-    /// Returns the median, rounded like `p95_us`. False reports from a few devices cannot move it.
+    /// Returns the median in microseconds, rounded up to the end of a bucket; `None` with too few samples. False
+    /// reports from a few devices cannot move it.
     pub(crate) fn median_us(&self) -> Option<u64> {
-        self.exceeded_by_one_in(2)
-    }
-
-    fn exceeded_by_one_in(&self, part: u64) -> Option<u64> {
         if self.total < MIN_SHARDS {
             return None;
         }
         let mut above: u64 = 0;
         let last = (0..BUCKETS).rev().find(|bucket| {
             above += u64::from(self.counts[*bucket]);
-            above * part > self.total
+            above * 2 > self.total
         });
         last.map(end_us)
     }
@@ -86,21 +78,18 @@ mod tests {
     }
 
     #[test]
-    fn p95_ignores_a_few_slow_shards() {
+    fn median_ignores_a_few_slow_shards() {
         let mut times = RunTimes::default();
         for _ in 0..4 {
             times.note(1_000);
         }
-        assert_eq!(times.p95_us(), None);
+        assert_eq!(times.median_us(), None);
         for _ in 0..96 {
             times.note(1_000);
         }
         for _ in 0..5 {
             times.note(1_000_000);
         }
-        assert_eq!(times.p95_us(), Some(1_024));
-        times.note(1_000_000);
-        assert!(times.p95_us().unwrap() > 1_000_000);
         assert_eq!(times.median_us(), Some(1_024));
     }
 }

@@ -6,8 +6,10 @@
 mod balance;
 mod changes;
 mod commits;
+mod copies;
 mod dispatch;
 mod filling;
+mod forecast;
 mod handover;
 #[cfg(test)]
 mod invariants;
@@ -19,7 +21,7 @@ mod reports;
 mod results;
 mod runs;
 mod shares;
-mod speculation;
+mod silence;
 mod suspects;
 mod switching;
 mod tickets;
@@ -42,6 +44,7 @@ use crate::job::Job;
 use crate::ledger::Uncommitted;
 use crate::nonces::Nonces;
 use crate::outbox::Outbox;
+use crate::pace::RunModel;
 use crate::rounds::Round;
 use crate::session::Session;
 use crate::timers::{Timer, Timers};
@@ -79,15 +82,17 @@ pub struct Scheduler {
     /// Storage quota state. Affected jobs that store results wait.
     quota_exceeded: QuotaExceeded,
     queues: Queues,
-    /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and workers to steal from.
+    /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.
     suspected_round: Round<JobId>,
     demanding_round: Round<JobId>,
     clearing_round: Round<(u64, SessionId)>,
-    loaded_round: Round<(u64, SessionId)>,
-    /// Scan cursor for workers whose attempts wait for an executor to start.
-    starting_round: Round<(Environment, SessionId)>,
-    /// The last work-stealing scan found nothing; the next one waits for the timer.
+    busy_round: Round<SessionId>,
+    idle_round: Round<(u64, SessionId)>,
+    model: RunModel,
+    /// No worker has changed since the last scan for shards to take over, and its timer has not fired.
     is_balanced: bool,
+    /// The earliest time of the next such scan.
+    next_scan: Millis,
     /// Scan cursor for jobs that can claim more shards.
     claiming_round: Round<JobId>,
     /// Jobs with speculative attempts.
@@ -119,9 +124,11 @@ impl Scheduler {
             suspected_round: Round::default(),
             demanding_round: Round::default(),
             clearing_round: Round::default(),
-            loaded_round: Round::default(),
-            starting_round: Round::default(),
+            busy_round: Round::default(),
+            idle_round: Round::default(),
+            model: RunModel::default(),
             is_balanced: false,
+            next_scan: Millis::default(),
             claiming_round: Round::default(),
             speculating: BTreeSet::new(),
             trust: Trust::new(seed),
@@ -149,6 +156,11 @@ impl Scheduler {
         self.queues.usage.set_time(self.now);
         self.first_serial = self.nonces.peek().1;
         self.note_stall();
+        let new_job = if let Event::JobReady(outline) = &event {
+            Some(outline.job)
+        } else {
+            None
+        };
         self.handle(event);
         while let Some(timer) = self.timers.pop_due(self.now) {
             if timer.is_silence_timeout() && self.is_deferring_timeouts() {
@@ -157,7 +169,7 @@ impl Scheduler {
                 self.fire(timer);
             }
         }
-        self.dispatch();
+        self.dispatch(new_job);
         self.look_for_shards();
         self.persist_changes();
         self.emit_drained();
@@ -325,6 +337,8 @@ impl Scheduler {
                 credit,
             } => self.on_joined(session, worker, device, slots, credit),
             Event::WorkerDetached { session } => self.on_detached(session),
+            Event::WorkerSilent { session } => self.on_silent(session),
+            Event::WorkerResponsive { session } => self.on_responsive(session),
             Event::WorkerResumed {
                 session,
                 worker,
@@ -402,6 +416,7 @@ impl Scheduler {
     fn on_control(&mut self, id: JobId, command: Command) {
         if let Some(job) = self.jobs.change(id) {
             job.control(command);
+            self.is_balanced = false;
         }
     }
 
@@ -424,14 +439,18 @@ impl Scheduler {
                 }
             }
             Timer::Grace(session) => self.end_session(session, SessionEnd::Vanished),
-            Timer::Speculate(job) => self.speculate(job),
+            Timer::Silence(session) => self.on_silent(session),
             Timer::Lease(session) => self.expire_leases(session),
             Timer::Pause(session) => {
                 if let Some(it) = self.sessions.change(session) {
                     it.is_paused = false;
                 }
             }
-            Timer::Balance => self.is_balanced = false,
+            Timer::Wake => self.wake_resting(),
+            Timer::Balance => {
+                self.is_balanced = false;
+                self.revoke_overdue_copies();
+            }
         }
     }
 
@@ -451,6 +470,7 @@ impl Scheduler {
             self.timers.set(Timer::Reclaim(id), at);
         }
         self.queues.usage.add_job(job.usage_key());
+        self.model.add_job(job.environment);
         self.jobs.insert(id, job);
     }
 }

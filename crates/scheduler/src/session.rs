@@ -2,21 +2,26 @@
 //!
 //! Change an attempt's state through [`Session::set_state`], which keeps the counters consistent.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+mod runs;
 
-use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
+use std::collections::{BTreeMap, VecDeque};
+
+use shared::ids::{AttemptId, JobId, Nonce, WorkerId};
 use shared::limits::{MAX_SLOTS, MAX_UNDISPOSED_RESULTS};
 use shared::time::Millis;
 use shared::wire::{Disposition, Held};
 
-use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
+use crate::assignment_batch::{AssignmentBatch, Slot, SlotState};
 use crate::candidates::Limits;
 use crate::event::{DeviceIdentity, Environment, Owner};
+use crate::pace::Pace;
 use crate::pending_shards::Lost;
-use crate::rounds::{JobsRound, Round};
+use crate::rounds::JobsRound;
 use crate::speed::{Latency, Speed};
 use crate::status::Status;
 use crate::usage::UsageKey;
+
+pub(crate) use runs::Run;
 
 /// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
 /// more results than this.
@@ -56,16 +61,6 @@ impl Share {
     fn fill(&self) -> u64 {
         u64::from(self.held) * FULL / u64::from(self.capacity.max(1))
     }
-}
-
-/// An attempt that a slot runs.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Run {
-    pub(crate) attempt: AttemptId,
-    pub(crate) job: JobId,
-    pub(crate) slot: Slot,
-    /// Lower bound on its run time so far, in milliseconds.
-    pub(crate) run_ms: u64,
 }
 
 /// A worker's reports on a running attempt.
@@ -115,7 +110,8 @@ pub(crate) struct Unproved {
 pub(crate) struct QueuePositions {
     pub(crate) idle: Option<u64>,
     pub(crate) wanting: Option<u64>,
-    pub(crate) backlog: Option<u64>,
+    pub(crate) is_busy: bool,
+    pub(crate) is_resting: bool,
     pub(crate) free: Option<u64>,
     pub(crate) away: Option<u64>,
     pub(crate) is_reserved: bool,
@@ -126,8 +122,6 @@ pub(crate) struct QueuePositions {
     pub(crate) is_out_of_data: bool,
     /// The usage key that the worker's busy slots are charged to, and their number.
     pub(crate) charged: Option<(UsageKey, u32)>,
-    /// The worker's entries in the index of starting workers.
-    pub(crate) starting: Vec<Environment>,
     /// The load charged to each owner.
     pub(crate) loads: Vec<(Owner, u64)>,
 }
@@ -148,12 +142,17 @@ pub(crate) struct Session {
     pub(crate) is_clearing: bool,
     /// The worker gets no new work, and its session ends once it holds nothing.
     pub(crate) is_draining: bool,
+    /// Other workers would finish the unassigned shards sooner, so this one is not offered any for a while.
+    pub(crate) is_resting: bool,
     /// The latest assignment is a suspect shard, which must run alone.
     pub(crate) is_alone: bool,
     pub(crate) batches: BTreeMap<Nonce, AssignmentBatch>,
     pub(crate) shares: BTreeMap<JobId, Share>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
+    pub(crate) pace: Pace,
+    /// Set while the worker does not respond, to the attempts that were taken from it.
+    pub(crate) silence: Option<Box<[Held]>>,
     pub(crate) status: Status,
     /// The last reports on long attempts. Attempts that are no longer held are dropped with the next update.
     pub(crate) updates: BTreeMap<AttemptId, Reported>,
@@ -167,9 +166,10 @@ pub(crate) struct Session {
     /// Start of its current work: the last result, or the first assignment after being idle.
     pub(crate) busy_since: Millis,
     pub(crate) positions: QueuePositions,
-    /// Scan cursors for jobs that it may run, and for idle workers that may steal its attempts.
+    /// Scan cursors for jobs that it may run.
     pub(crate) jobs_round: JobsRound,
-    pub(crate) takers_round: Round<(u64, SessionId)>,
+    /// The attempts that have a slot, with their start times (see `runs`).
+    started: Vec<(AttemptId, Millis)>,
     held: u32,
     taken: u32,
     rejections: u32,
@@ -194,11 +194,14 @@ impl Session {
             is_paused: false,
             is_clearing: false,
             is_draining: false,
+            is_resting: false,
             is_alone: false,
             batches: BTreeMap::new(),
             shares: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
+            pace: Pace::default(),
+            silence: None,
             status: Status::new(device.group),
             updates: BTreeMap::new(),
             primary: None,
@@ -207,7 +210,7 @@ impl Session {
             busy_since: now,
             positions: QueuePositions::default(),
             jobs_round: JobsRound::default(),
-            takers_round: Round::default(),
+            started: Vec::new(),
             held: 0,
             taken: 0,
             rejections: 0,
@@ -238,7 +241,11 @@ impl Session {
 
     /// Whether the worker may be given work at all.
     pub(crate) const fn is_active(&self) -> bool {
-        self.is_connected && !self.is_paused && !self.is_draining && self.limit > 0
+        self.is_connected
+            && self.silence.is_none()
+            && !self.is_paused
+            && !self.is_draining
+            && self.limit > 0
     }
 
     /// Whether it takes no work because it has reached its data limit.
@@ -319,6 +326,7 @@ impl Session {
     /// Whether the worker has an idle slot and may be given an attempt for it.
     pub(crate) const fn is_idle(&self) -> bool {
         self.is_active()
+            && !self.is_resting
             && !self.is_reserved()
             && self.remaining_credit() > 0
             && self.held.saturating_add(self.unproved.attempts) < self.slots
@@ -327,15 +335,11 @@ impl Session {
     /// Whether it is busy but down to half its target queue, and so due for a refill.
     pub(crate) fn is_wanting(&self) -> bool {
         self.is_active()
+            && !self.is_resting
             && !self.is_reserved()
             && self.remaining_credit() > 0
             && !self.is_idle()
             && 2 * self.fill() <= FULL
-    }
-
-    /// Attempts that no slot runs yet.
-    pub(crate) const fn queued(&self) -> u32 {
-        self.held.saturating_sub(self.slots)
     }
 
     pub(crate) const fn busy_slots(&self) -> u32 {
@@ -344,45 +348,6 @@ impl Session {
         } else {
             self.slots
         }
-    }
-
-    /// Best estimate of the attempts that are running: those reported as started, then the oldest others.
-    /// Heartbeats are too rare to report short ones.
-    pub(crate) fn running(&self) -> BTreeSet<AttemptId> {
-        let mut batches: Vec<_> = self.batches.iter().collect();
-        batches.sort_unstable_by_key(|(_, batch)| batch.serial);
-        let held = batches.into_iter().flat_map(|(nonce, batch)| {
-            let held = batch.slots().filter(|(_, slot)| slot.is_held());
-            held.map(|(index, slot)| (attempt(*nonce, index), slot))
-        });
-        let (mut running, waiting): (Vec<_>, Vec<_>) =
-            held.partition(|(_, slot)| slot.running_since().is_some());
-        let free = (self.slots as usize).saturating_sub(running.len());
-        running.extend(waiting.into_iter().take(free));
-        running.into_iter().map(|(attempt, _)| attempt).collect()
-    }
-
-    /// The attempts of [`Session::running`], with their run times.
-    pub(crate) fn runs(&self, now: Millis) -> Vec<Run> {
-        let runs = self.running().into_iter().filter_map(|attempt| {
-            let batch = self.batches.get(&attempt.nonce)?;
-            let slot = batch.slot(attempt.index)?;
-            Some(Run {
-                attempt,
-                job: batch.segment(attempt.index)?.0,
-                slot,
-                run_ms: self.run_ms(batch, slot, now),
-            })
-        });
-        runs.collect()
-    }
-
-    /// Lower bound on a running attempt's run time, in milliseconds. It started before its worker reported
-    /// it; without a report, the later of the last result and the assignment is used.
-    fn run_ms(&self, batch: &AssignmentBatch, slot: Slot, now: Millis) -> u64 {
-        let at_latest = batch.sent.max(self.busy_since);
-        let said = slot.running_since().unwrap_or(at_latest);
-        now.since(at_latest.min(said))
     }
 
     /// Returns the part of the worker's capacity that all its jobs take, in millionths.
@@ -402,16 +367,6 @@ impl Session {
         })
     }
 
-    /// Returns how long the queued attempts will keep the worker busy, in microseconds; `None` while it holds a job
-    /// whose run time is unknown.
-    pub(crate) fn queue_us(&self) -> Option<u64> {
-        let mut total = 0_u64;
-        for share in self.shares.values().filter(|share| share.held > 0) {
-            total = total.saturating_add(share.speed.shard_us()?.saturating_mul(share.held.into()));
-        }
-        Some(total / u64::from(self.held.max(1)) * u64::from(self.queued()) / u64::from(self.slots))
-    }
-
     /// Adds an assignment batch that the worker holds.
     pub(crate) fn add_batch(&mut self, nonce: Nonce, batch: AssignmentBatch, now: Millis) {
         if self.held == 0 {
@@ -427,6 +382,7 @@ impl Session {
         self.held += batch.held();
         self.taken += batch.taken();
         self.batches.insert(nonce, batch);
+        self.start_next(now);
     }
 
     /// Removes a batch to change several of its attempts. Follow with [`Session::put_batch`].
@@ -516,10 +472,12 @@ impl Session {
         }
     }
 
-    /// Counts a rejection. Returns the backoff in milliseconds after too many consecutive ones.
-    pub(crate) fn note_rejection(&mut self) -> Option<u64> {
+    /// Counts a rejection. Returns the backoff in milliseconds after too many consecutive ones. Each slot may also
+    /// return the shards that wait behind a slow one, which `is_behind_slow` says.
+    pub(crate) fn note_rejection(&mut self, is_behind_slow: bool) -> Option<u64> {
+        let excused = if is_behind_slow { 2 * self.slots } else { 0 };
         self.rejections = self.rejections.saturating_add(1);
-        let beyond = self.rejections.checked_sub(MAX_REJECTIONS)?;
+        let beyond = self.rejections.checked_sub(MAX_REJECTIONS + excused)?;
         Some(
             PAUSE_MS
                 .0

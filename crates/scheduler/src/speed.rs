@@ -52,18 +52,31 @@ impl Speed {
 /// Moving average of the time from an assignment to an idle worker until its first result, less
 /// the run time: network, signature and the worker's own machinery.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Latency(Option<u64>);
+pub(crate) struct Latency {
+    mean_ms: Option<u64>,
+    /// Follows shorter samples at once and longer ones slowly, since one stall says little about the link.
+    low_ms: u64,
+}
 
 impl Latency {
     pub(crate) fn note(&mut self, ms: u64) {
         let sample = ms.min(MAX_LATENCY_MS);
-        self.0 = Some(self.0.map_or(sample, |old| (3 * old + sample) / 4));
+        let limit = self
+            .mean_ms
+            .map_or(BATCH_TARGET_MS, |_| self.low_ms * 5 / 4 + 1);
+        self.low_ms = sample.min(limit);
+        self.mean_ms = Some(self.mean_ms.map_or(sample, |old| (3 * old + sample) / 4));
+    }
+
+    /// Returns the latency that forecasts assume.
+    pub(crate) const fn delay_ms(self) -> f64 {
+        self.low_ms as f64
     }
 
     /// Returns how long one assignment should keep a worker busy, in microseconds. At least two round trips, or a
     /// distant worker would look slow and get ever smaller batches.
     pub(crate) fn target_us(self) -> u64 {
-        1000 * BATCH_TARGET_MS.max(2 * self.0.unwrap_or(0))
+        1000 * BATCH_TARGET_MS.max(2 * self.mean_ms.unwrap_or(0))
     }
 }
 
@@ -99,7 +112,7 @@ pub(crate) fn guided(
     let share = remaining
         .div_ceil(2 * all_slots.max(1))
         .saturating_mul(slots);
-    let finest_us = FINEST_US.max(1000 * latency.0.unwrap_or(0));
+    let finest_us = FINEST_US.max(1000 * latency.mean_ms.unwrap_or(0));
     let shards_in = |time_us: u64| own_us.map_or(0, |us| time_us * slots / us.max(1));
     let whole_share = remaining
         .saturating_add(in_flight)
@@ -149,7 +162,15 @@ mod tests {
             "not finer than 10 ms"
         );
         assert_eq!(
-            guided((100, 0), (2, 16), Some(100), Latency(Some(50))),
+            guided(
+                (100, 0),
+                (2, 16),
+                Some(100),
+                Latency {
+                    mean_ms: Some(50),
+                    low_ms: 50
+                }
+            ),
             1_000,
             "nor than a round trip"
         );

@@ -101,6 +101,11 @@ impl Status {
         })
     }
 
+    pub(crate) fn is_transferring(&self) -> bool {
+        let report = self.report.as_ref();
+        report.is_some_and(|it| !it.loading.is_empty() || !it.uploading.is_empty())
+    }
+
     /// The last time at which an executor may have been loading.
     pub(crate) fn last_loading(&self, now: Millis) -> Option<Millis> {
         match self.loading() {

@@ -18,29 +18,31 @@ pub(crate) enum Timer {
     Backoff(JobId),
     /// Check whether any device is left that might compile a job that others could not.
     CompileError(JobId),
-    /// Check for stragglers.
-    Speculate(JobId),
+    /// A disconnected worker has not reconnected at once.
+    Silence(SessionId),
     /// A disconnected session's grace period ends.
     Grace(SessionId),
     /// A lease may have run out.
     Lease(SessionId),
     /// The backoff of a worker that refused everything ends.
     Pause(SessionId),
-    /// Idle workers look again for queued work elsewhere.
+    /// Idle workers look again for shards to take over.
     Balance,
+    /// Resting workers are offered work again.
+    Wake,
 }
 
 impl Timer {
     /// Whether the timer fires because a worker was silent for too long.
     pub(crate) const fn is_silence_timeout(self) -> bool {
         match self {
-            Self::Grace(_) | Self::Lease(_) => true,
+            Self::Silence(_) | Self::Grace(_) | Self::Lease(_) => true,
             Self::Retry(_)
             | Self::Reclaim(_)
             | Self::Backoff(_)
             | Self::CompileError(_)
-            | Self::Speculate(_)
             | Self::Pause(_)
+            | Self::Wake
             | Self::Balance => false,
         }
     }
@@ -58,6 +60,12 @@ impl Timers {
             self.queue.remove(&(old, timer));
         }
         self.queue.insert((at, timer));
+    }
+
+    pub(crate) fn set_if_earlier(&mut self, timer: Timer, at: Millis) {
+        if self.due.get(&timer).is_none_or(|old| at < *old) {
+            self.set(timer, at);
+        }
     }
 
     pub(crate) fn cancel(&mut self, timer: Timer) {

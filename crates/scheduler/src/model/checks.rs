@@ -118,6 +118,7 @@ impl Checks {
                 self.excused.extend(owed);
                 self.forget_session(*session);
             }
+            Event::WorkerSilent { session } => self.forget_live(*session),
             Event::WorkerLeft { session } => {
                 self.credits.remove(session);
                 self.forget_session(*session);
@@ -171,6 +172,7 @@ impl Checks {
                 }
             }
             Event::Results { .. }
+            | Event::WorkerResponsive { .. }
             | Event::WorkerSuspended { .. }
             | Event::NumericClassReported { .. }
             | Event::WorkerStatus { .. }
@@ -322,7 +324,7 @@ impl Checks {
         self.known.insert(nonce);
     }
 
-    /// Asserts that a held shard is copied to at most one other worker, in a batch of its own.
+    /// Asserts that a held shard is copied to at most one other worker, in a batch of its job alone.
     fn check_double(
         &mut self,
         key: (JobId, u64),
@@ -338,7 +340,7 @@ impl Checks {
             live.len() == 1 && holder != Some(session),
             "{key:?}: {live:?}"
         );
-        assert!(number >= 2 && jobs.len() == 1 && jobs[0].shards.len() == 1);
+        assert!(number >= 2 && jobs.len() == 1);
     }
 
     fn note_given(&mut self, key: (JobId, u64), session: SessionId) {
@@ -430,11 +432,15 @@ impl Checks {
     }
 
     fn forget_session(&mut self, session: SessionId) {
+        self.forget_live(session);
+        self.owed.retain(|(owed_to, _)| *owed_to != session);
+    }
+
+    fn forget_live(&mut self, session: SessionId) {
         let sent = &self.sent;
         for attempts in self.live.values_mut() {
             attempts.retain(|attempt| sent[&attempt.nonce].session != session);
         }
-        self.owed.retain(|(owed_to, _)| *owed_to != session);
     }
 
     fn mark_live(&mut self, attempt: AttemptId) {

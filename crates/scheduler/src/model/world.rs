@@ -591,6 +591,10 @@ impl World {
                 self.connect(index);
             }
             2..4 => device.is_frozen = !device.is_frozen,
+            5 if self.reporting > 0 => {
+                self.step(Event::WorkerSilent { session });
+                self.step(Event::WorkerResponsive { session });
+            }
             4 => {
                 let limit = self.rng.pick(&[0, 1, 10, 1_000]);
                 device.outbox.push_back(Event::Credit { session, limit });

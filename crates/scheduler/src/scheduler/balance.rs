@@ -1,156 +1,312 @@
-//! Work stealing: idle workers take over attempts that are queued at other workers.
+//! Work stealing and speculative execution: an idle slot takes the shard that is forecast to finish last, if it would
+//! finish it sooner (LATE: Zaharia et al., OSDI 2008).
 //!
-//! Near the end of a job, or when a worker joins late, some workers are idle while others hold attempts that
-//! they will not start soon. Those are revoked and reassigned. If the first worker has started one meanwhile,
-//! the first result wins.
+//! A shard that has not started moves. One that runs is copied, and the first result wins.
 
-use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, SessionId};
-use shared::limits::BATCH_TARGET_MS;
+use shared::ids::SessionId;
+use shared::limits::{BATCH_TARGET_MS, MAX_ATTEMPTS_PER_LEAF, MAX_BATCHED_SHARD_MS};
 
 use super::Scheduler;
-use crate::assignment_batch::attempt;
+use super::filling::{Filling, capacity};
+use super::forecast::{FreeSlots, MARGIN, MARGIN_MS, Outlook, Phase, rested_at, review_ms};
+use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::job::Job;
-use crate::pending_shards::Holder;
-use crate::session::Session;
+use crate::pending_shards::{Holder, Takeover};
 use crate::timers::Timer;
 
-/// Attempts that would start within this time are not stolen, in milliseconds.
-const MIN_STEAL_WAIT_MS: u64 = BATCH_TARGET_MS;
+/// Workers, and attempts, that one scan examines for each of `config.looks`.
+const WORKERS_PER_LOOK: usize = 16;
+const ATTEMPTS_PER_LOOK: usize = 128;
 
-/// A worker's speed estimate is out of date once no result has come for this many batch durations. That happens when
-/// slow shards follow fast ones.
-const OVERDUE_BATCHES: u64 = 3;
+/// A copy must save at least this share of the time that it costs, plus these milliseconds.
+const COPY_MARGIN: (f64, f64) = (0.4, 50.0);
 
-/// Maximum backlogged workers examined per step, and idle workers for each of them.
-const MAX_LOOKED_AT: usize = 8;
+/// An idle worker, and the shards that it takes over in this scan. They are of one job.
+struct Taker {
+    id: SessionId,
+    free: FreeSlots,
+    shards: Vec<(Holder, Outlook, Takeover)>,
+}
+
+/// The state of one job during a scan.
+struct JobScan {
+    /// Indices of the takers that may still get a shard, each with its start delay and run time, quickest last.
+    offers: Vec<(usize, f64, f64)>,
+    /// The latest finish among the shards examined so far. Copying one that ends before it would gain nothing.
+    end_ms: f64,
+    /// The number of overdue shards that may still be copied.
+    guesses: u64,
+}
 
 impl Scheduler {
-    /// Moves queued work to workers that got nothing in this step, and sets a timer while both exist.
+    /// Scans for shards to take over, and sets a timer while workers are idle beside work.
     pub(super) fn balance(&mut self) {
         let queues = &self.queues;
-        let is_moving = !queues.idle.is_empty() && !queues.backlog.is_empty();
-        if is_moving && !self.is_balanced && !self.uncommitted.is_too_much(self.now) {
-            self.relieve_some();
-        }
-        let queues = &self.queues;
-        let is_waiting = !queues.idle.is_empty() && (queues.has_work() || is_moving);
+        let is_uneven = !queues.idle.is_empty() && !queues.busy.is_empty();
+        let is_waiting = !queues.idle.is_empty() && queues.has_work();
         let is_suspecting = !queues.suspected.is_empty() && !queues.free.is_empty();
-        if !is_waiting && !is_suspecting {
-            self.timers.cancel(Timer::Balance);
-            self.is_balanced = false;
-        } else if !self.timers.is_set(Timer::Balance) {
+        let may_scan = is_uneven && !self.uncommitted.is_too_much(self.now);
+        if may_scan && !self.is_balanced {
+            let mut due = self.next_scan;
+            if self.now >= due {
+                due = self.now.plus(review_ms(self.scan())).max(self.next_scan);
+                self.is_balanced = true;
+            }
+            self.timers.set_if_earlier(Timer::Balance, due);
+        }
+        if is_waiting || is_suspecting || (!may_scan && (is_uneven || !self.speculating.is_empty()))
+        {
             self.timers
-                .set(Timer::Balance, self.now.plus(MIN_STEAL_WAIT_MS));
+                .set_if_earlier(Timer::Balance, self.now.plus(BATCH_TARGET_MS));
+        } else if !is_uneven {
+            self.timers.cancel(Timer::Balance);
         }
     }
 
-    /// Steals from the workers with the longest backlog first.
-    fn relieve_some(&mut self) {
-        let loaded = self
-            .loaded_round
-            .look_back(&self.queues.backlog, MAX_LOOKED_AT);
-        let mut has_moved = false;
-        for (_, id) in loaded {
-            has_moved |= self.relieve(id);
-        }
-        self.is_balanced = !has_moved;
-        if has_moved {
-            self.loaded_round.restart();
-        }
-    }
-
-    /// Moves part of a worker's backlog to idle workers. Returns whether anything moved.
-    fn relieve(&mut self, id: SessionId) -> bool {
-        let Some(giver) = self.sessions.get_mut_unmarked(id) else {
-            return false;
+    /// Returns the total time of the shortest attempt, in milliseconds.
+    fn scan(&mut self) -> u64 {
+        let mut outlooks = self.latest_first();
+        let most = WORKERS_PER_LOOK * self.config.looks.min(outlooks.len());
+        let idle = self.idle_round.look(&self.queues.idle, most);
+        let cost = (outlooks.len() + idle.len()) as u64;
+        let takers = idle.into_iter().map(|(_, id)| Taker {
+            id,
+            free: self.forecast(&self.sessions[&id], drop),
+            shards: Vec::new(),
+        });
+        let mut takers: Vec<Taker> = takers.collect();
+        // Idle slots are kept for shards that will either start or become movable in a moment.
+        let is_undecided = |(holder, it): &&(Holder, Outlook)| {
+            it.phase == Phase::Waiting && !self.is_revocable(&self.jobs[&it.run.job], *holder, *it)
         };
-        let idle = giver.takers_round.look(&self.queues.idle, MAX_LOOKED_AT);
-        let Some(giver) = self.sessions.get(&id) else {
-            return false;
-        };
-        let silent_ms = self.now.since(giver.busy_since);
-        let is_overdue = silent_ms >= OVERDUE_BATCHES * giver.latency.target_us() / 1000;
-        let waits_ms = match giver.queue_us() {
-            Some(us) if !is_overdue => us / 1000,
-            Some(_) | None => silent_ms,
-        };
-        if waits_ms < MIN_STEAL_WAIT_MS {
-            return false;
-        }
-        // An estimate that has already been exceeded must not keep cold workers away for ever.
-        let waits_ms = waits_ms.max(silent_ms);
-        let takers: Vec<&Session> = idle
+        let undecided: BTreeSet<_> = outlooks
             .iter()
-            .filter_map(|(_, idle)| self.sessions.get(idle))
+            .filter(is_undecided)
+            .map(|(_, it)| it.run.job)
             .collect();
-        let free: u32 = takers.iter().map(|it| it.slots - it.busy_slots()).sum();
-        let queued = giver.queued();
-        let count = queued.min(free.max(queued.div_ceil(2)));
-        let moved = self.last_queued(id, giver, &takers, count as usize, waits_ms);
-        for holder in &moved {
-            self.take_back(*holder);
-            self.revoke(*holder);
+        outlooks.retain(|(_, it)| it.phase != Phase::Overdue || !undecided.contains(&it.run.job));
+        // A move is a certain gain, and the copy of an overdue shard a guess.
+        outlooks.sort_by_key(|(_, it)| it.phase == Phase::Overdue);
+        let mut jobs = BTreeMap::new();
+        let totals = outlooks
+            .iter()
+            .map(|(_, it)| it.run.run_ms as f64 + it.finish_ms);
+        let shortest_ms = totals
+            .filter(|it| it.is_finite())
+            .reduce(f64::min)
+            .unwrap_or(0.0) as u64;
+        self.next_scan = rested_at(self.now, cost, shortest_ms);
+        for (holder, outlook) in outlooks {
+            let job = &self.jobs[&outlook.run.job];
+            if job.is_open() && (jobs.len() < self.config.looks || jobs.contains_key(&job.id)) {
+                let scan = jobs.entry(job.id);
+                let scan = scan.or_insert_with(|| self.begin_scan(job, &takers));
+                self.offer(job, (holder, outlook), scan, &mut takers);
+            }
+        }
+        for taker in takers {
+            self.take_over(taker);
+        }
+        shortest_ms
+    }
+
+    /// Forecasts the attempts of the next busy workers. Those of this step are left out: their revocation would be sent
+    /// before their assignment.
+    fn latest_first(&mut self) -> Vec<(Holder, Outlook)> {
+        let mut outlooks = Vec::new();
+        for _ in 0..self.queues.busy.len() {
+            for id in self.busy_round.look(&self.queues.busy, 1) {
+                let session = &self.sessions[&id];
+                self.forecast(session, |outlook| {
+                    let attempt = outlook.run.attempt;
+                    if session.batches[&attempt.nonce].serial < self.first_serial {
+                        outlooks.push((
+                            Holder {
+                                session: id,
+                                attempt,
+                            },
+                            outlook,
+                        ));
+                    }
+                });
+            }
+            if outlooks.len() >= ATTEMPTS_PER_LOOK * self.config.looks {
+                break;
+            }
+        }
+        outlooks.sort_by(|(_, a), (_, b)| a.finish_ms.total_cmp(&b.finish_ms));
+        outlooks.reverse();
+        outlooks
+    }
+
+    fn begin_scan(&self, job: &Job, takers: &[Taker]) -> JobScan {
+        let typical_ms = self.model.typical_ms(job.environment);
+        let offers = takers
+            .iter()
+            .enumerate()
+            .rev()
+            .filter_map(|(index, taker)| {
+                let session = &self.sessions[&taker.id];
+                // Speed must not decide who checks a result.
+                let (delay_ms, run_ms) = match job.is_checked() {
+                    true => (0.0, typical_ms),
+                    false => (session.latency.delay_ms(), self.run_ms(session, job)),
+                };
+                self.may_run_now(session, job)
+                    .then(|| (index, delay_ms + job.start_ms_on(session), run_ms))
+            });
+        let mut offers: Vec<_> = offers.collect();
+        offers.sort_by(|a, b| (b.1 + b.2).total_cmp(&(a.1 + a.2)));
+        JobScan {
+            offers,
+            end_ms: 0.0,
+            guesses: job.guesses_left(self.queues.slots_for(job)),
+        }
+    }
+
+    /// Gives a shard to the quickest taker that may run it, if that is clearly sooner.
+    fn offer(
+        &self,
+        job: &Job,
+        (holder, outlook): (Holder, Outlook),
+        scan: &mut JobScan,
+        takers: &mut [Taker],
+    ) {
+        let is_lost = outlook.finish_ms.is_infinite();
+        let (takeover, size) = match outlook.phase {
+            Phase::Waiting => (Takeover::Move, 1.0),
+            Phase::Running { size } => (Takeover::Copy, size),
+            Phase::Overdue => (Takeover::Guess, 1.0),
+        };
+        let is_tail = job.may_copy() && job.pending_shards.remaining() == 0;
+        let is_allowed = match takeover {
+            Takeover::Move => self.is_revocable(job, holder, outlook),
+            Takeover::Copy => is_lost || (is_tail && outlook.finish_ms > scan.end_ms),
+            Takeover::Guess => is_tail && scan.guesses > 0,
+        };
+        if !is_allowed || !self.is_leading(job, holder, outlook) {
+            return;
+        }
+        let (margin, margin_ms) = if takeover == Takeover::Move {
+            (MARGIN, MARGIN_MS)
+        } else {
+            COPY_MARGIN
+        };
+        let mut end_ms = outlook.finish_ms;
+        for position in (0..scan.offers.len()).rev().take(self.config.looks) {
+            let (index, ready_ms, run_ms) = scan.offers[position];
+            let (taker, run_ms) = (&mut takers[index], size * run_ms);
+            let limit_ms = outlook.finish_ms - margin * run_ms - margin_ms;
+            if ready_ms + run_ms >= limit_ms {
+                break;
+            }
+            let finish_ms = taker.free.finish_ms(ready_ms, run_ms);
+            if finish_ms >= limit_ms || !self.has_capacity(taker, job, takeover, finish_ms) {
+                scan.offers.remove(position);
+            } else if self.may_take(taker, job, (holder, outlook.run.slot.shard), takeover) {
+                taker.free.occupy_until(finish_ms);
+                taker.shards.push((holder, outlook, takeover));
+                scan.guesses -= u64::from(takeover == Takeover::Guess);
+                end_ms = finish_ms;
+                break;
+            }
+        }
+        if takeover != Takeover::Guess && end_ms.is_finite() {
+            scan.end_ms = scan.end_ms.max(end_ms);
+        }
+    }
+
+    /// Whether a revocation would arrive before the attempt starts. Workers pass short shards to their executors early.
+    fn is_revocable(&self, job: &Job, holder: Holder, outlook: Outlook) -> bool {
+        let session = &self.sessions[&holder.session];
+        let run_ms = self.run_ms(session, job);
+        let is_long = self.model.workload(job.environment).is_measured()
+            && run_ms >= MAX_BATCHED_SHARD_MS as f64;
+        let lead_ms = if self.model.workload(job.environment).is_transfer_bound() {
+            // Two waiting shards for each slot may be on the link already.
+            2.0 * self.model.typical_ms(job.environment) + BATCH_TARGET_MS as f64
+        } else if is_long {
+            MARGIN_MS
+        } else {
+            BATCH_TARGET_MS as f64
+        };
+        job.needs_start_on(session)
+            || outlook.finish_ms - run_ms >= session.latency.delay_ms() + lead_ms
+    }
+
+    /// Whether a taker has an idle slot left. Short shards may also queue, up to one batch.
+    fn has_capacity(&self, taker: &Taker, job: &Job, takeover: Takeover, finish_ms: f64) -> bool {
+        let session = &self.sessions[&taker.id];
+        let taken = taker.shards.len() as u32;
+        let held = session.shares.get(&job.id).map_or(0, |it| it.held);
+        let may_queue = takeover == Takeover::Move && finish_ms <= BATCH_TARGET_MS as f64;
+        let is_compatible = |(_, first, _): &(Holder, Outlook, Takeover)| {
+            first.run.job == job.id && !job.pending_shards.is_suspect(first.run.slot.shard)
+        };
+        taker.shards.first().is_none_or(is_compatible)
+            && (may_queue || session.held() + taken < session.slots)
+            && held + taken < capacity(session, job, &self.trust)
+            && taken < session.remaining_credit().min(MAX_ATTEMPTS_PER_LEAF as u32)
+            && taken < job.allowance(session, &self.trust)
+    }
+
+    /// Whether a taker may run a shard that another worker holds. Workers that have not tried it go first.
+    fn may_take(
+        &self,
+        taker: &Taker,
+        job: &Job,
+        (holder, shard): (Holder, u64),
+        takeover: Takeover,
+    ) -> bool {
+        let session = &self.sessions[&taker.id];
+        let shards = &job.pending_shards;
+        let mut tried = shards.tried(shard).to_vec();
+        if takeover == Takeover::Move && tried.contains(&session.worker) {
+            return false;
+        }
+        for other in shards.holders(shard).iter().chain([&holder]) {
+            if other.session == taker.id {
+                return false;
+            }
+            let worker = &self.sessions[&other.session].worker;
+            if !tried.contains(worker) {
+                tried.push(worker.clone());
+            }
+        }
+        let is_alone = session.is_free() && taker.shards.is_empty() && self.may_reserve();
+        let candidates = job.candidates(&self.queues.active);
+        (is_alone || !shards.is_suspect(shard))
+            && shards.may_get(shard, session.identity(), &tried, candidates)
+    }
+
+    fn take_over(&mut self, taker: Taker) {
+        let Some(id) = taker.shards.first().map(|(_, it, _)| it.run.job) else {
+            return;
+        };
+        let (nonce, serial) = self.nonces.peek();
+        let mut shards = taker.shards;
+        shards.sort_by_key(|(_, it, _)| it.run.slot.shard);
+        let issued = shards
+            .into_iter()
+            .zip(0..)
+            .map(|((from, outlook, takeover), index)| {
+                let (session, attempt) = (taker.id, attempt(nonce, index));
+                self.add_attempt(from, Holder { session, attempt }, outlook, takeover)
+            });
+        let issued: Vec<_> = issued.collect();
+        let (session, job) = (&self.sessions[&taker.id], &self.jobs[&id]);
+        let is_alone = job.pending_shards.is_suspect(issued[0].shard);
+        let batch = AssignmentBatch::new(serial, self.now, session.held() == 0);
+        let mut filling = Filling::new(batch, session.fill());
+        filling.add(id, capacity(session, job, &self.trust), &issued, self.now);
+        self.note_assigned(taker.id, id);
+        self.send(taker.id, filling);
+        if let Some(session) = self.sessions.settle(taker.id) {
+            session.is_alone = is_alone;
+            self.queues.reposition_session(taker.id, session, true);
         }
         self.reposition_changed();
-        self.serve_idle();
-        !moved.is_empty()
-    }
-
-    /// Returns up to `count` queued attempts of `giver`, newest first, that one of `takers` may run. Attempts that were
-    /// only just sent are left out.
-    fn last_queued(
-        &self,
-        id: SessionId,
-        giver: &Session,
-        takers: &[&Session],
-        count: usize,
-        waits_ms: u64,
-    ) -> Vec<Holder> {
-        let mut batches: Vec<_> = giver.batches.iter().collect();
-        batches.sort_unstable_by_key(|(_, batch)| Reverse(batch.serial));
-        batches
-            .into_iter()
-            .flat_map(|(nonce, batch)| batch.slots().rev().map(move |slot| (nonce, batch, slot)))
-            .filter(|(_, _, (_, slot))| slot.is_held())
-            .take(giver.queued() as usize)
-            .filter(|(_, batch, (index, slot))| {
-                slot.running_since().is_none()
-                    && self.now.since(batch.sent) >= MIN_STEAL_WAIT_MS
-                    && batch.segment(*index).is_some_and(|(job, _)| {
-                        self.may_any_take(takers, job, slot.shard, waits_ms)
-                    })
-            })
-            .take(count)
-            .map(|(nonce, _, (index, _))| Holder {
-                session: id,
-                attempt: attempt(*nonce, index),
-            })
-            .collect()
-    }
-
-    /// Whether one of `takers` may run a shard that another worker holds, and could start it within `waits_ms`.
-    fn may_any_take(&self, takers: &[&Session], job: JobId, shard: u64, waits_ms: u64) -> bool {
-        self.jobs.get(&job).is_some_and(|job| {
-            let is_sooner = |taker: &Session| {
-                let is_deferred = self.queues.affinity.defers(&taker.status, job.environment);
-                !job.needs_start_on(taker) || (job.start.ms() < waits_ms && !is_deferred)
-            };
-            takers
-                .iter()
-                .any(|it| is_sooner(it) && self.may_take(it, job, shard))
-        })
-    }
-
-    /// Whether `taker` may run a shard that another worker holds.
-    pub(super) fn may_take(&self, taker: &Session, job: &Job, shard: u64) -> bool {
-        let candidates = job.candidates(&self.queues.active);
-        !job.excludes(taker)
-            && !job.pending_shards.was_tried_by(shard, &taker.worker)
-            && job.allowance(taker, &self.trust) > 0
-            && job
-                .pending_shards
-                .may_get(shard, taker.identity(), &[], candidates)
     }
 }

@@ -1,7 +1,6 @@
 //! Follow-up for changed jobs and sessions: requeue, persist and notify.
 
 use super::Scheduler;
-use super::speculation::expect_stragglers;
 use crate::event::ShardResults;
 use crate::session::Session;
 use crate::timers::Timer;
@@ -15,9 +14,11 @@ impl Scheduler {
         self.jobs.for_each_changed(|job| {
             job.close_checks();
             self.queues.reposition_job(job, false);
-            expect_stragglers(job, &mut self.timers, self.now);
         });
         while let Some((id, session)) = self.sessions.pop_changed() {
+            self.is_balanced = false;
+            session.is_resting = false;
+            session.start_next(self.now);
             self.queues.reposition_session(id, session, false);
             if session.is_draining {
                 self.draining.insert(id);

@@ -137,7 +137,6 @@ impl Scheduler {
             Timer::Reclaim(id),
             Timer::Backoff(id),
             Timer::CompileError(id),
-            Timer::Speculate(id),
         ] {
             self.timers.cancel(timer);
         }
@@ -146,6 +145,7 @@ impl Scheduler {
             self.withdraw_job(*session, id);
         }
         self.queues.remove_job(&job);
+        self.model.remove_job(job.environment);
         let progress = job.progress(&self.queues.active, 0);
         self.outbox.job_ended(id, progress, ending);
     }

@@ -11,12 +11,15 @@ use shared::ids::{JobId, SessionId};
 use shared::limits::MAX_JOBS_PER_LEAF;
 
 use super::Scheduler;
-use super::filling::{Filling, capacity, wanted};
+use super::filling::{Filling, capacity, streamed, wanted};
+use super::forecast::{rested_at, review_ms};
 use super::queues::Queues;
 use crate::assignment_batch::{AssignmentBatch, attempt};
+use crate::job::Horizon;
 use crate::pending_shards::Holder;
 use crate::resources::Resources;
 use crate::rounds::JobsRound;
+use crate::timers::Timer;
 
 /// Divisor of `config.looks` for the cheaper scans: refilling busy workers, and jobs with requirements.
 const WANTING_PART: usize = 8;
@@ -26,15 +29,35 @@ const MAX_BATCHES: usize = 3;
 
 impl Scheduler {
     /// Assigns available work to the workers that can take it.
-    pub(super) fn dispatch(&mut self) {
+    pub(super) fn dispatch(&mut self, new_job: Option<JobId>) {
+        if new_job.is_some() {
+            self.wake_resting();
+            self.next_scan = self
+                .next_scan
+                .min(rested_at(self.now, self.queues.slots, 0));
+        }
         self.reposition_changed();
         if !self.uncommitted.is_too_much(self.now) {
             self.serve_suspects();
             self.serve_idle();
-            self.relieve_starting();
+            if let Some(job) = new_job {
+                self.preempt_copies(job);
+            }
             self.serve_wanting();
         }
+        if !self.queues.has_work() && !self.queues.resting.is_empty() {
+            self.wake_resting();
+            self.reposition_changed();
+        }
         self.balance();
+    }
+
+    /// Ends all rests, as any change to a session does.
+    pub(super) fn wake_resting(&mut self) {
+        self.timers.cancel(Timer::Wake);
+        for id in &self.queues.resting {
+            self.sessions.change(*id);
+        }
     }
 
     pub(super) fn serve_idle(&mut self) {
@@ -89,7 +112,7 @@ impl Scheduler {
             last = Bound::Excluded(position);
             if self.serve_session(position.1) {
                 misses = 0;
-            } else {
+            } else if !self.queues.resting.contains(&position.1) {
                 misses += 1;
             }
         }
@@ -98,7 +121,8 @@ impl Scheduler {
     /// Gives a worker as many batches as it should get. Returns whether it got any.
     pub(super) fn serve_session(&mut self, id: SessionId) -> bool {
         let mut batches = 0;
-        while batches < MAX_BATCHES && self.assign_batch(id) {
+        let is_refill = self.sessions.get(&id).is_some_and(|it| !it.is_idle());
+        while batches < MAX_BATCHES && self.assign_batch(id, is_refill) {
             batches += 1;
         }
         if let Some(session) = self.sessions.settle(id) {
@@ -107,7 +131,7 @@ impl Scheduler {
         batches > 0
     }
 
-    fn assign_batch(&mut self, id: SessionId) -> bool {
+    fn assign_batch(&mut self, id: SessionId, is_refill: bool) -> bool {
         let (_, serial) = self.nonces.peek();
         let Some(session) = self.sessions.get_mut_unmarked(id) else {
             return false;
@@ -119,8 +143,20 @@ impl Scheduler {
         let mut filling = Filling::new(batch, session.fill());
         let Queues { jobs, slots, .. } = &self.queues;
         let jobs = jobs.look(&mut session.jobs_round, self.config.looks, *slots);
+        let remaining = jobs
+            .iter()
+            .map(|it| self.jobs[it].pending_shards.remaining());
+        filling.backlog = remaining.fold(0, u64::saturating_add);
+        filling.is_refill = is_refill;
         self.fill(id, &jobs, &mut filling);
         if filling.jobs.is_empty() {
+            if let Some((until, session)) = filling
+                .too_slow_until
+                .zip(self.sessions.get_mut_unmarked(id))
+            {
+                session.is_resting = true;
+                self.timers.set_if_earlier(Timer::Wake, until);
+            }
             return false;
         }
         self.send(id, filling);
@@ -174,12 +210,38 @@ impl Scheduler {
             return false;
         };
         let capacity = capacity(session, job, &self.trust);
-        let count = wanted(session, job, capacity, filling, self.queues.slots_for(job))
-            .min(job.allowance(session, &self.trust));
+        let sizing = (self.queues.slots_for(job), self.run_ms(session, job));
+        let is_streamed =
+            self.model.workload(job.environment).is_transfer_bound() && job.sends_items();
+        let (count, capacity) = match is_streamed
+            && capacity > session.slots
+            && !session.is_idle()
+            && filling.is_refill
+        {
+            true => streamed(session, job, capacity, filling),
+            false => (wanted(session, job, capacity, filling, sizing), capacity),
+        };
+        let count = count.min(job.allowance(session, &self.trust));
         if count == 0 || filling.jobs.len() == MAX_JOBS_PER_LEAF {
             return false;
         }
-        let Some(job) = self.jobs.change(job_id) else {
+        let useful = self.useful_shards(id, job_id, filling.backlog);
+        let count = count.min(useful.saturating_sub(filling.batch.len()));
+        if count == 0 {
+            let horizon = self.jobs[&job_id].horizon;
+            let review = |it: Horizon| {
+                self.now
+                    .plus(review_ms(it.at.since(self.now)))
+                    .max(it.valid_until)
+            };
+            filling.too_slow_until = filling
+                .too_slow_until
+                .into_iter()
+                .chain(horizon.map(review))
+                .min();
+            return false;
+        }
+        let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
             return false;
         };
         let holder = |index: u32| Holder {

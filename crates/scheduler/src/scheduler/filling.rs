@@ -15,12 +15,21 @@ use crate::trust::Trust;
 /// `add` jobs that a worker holds: they are instant, so two full batches.
 const ADD_CAPACITY: u32 = 2 * MAX_JOBS_PER_LEAF as u32;
 
+/// Even near the end of a job, each slot gets its next shard ahead if the round trip is more than this share of one.
+const MIN_HIDDEN_SHARE: f64 = 0.02;
+
 /// An assignment batch being filled, and its worker's resulting load.
 pub(super) struct Filling {
     pub(super) batch: AssignmentBatch,
     pub(super) jobs: Vec<JobAssignment>,
     pub(super) capacities: Vec<u32>,
     pub(super) uses_gpu: bool,
+    /// Unassigned shards of all jobs that are offered to the worker.
+    pub(super) backlog: u64,
+    /// The worker has no idle slot, so those that have one were served before it.
+    pub(super) is_refill: bool,
+    /// Set if the worker was too slow for a job, to the time for another look.
+    pub(super) too_slow_until: Option<Millis>,
     /// The worker's load including this batch, in millionths of its capacity.
     fill: u64,
 }
@@ -32,6 +41,9 @@ impl Filling {
             jobs: Vec::new(),
             capacities: Vec::new(),
             uses_gpu: false,
+            backlog: 0,
+            is_refill: false,
+            too_slow_until: None,
             fill,
         }
     }
@@ -78,7 +90,7 @@ pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
 }
 
 /// See [`speed::guided`].
-pub(super) fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u64) -> u32 {
+fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u64) -> u32 {
     let own_us = session
         .shares
         .get(&job.id)
@@ -97,7 +109,7 @@ pub(super) fn wanted(
     job: &Job,
     capacity: u32,
     filling: &Filling,
-    all_slots: u64,
+    (all_slots, run_ms): (u64, f64),
 ) -> u32 {
     let share = session.shares.get(&job.id);
     if job.excludes(session) || (job.needs_gpu() && (filling.uses_gpu || session.uses_gpu())) {
@@ -106,7 +118,11 @@ pub(super) fn wanted(
     let added = filling.batch.len();
     let held = share.map_or(0, |share| share.held);
     let remaining = job.pending_shards.remaining();
-    let most = capacity.min(guided(session, job, remaining, all_slots));
+    let has_two_rounds = remaining + job.pending_shards.in_flight() >= 2 * all_slots;
+    let prefetches = (filling.is_refill || has_two_rounds)
+        && session.latency.delay_ms() > MIN_HIDDEN_SHARE * run_ms;
+    let prefetched = if prefetches { 2 * session.slots } else { 0 };
+    let most = capacity.min(guided(session, job, remaining, all_slots).max(prefetched));
     let is_idle = session.held() + added < session.slots;
     if !is_idle && 2 * held > most {
         return 0;
@@ -119,4 +135,28 @@ pub(super) fn wanted(
         .min(unfilled.max(at_least))
         .min(session.remaining_credit().saturating_sub(added))
         .min(space)
+}
+
+/// Like [`wanted`], for shards that are mostly transfer. A slot has one downloading, one running and one uploading, and
+/// each result is replaced at once: in batches, the two directions of a link would take turns. Also returns the capacity
+/// at which the worker is due for that refill.
+pub(super) fn streamed(
+    session: &Session,
+    job: &Job,
+    capacity: u32,
+    filling: &Filling,
+) -> (u32, u32) {
+    let window = capacity
+        .max(job.max_held.min(3 * session.slots))
+        .min(MAX_ATTEMPTS_PER_LEAF as u32);
+    let added = filling.batch.len();
+    let space = window
+        .saturating_sub(session.held())
+        .min(session.remaining_credit());
+    let count = if job.excludes(session) {
+        0
+    } else {
+        space.saturating_sub(added)
+    };
+    (count, 2 * (window - 1))
 }

@@ -100,8 +100,6 @@ impl Scheduler {
         let mut expected = Affinity::default();
         for (id, session) in self.sessions.iter() {
             expected.add_report(*id, &session.status, session.positions.idle);
-            let starting: Vec<_> = session.starting().map(|(it, _)| it).collect();
-            expected.move_starting(*id, &[], &starting);
         }
         assert_eq!(self.queues.affinity, expected);
         let out_of_data = self.sessions.values().filter(|it| it.is_out_of_data());

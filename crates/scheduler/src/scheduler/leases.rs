@@ -98,6 +98,7 @@ impl Scheduler {
                 }
             }
         }
+        session.note_reported_starts(self.now);
         if others.iter().any(|(_, stage)| has_begun(*stage)) {
             let worker = session.worker.clone();
             self.forgive(&worker);
@@ -128,9 +129,9 @@ impl Scheduler {
     }
 
     /// Backs a worker off after too many consecutive refusals.
-    pub(super) fn count_rejection(&mut self, id: SessionId) {
+    pub(super) fn count_rejection(&mut self, id: SessionId, is_behind_slow: bool) {
         if let Some(session) = self.sessions.change(id)
-            && let Some(pause_ms) = session.note_rejection()
+            && let Some(pause_ms) = session.note_rejection(is_behind_slow)
         {
             session.is_paused = true;
             self.timers.set(Timer::Pause(id), self.now.plus(pause_ms));
@@ -143,7 +144,8 @@ impl Scheduler {
             .iter()
             .any(|it| it.reason != RejectionReason::DataLimit)
         {
-            self.count_rejection(id);
+            let has_waited = |it: &Rejected| it.reason == RejectionReason::ExpiredInQueue;
+            self.count_rejection(id, rejections.iter().all(has_waited));
         }
         let mut budget = MAX_LISTED;
         for rejection in rejections {

@@ -11,9 +11,6 @@ use super::Scheduler;
 use crate::event::{JobKind, Profile};
 use crate::pending_shards::Holder;
 
-/// A shard whose progress has risen this recently is never a straggler, in milliseconds.
-const PROGRESS_GRACE_MS: u64 = 60_000;
-
 /// A worker's rights to the checkpoint of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CheckpointAccess {
@@ -49,13 +46,6 @@ impl Scheduler {
         }
         let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);
         self.renew(id, &[Held { range, stage }]);
-    }
-
-    /// Whether an attempt's progress has risen within the time after which it would be a straggler.
-    pub(super) fn is_advancing(&self, holder: Holder, straggler_ms: u64) -> bool {
-        let session = self.sessions.get(&holder.session);
-        let progress = session.and_then(|it| it.progress(holder.attempt));
-        progress.is_some_and(|(_, at)| self.now.since(at) <= straggler_ms.max(PROGRESS_GRACE_MS))
     }
 
     /// Whether an attempt has stored a checkpoint. Such a shard makes progress, so it is not blamed if the worker is

@@ -13,6 +13,9 @@ use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
 
+/// Time that a worker gets to reconnect before idle ones take over its shards, in milliseconds.
+const RECONNECT_MS: u64 = 2_000;
+
 /// How a session ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SessionEnd {
@@ -55,6 +58,8 @@ impl Scheduler {
                 session.limit = credit;
                 session.busy_since = self.now;
                 self.timers.cancel(Timer::Grace(id));
+                self.timers.cancel(Timer::Silence(id));
+                self.end_silence(id);
                 self.forget_migrated(id, true);
                 self.take_back_unlisted(id, held);
                 self.renew(id, held);
@@ -76,6 +81,8 @@ impl Scheduler {
             && session.is_connected
         {
             session.is_connected = false;
+            self.timers
+                .set(Timer::Silence(id), self.now.plus(RECONNECT_MS));
             self.timers
                 .set(Timer::Grace(id), self.now.plus(RESUME_GRACE_MS));
             if self.queues.away.len() >= self.config.max_away
@@ -160,8 +167,8 @@ impl Scheduler {
                 job.members.remove(&id);
             }
         }
-        for timer in [Timer::Grace(id), Timer::Lease(id), Timer::Pause(id)] {
-            self.timers.cancel(timer);
+        for timer in [Timer::Silence, Timer::Grace, Timer::Lease, Timer::Pause] {
+            self.timers.cancel(timer(id));
         }
         self.workers.remove(&session.worker);
         self.queues.remove_session(id, &session);

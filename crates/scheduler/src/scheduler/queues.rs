@@ -23,9 +23,10 @@ pub(crate) struct Queues {
     pub(super) idle: BTreeSet<(u64, SessionId)>,
     /// Busy sessions that are due for a refill.
     pub(super) wanting: BTreeSet<(u64, SessionId)>,
-    /// Sessions with attempts that wait for a slot, by the time until the last of them is started,
-    /// in microseconds.
-    pub(super) backlog: BTreeSet<(u64, SessionId)>,
+    /// Sessions that hold attempts.
+    pub(super) busy: BTreeSet<SessionId>,
+    /// Sessions that are left out of `idle` and `wanting` for being too slow.
+    pub(super) resting: BTreeSet<SessionId>,
     /// Sessions that hold nothing.
     pub(super) free: BTreeSet<(u64, SessionId)>,
     /// Sessions without a connection.
@@ -91,7 +92,8 @@ impl Queues {
         let positions = &session.positions;
         move_entry(&mut self.idle, id, positions.idle, None);
         move_entry(&mut self.wanting, id, positions.wanting, None);
-        move_entry(&mut self.backlog, id, positions.backlog, None);
+        self.busy.remove(&id);
+        self.resting.remove(&id);
         move_entry(&mut self.free, id, positions.free, None);
         move_entry(&mut self.away, id, positions.away, None);
         self.note_clearing(id, false);
@@ -104,7 +106,6 @@ impl Queues {
         self.active.out_of_data -= usize::from(positions.is_out_of_data);
         self.affinity
             .remove_report(id, &session.status, positions.idle);
-        self.affinity.move_starting(id, &positions.starting, &[]);
         self.usage.replace(positions.charged, None);
     }
 
@@ -136,14 +137,16 @@ impl Queues {
         session: &mut Session,
         was_served: bool,
     ) {
-        let stamp = self.stamp();
         let old = std::mem::take(&mut session.positions);
+        // Warm workers are tried newest first, and one that was too slow should be last.
+        let is_last = old.is_resting && !session.status.warm().is_empty();
+        let stamp = if is_last { 0 } else { self.stamp() };
         let keep = |position: Option<u64>| position.filter(|_| !was_served).unwrap_or(stamp);
-        let is_backlogged = session.is_connected && session.queued() > 0;
         let new = QueuePositions {
             idle: session.is_idle().then(|| keep(old.idle)),
             wanting: session.is_wanting().then(|| keep(old.wanting)),
-            backlog: is_backlogged.then(|| session.queue_us().unwrap_or(u64::MAX)),
+            is_busy: session.held() > 0,
+            is_resting: session.is_resting,
             free: session.is_free().then(|| keep(old.free)),
             away: (!session.is_connected).then(|| old.away.unwrap_or(stamp)),
             is_reserved: session.is_reserved(),
@@ -158,18 +161,20 @@ impl Queues {
                 .primary
                 .filter(|_| session.is_connected && session.held() > 0)
                 .map(|primary| (primary, session.busy_slots())),
-            starting: session.starting().map(|(it, _)| it).collect(),
             loads: session.loads().collect(),
         };
         self.jobs.replace_loads(&old.loads, &new.loads);
         self.usage.replace(old.charged, new.charged);
         self.affinity
-            .move_starting(id, &old.starting, &new.starting);
-        self.affinity
             .move_idle(id, &session.status, old.idle, new.idle);
         move_entry(&mut self.idle, id, old.idle, new.idle);
         move_entry(&mut self.wanting, id, old.wanting, new.wanting);
-        move_entry(&mut self.backlog, id, old.backlog, new.backlog);
+        if new.is_busy != old.is_busy && !self.busy.remove(&id) {
+            self.busy.insert(id);
+        }
+        if new.is_resting != old.is_resting && !self.resting.remove(&id) {
+            self.resting.insert(id);
+        }
         move_entry(&mut self.free, id, old.free, new.free);
         move_entry(&mut self.away, id, old.away, new.away);
         self.note_clearing(id, session.is_clearing);

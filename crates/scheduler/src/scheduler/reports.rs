@@ -52,7 +52,7 @@ impl Scheduler {
         let has_more_data = new.data_left.unwrap_or(u64::MAX) > old.data_left.unwrap_or(u64::MAX);
         // Counted as a rejection, so that alternating rejections and reports end in a backoff.
         if has_more_data && self.lift_data_limit(id) {
-            self.count_rejection(id);
+            self.count_rejection(id, false);
         }
     }
 

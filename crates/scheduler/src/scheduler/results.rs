@@ -8,11 +8,13 @@ use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposition, ResultBatch, ResultRow};
 
 use super::Scheduler;
+use super::copies::Race;
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Active;
 use crate::checks::ResultSource;
 use crate::job::{Delivery, Job, Reply};
 use crate::outbox::{Outbox, continues};
+use crate::pace::RunModel;
 use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::trust::Trust;
@@ -42,11 +44,17 @@ impl Scheduler {
             outbox: &mut self.outbox,
             stats_by_job: BTreeMap::new(),
             is_round_trip: false,
+            races: Vec::new(),
+            first_sent: self.now,
         };
         for results in result_batches {
             intake.take_results(results);
         }
-        intake.note_pace();
+        intake.teach(&mut self.model);
+        intake.note_throughput();
+        for race in intake.races {
+            self.note_race(race);
+        }
     }
 }
 
@@ -55,6 +63,9 @@ impl Scheduler {
 struct JobResults {
     rows: u64,
     run_us: u64,
+    /// Slot time that the server saw the results take.
+    observed_ms: u64,
+    has_failures: bool,
 }
 
 /// State for processing one message of results.
@@ -70,6 +81,9 @@ struct IncomingResults<'a> {
     stats_by_job: BTreeMap<JobId, JobResults>,
     /// The message is short, and completes everything that an idle worker was given.
     is_round_trip: bool,
+    races: Vec<Race>,
+    /// The time of the oldest assignment that the message has results of.
+    first_sent: Millis,
 }
 
 impl IncomingResults<'_> {
@@ -78,7 +92,9 @@ impl IncomingResults<'_> {
         let Some(mut batch) = self.session.take_batch(nonce) else {
             return self.dispose_closed(&results);
         };
+        self.first_sent = self.first_sent.min(batch.sent);
         self.note_latency(&mut batch, &results);
+        let running = self.session.runs_in(nonce, &batch, self.now);
         let mut rows = results.rows.into_iter().peekable();
         while let Some(row) = rows.peek() {
             let Some((job, indices)) = batch.segment(row.index) else {
@@ -89,6 +105,15 @@ impl IncomingResults<'_> {
             };
             let of_job = std::iter::from_fn(|| rows.next_if(|row| indices.contains(&row.index)));
             self.take_rows(&mut batch, nonce, job, of_job);
+        }
+        for run in running {
+            if let Some(stats) = self.stats_by_job.get_mut(&run.job)
+                && batch
+                    .slot(run.attempt.index)
+                    .is_some_and(|it| !it.is_held())
+            {
+                stats.observed_ms += run.run_ms;
+            }
         }
         self.session.put_batch(nonce, batch);
     }
@@ -147,6 +172,18 @@ impl IncomingResults<'_> {
                 }
                 (SlotState::Held { .. } | SlotState::Taken | SlotState::Late, Some(job)) => {
                     stats.add(row.result.duration_us);
+                    stats.has_failures |= !row.result.has_returned();
+                    if slot.is_tracked && slot.is_held() && row.result.has_returned() {
+                        let observed_ms = self.session.elapsed_ms(attempt, self.now);
+                        let others = job.pending_shards.holders(slot.shard).iter();
+                        self.races
+                            .extend(others.filter(|it| **it != holder).map(|loser| Race {
+                                job: job_id,
+                                winner: holder,
+                                winner_ms: row.result.duration_ms().max(observed_ms) as f64,
+                                loser: *loser,
+                            }));
+                    }
                     let delivery = Delivery {
                         from: result_source(self.id, self.session),
                         attempt,
@@ -177,6 +214,7 @@ impl IncomingResults<'_> {
         }
         let sum = self.stats_by_job.entry(job).or_default();
         sum.rows += stats.rows;
+        sum.has_failures |= stats.has_failures;
         sum.run_us = sum.run_us.saturating_add(stats.run_us);
     }
 
@@ -201,9 +239,37 @@ impl IncomingResults<'_> {
         }
     }
 
+    /// Gives the model the observed run times, which include transfers but not loading. A reported time can only raise
+    /// them, and only to the time since the assignment. Failing fast does not count as being fast.
+    fn teach(&mut self, model: &mut RunModel) {
+        let last_loading = self.session.status.last_loading(self.now);
+        let since_loading_ms = self.now.since(last_loading.unwrap_or_default());
+        for (id, stats) in &self.stats_by_job {
+            let is_telling = stats.rows > 0 && !stats.has_failures;
+            let Some(job) = self.jobs.get(id).filter(|_| is_telling) else {
+                continue;
+            };
+            let slots = stats.rows.min(self.session.slots.into());
+            // Results that overtake the running attempts have taken at least the time since the previous ones.
+            let gap_ms = self.now.since(self.session.busy_since);
+            let gap_ms = gap_ms.saturating_sub(self.session.latency.delay_ms() as u64);
+            let observed_ms = stats.observed_ms.max(gap_ms).min(slots * since_loading_ms);
+            let possible_ms = slots * (self.now.since(self.first_sent) + 1);
+            let reported_ms = (stats.run_us as f64 / 1000.0).min(possible_ms as f64);
+            let run_ms = reported_ms.max(observed_ms as f64) / stats.rows as f64;
+            let pace = &mut self.session.pace;
+            model.note_results(
+                job.environment,
+                pace,
+                (stats.rows, run_ms, reported_ms / stats.rows as f64),
+                self.now,
+            );
+        }
+    }
+
     /// Updates the shard run time from the reported time or the observed throughput, whichever is slower, so
     /// that protocol overhead counts too. Time spent loading does not.
-    fn note_pace(&mut self) {
+    fn note_throughput(&mut self) {
         let rows: u64 = self.stats_by_job.values().map(|stats| stats.rows).sum();
         if rows == 0 {
             return;
@@ -220,7 +286,7 @@ impl IncomingResults<'_> {
             let Some(by_run) = stats.run_us.checked_div(stats.rows) else {
                 continue;
             };
-            let sends_items = self.jobs.get(id).is_some_and(|job| job.max_held < u32::MAX);
+            let sends_items = self.jobs.get(id).is_some_and(Job::sends_items);
             let shard_us = by_run.max(match self.is_round_trip && !sends_items {
                 true => by_wall / ROUND_TRIP_PARTS,
                 false => by_wall,

@@ -37,6 +37,7 @@ mod policy;
 mod requirements;
 mod restart;
 mod sharing;
+mod silence;
 mod speculation;
 mod suspects;
 mod sybil;

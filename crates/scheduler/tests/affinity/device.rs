@@ -6,11 +6,14 @@ use scheduler::{Environment, WorkerStatus};
 use shared::ids::AttemptId;
 use shared::wire::{AttemptRange, Held, Stage};
 
+/// Time for which a terminated executor blocks its slot.
+const SPIN_US: u64 = 2_000_000;
+
 /// An attempt as a device sees it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Task {
     pub(crate) attempt: AttemptId,
-    /// Index of its job in the scenario.
+    /// Index of its environment.
     pub(crate) job: usize,
     pub(crate) run_us: u64,
     pub(crate) start_us: u64,
@@ -22,13 +25,15 @@ struct Executor {
     start_us: u64,
     is_loading: bool,
     task: Option<Task>,
+    /// A revoked attempt still occupies it.
+    is_blocked: bool,
     /// The end of its current or last activity.
     until_us: u64,
 }
 
 impl Executor {
     const fn is_busy(&self) -> bool {
-        self.is_loading || self.task.is_some()
+        self.is_loading || self.is_blocked || self.task.is_some()
     }
 }
 
@@ -57,6 +62,7 @@ impl Device {
     pub(crate) fn advance(&mut self, now_us: u64) -> Vec<Task> {
         let mut finished = Vec::new();
         for executor in self.executors.iter_mut().filter(|it| it.until_us <= now_us) {
+            executor.is_blocked = false;
             if !std::mem::take(&mut executor.is_loading) {
                 finished.extend(executor.task.take());
             } else if let Some(task) = executor.task {
@@ -86,20 +92,31 @@ impl Device {
             job: task.job,
             start_us: task.start_us,
             is_loading: true,
+            is_blocked: false,
             task: Some(task),
             until_us: now_us + task.start_us,
         });
     }
 
-    /// Drops attempts that are not running. An executor goes on loading.
-    pub(crate) fn revoke(&mut self, range: AttemptRange) {
+    /// Drops attempts, and returns the slot time that they waste. An executor goes on loading, and a running attempt
+    /// blocks it for as long as a restart would take.
+    pub(crate) fn revoke(&mut self, range: AttemptRange, now_us: u64) -> u64 {
         let is_revoked = |task: &Task| {
             task.attempt.nonce == range.nonce && range.indices().contains(&task.attempt.index)
         };
         self.queue.retain(|task| !is_revoked(task));
-        for executor in self.executors.iter_mut().filter(|it| it.is_loading) {
-            executor.task.take_if(|task| is_revoked(task));
+        let mut wasted_us = 0;
+        for executor in &mut self.executors {
+            if let Some(task) = executor.task.take_if(|task| is_revoked(task))
+                && !executor.is_loading
+            {
+                let began_us = executor.until_us - task.run_us;
+                executor.until_us = executor.until_us.min(now_us + SPIN_US + task.start_us);
+                executor.is_blocked = true;
+                wasted_us += executor.until_us - began_us;
+            }
         }
+        wasted_us
     }
 
     pub(crate) fn next_us(&self) -> Option<u64> {

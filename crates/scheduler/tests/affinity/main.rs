@@ -1,7 +1,9 @@
-//! Total rate and fair shares of jobs with a start cost, in simulated time.
+//! Efficiency on uneven fleets, and rate and fair shares of jobs with a start cost, in simulated time.
 
 mod classroom;
 mod device;
+mod fleets;
+mod scripts;
 mod simulation;
 mod visits;
 

@@ -18,6 +18,8 @@ use shared::wire::{AttemptRange, ResultBatch, ResultRow, ResultStatus, ShardResu
 use super::device::{Device, Task};
 
 const COMMIT_US: u64 = 5_000;
+/// Time after which the server reports a silent device, in seconds.
+const SILENCE: f64 = 2.5;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DeviceSpec {
@@ -52,8 +54,31 @@ pub(crate) struct Scenario {
     pub(crate) limit: f64,
 }
 
+/// The parts of a scenario that differ from shard to shard, or change over time.
+#[derive(Clone, Copy)]
+pub(crate) struct Dynamics<'a> {
+    /// The jobs share an environment, and each is submitted when the one before has ended.
+    pub(crate) is_session: bool,
+    /// Devices that leave keep their connections open.
+    pub(crate) leave_silently: bool,
+    /// Gives the factor on the run time for a device, a job and a shard.
+    pub(crate) factor: &'a dyn Fn(usize, usize, u64) -> f64,
+    /// Gives the time at which a device joins, in seconds.
+    pub(crate) joins_at: &'a dyn Fn(usize) -> f64,
+}
+
+pub(crate) const STATIC: Dynamics<'_> = Dynamics {
+    is_session: false,
+    leave_silently: false,
+    factor: &|_, _, _| 1.0,
+    joins_at: &|_| 0.0,
+};
+
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
+    /// For each job, the slot time of finished and of revoked attempts until its end, in microseconds.
+    pub(crate) finished_us: Vec<u64>,
+    pub(crate) wasted_us: Vec<u64>,
     /// For each job: its committed shards, and the time of its end in seconds.
     pub(crate) completed: Vec<u64>,
     pub(crate) ended_at: Vec<Option<f64>>,
@@ -82,6 +107,7 @@ struct Peer {
 
 struct Simulation<'a> {
     scenario: &'a Scenario,
+    dynamics: Dynamics<'a>,
     scheduler: Scheduler,
     peers: Vec<Peer>,
     /// By time, then by order of creation.
@@ -92,6 +118,10 @@ struct Simulation<'a> {
 }
 
 pub(crate) fn simulate(scenario: &Scenario) -> Outcome {
+    simulate_with(scenario, STATIC)
+}
+
+pub(crate) fn simulate_with(scenario: &Scenario, dynamics: Dynamics<'_>) -> Outcome {
     let peers = scenario.devices.iter().map(|spec| Peer {
         device: Device::new(spec.slots.into(), spec.executors),
         reported: None,
@@ -101,6 +131,7 @@ pub(crate) fn simulate(scenario: &Scenario) -> Outcome {
     });
     let mut simulation = Simulation {
         scenario,
+        dynamics,
         scheduler: Scheduler::new([1; 32], SchedulerConfig::default()),
         peers: peers.collect(),
         agenda: BTreeMap::new(),
@@ -110,6 +141,8 @@ pub(crate) fn simulate(scenario: &Scenario) -> Outcome {
             completed: vec![0; scenario.jobs.len()],
             ended_at: vec![None; scenario.jobs.len()],
             starts: 0,
+            finished_us: vec![0; scenario.jobs.len()],
+            wasted_us: vec![0; scenario.jobs.len()],
         },
     };
     simulation.prepare();
@@ -122,7 +155,8 @@ impl Simulation<'_> {
     fn prepare(&mut self) {
         for (index, spec) in self.scenario.devices.iter().enumerate() {
             let session = session(index);
-            self.step(Event::WorkerJoined {
+            let joins_us = us((self.dynamics.joins_at)(index));
+            let joined = Event::WorkerJoined {
                 session,
                 worker: format!("device-{index}").parse().expect("a valid name"),
                 device: DeviceIdentity {
@@ -133,18 +167,47 @@ impl Simulation<'_> {
                 },
                 slots: spec.slots,
                 credit: 2_048,
-            });
-            self.plan(0, Happening::Wakes(index));
-            self.plan(BEAT_INTERVAL_MS * 1000, Happening::Beats(index));
+            };
+            self.plan(joins_us, Happening::AtServer(joined));
+            self.plan(joins_us, Happening::Wakes(index));
+            self.plan(joins_us + BEAT_INTERVAL_MS * 1000, Happening::Beats(index));
             if let Some(at) = spec.leaves_at {
-                let event = Event::WorkerDetached { session };
+                let (at, event) = match self.dynamics.leave_silently {
+                    true => (at + SILENCE, Event::WorkerSilent { session }),
+                    false => (at, Event::WorkerDetached { session }),
+                };
                 self.plan(us(at), Happening::AtServer(event));
             }
         }
         for (index, spec) in self.scenario.jobs.iter().enumerate() {
-            let event = Event::JobReady(Box::new(outline(index, spec)));
-            self.plan(us(spec.submitted_at), Happening::AtServer(event));
+            if index == 0 || !self.dynamics.is_session {
+                self.submit(index, us(spec.submitted_at));
+            }
         }
+    }
+
+    fn submit(&mut self, index: usize, at_us: u64) {
+        let outline = JobOutline {
+            environment: Environment(self.environment(index) as u128),
+            ..outline(index, &self.scenario.jobs[index])
+        };
+        self.plan(
+            at_us,
+            Happening::AtServer(Event::JobReady(Box::new(outline))),
+        );
+    }
+
+    const fn environment(&self, job: usize) -> usize {
+        if self.dynamics.is_session { 0 } else { job }
+    }
+
+    /// Returns the first job that has not ended.
+    fn current(&self) -> usize {
+        self.outcome
+            .ended_at
+            .iter()
+            .position(Option::is_none)
+            .unwrap_or(0)
     }
 
     fn run(&mut self) {
@@ -178,8 +241,13 @@ impl Simulation<'_> {
                 self.advance(index);
             }
             Happening::Revoked(index, ranges) => {
-                for range in ranges {
-                    self.peers[index].device.revoke(range);
+                if !self.has_left(index, self.now_us) {
+                    let job = self.current();
+                    for range in ranges {
+                        self.outcome.wasted_us[job] +=
+                            self.peers[index].device.revoke(range, self.now_us);
+                    }
+                    self.advance(index);
                 }
             }
             Happening::Wakes(index) => self.advance(index),
@@ -208,6 +276,8 @@ impl Simulation<'_> {
             self.send_up(index, 0, Event::WorkerStatus { session, status });
         }
         for task in finished {
+            let job = self.current();
+            self.outcome.finished_us[job] += task.run_us;
             let batches = vec![result(task)];
             self.send_up(
                 index,
@@ -268,6 +338,9 @@ impl Simulation<'_> {
                 Effect::JobEnded { job, .. } => {
                     let index = self.job_index(job);
                     self.outcome.ended_at[index] = Some(self.now_us as f64 / 1e6);
+                    if self.dynamics.is_session && index + 1 < self.scenario.jobs.len() {
+                        self.submit(index + 1, self.now_us + us(self.scenario.round_trip));
+                    }
                 }
                 Effect::Welcome { .. }
                 | Effect::Dispose { .. }
@@ -282,14 +355,16 @@ impl Simulation<'_> {
 
     fn assign(&mut self, device: usize, nonce: Nonce, jobs: &[JobAssignment]) {
         let speed = self.scenario.devices[device].speed;
-        let attempts = jobs.iter().flat_map(|it| it.shards.iter().map(|_| it.job));
-        for (job, index) in attempts.zip(0..) {
+        let attempts = jobs
+            .iter()
+            .flat_map(|it| it.shards.iter().map(|(shard, _)| (it.job, shard.0)));
+        for ((job, shard), index) in attempts.zip(0..) {
             let job = self.job_index(job);
             let spec = self.scenario.jobs[job];
             let task = Task {
                 attempt: AttemptId { nonce, index },
-                job,
-                run_us: us(spec.run / speed),
+                job: self.environment(job),
+                run_us: us(spec.run * (self.dynamics.factor)(device, job, shard) / speed),
                 start_us: us(spec.start / speed),
             };
             self.send_down(
@@ -313,11 +388,11 @@ fn us(seconds: f64) -> u64 {
 }
 
 fn session(index: usize) -> SessionId {
-    SessionId::from_bytes([u8::try_from(index).expect("at most 256 devices"); 16])
+    SessionId::from_bytes((index as u128).to_le_bytes())
 }
 
 fn device_index(session: SessionId) -> usize {
-    session.as_bytes()[0].into()
+    u128::from_le_bytes(*session.as_bytes()) as usize
 }
 
 fn job_id(index: usize) -> JobId {

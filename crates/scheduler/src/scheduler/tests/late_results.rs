@@ -157,9 +157,12 @@ fn reconnect_within_grace_period_keeps_attempts() {
     let given = bench.given(alice);
     let bob = bench.join(2, 2);
     bench.step(Event::WorkerDetached { session: alice });
-    bench.wait(RESUME_GRACE_MS - 1);
+    bench.wait(1_999);
     assert_eq!(bench.given(bob), []);
+    bench.wait(RESUME_GRACE_MS - 2_000);
+    assert_eq!(shards(&bench.given(bob)), [0, 1], "copies");
     bench.resume(1, &given, Stage::Running);
+    assert_eq!(bench.held(alice), given);
     assert!(bench.effects.contains(&Effect::Welcome {
         session: alice,
         unknown: vec![]
@@ -200,7 +203,6 @@ fn shards_are_reassigned_after_the_grace_period() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
     bench.submit(1, 2);
-    let bob = bench.join(2, 2);
     bench.step(Event::WorkerDetached { session: alice });
     bench.wait(RESUME_GRACE_MS);
     assert!(
@@ -208,6 +210,7 @@ fn shards_are_reassigned_after_the_grace_period() {
             .effects
             .contains(&Effect::SessionEnded { session: alice })
     );
+    let bob = bench.join(2, 2);
     assert_eq!(shards(&bench.given(bob)), [0]);
     assert_eq!(bench.scheduler.workers().len(), 1);
 }

@@ -151,7 +151,13 @@ fn idle_worker_steals_queued_attempts() {
     assert_eq!(shards(&held), [0, 1, 2, 3]);
     bench.now += 1_000;
     let bob = bench.join(2, 16);
-    assert_eq!(bench.revoked(alice), [held[3].range(), held[2].range()]);
+    assert_eq!(
+        bench.revoked(alice),
+        [AttemptRange {
+            count: 2,
+            ..held[2].range()
+        }]
+    );
     assert_eq!(shards(&bench.given(bob)), [4, 5, 6, 7, 2, 3]);
     bench.results(alice, &held[3..]);
     let delta = bench.delta();
@@ -167,7 +173,7 @@ fn just_sent_attempts_are_not_stolen() {
     bench.join(2, 16);
     assert_eq!(bench.revoked(alice), []);
     bench.wait(300);
-    assert_eq!(bench.revoked(alice).len(), 2, "but looked at again");
+    assert_eq!(bench.revoked(alice)[0].count, 2, "but looked at again");
 }
 
 #[test]
@@ -181,7 +187,7 @@ fn attempts_about_to_start_are_not_stolen() {
     assert_eq!(queued.len(), 20, "10 ms for each slot");
     let bob = bench.join(2, 16);
     assert_eq!(bench.given(bob), []);
-    bench.now += 400;
+    bench.now += 200;
     bench.join(3, 16);
     assert_eq!(bench.revoked(alice), [], "18 ms are not worth it");
 }
@@ -195,12 +201,17 @@ fn attempts_behind_an_unexpectedly_slow_shard_are_stolen() {
     bench.now += 2;
     assert_eq!(bench.work(alice, &given).len(), 20);
     let bob = bench.join(2, 1);
-    for _ in 0..3 {
-        assert_eq!(bench.given(bob), []);
-        bench.wait(300);
-    }
-    assert_eq!(bench.revoked(alice).len(), 9, "half of the queue");
-    assert_ne!(bench.given(bob), []);
+    bench.wait(200);
+    assert_eq!(bench.given_ever(bob), []);
+    bench.wait(200);
+    let first = bench.given(bob);
+    assert_eq!((shards(&first), first[0].number), (vec![22, 23], 1));
+    bench.now += 2;
+    assert_eq!(
+        bench.work(bob, &first).len(),
+        16,
+        "all that has not started"
+    );
 }
 
 #[test]
@@ -325,8 +336,19 @@ fn refused_job_does_not_prevent_work_stealing() {
     }
     bench.wait(1_000);
     assert_eq!(held.len(), 4);
-    assert_eq!(bench.revoked(alice), [held[3].range(), held[2].range()]);
-    assert_eq!(shards(&bench.held(bob)), [2, 3]);
+    assert_eq!(
+        bench.revoked(alice),
+        [AttemptRange {
+            count: 2,
+            ..held[2].range()
+        }]
+    );
+    let attempts = bench.held(bob).into_iter().map(|it| (it.shard, it.number));
+    assert_eq!(
+        Vec::from_iter(attempts),
+        [(0, 2), (1, 2), (2, 1), (3, 1)],
+        "overdue shards are copied too"
+    );
 }
 
 /// The idle worker that has waited longest refuses the job.

@@ -82,34 +82,29 @@ fn paused_job_gets_no_speculative_copies() {
     }
     let command = Command::Resume;
     bench.step(Event::Control { job, command });
-    bench.wait(300);
     assert_eq!(shards(&bench.given(bob)), [19]);
 }
 
 #[test]
-fn speculation_needs_five_completed_shards() {
+fn no_shard_is_overdue_before_another_has_finished() {
     let mut bench = Bench::new();
-    bench.submit(1, 5);
-    let alice = bench.join(1, 1);
-    let mut held = bench.given(alice);
-    while held.iter().all(|it| it.shard < 4) || held.len() > 1 {
-        let first = held.remove(0);
-        held.extend(bench.work(alice, &[first]));
-    }
-    let bob = bench.join(2, 1);
-    for _ in 0..10 {
-        bench.wait(1_000);
-        assert_eq!(bench.given(bob), []);
-    }
+    let [alice, bob, carol] = [1, 2, 3].map(|name| bench.join(name, 1));
+    bench.submit(1, 2);
+    bench.wait(10_000);
+    assert_eq!(bench.given_ever(carol), []);
+    bench.run_us = 10_000_000;
+    bench.work(alice, &bench.held(alice));
+    bench.wait(4_000);
+    assert_eq!(shards(&bench.held(carol)), shards(&bench.held(bob)));
 }
 
 #[test]
-fn speculation_uses_at_most_a_tenth_of_slots() {
+fn long_job_copies_few_overdue_shards_at_once() {
     let mut bench = Bench::new();
-    bench.submit(1, 40);
+    bench.submit(1, 400);
     let alice = bench.join(1, 8);
     let mut held = bench.given(alice);
-    while held.len() > 8 || held.iter().all(|it| it.shard < 39) {
+    while held.len() > 8 || held.iter().all(|it| it.shard < 399) {
         let first = held.remove(0);
         bench.now += 1;
         held.extend(bench.work(alice, &[first]));
@@ -155,7 +150,8 @@ fn timed_out_copy_moves_to_the_next_worker() {
     bench.wait(600);
     let extra = bench.given(bob);
     let carol = bench.join(3, 1);
-    for _ in 0..3 {
+    // The shard may just be long, so the next copy waits until it has run four times as long.
+    for _ in 0..12 {
         bench.beat(alice, &held, Stage::Running);
         bench.beat(bob, &extra, Stage::Running);
         bench.wait(2_000);
@@ -170,12 +166,10 @@ fn timed_out_copy_moves_to_the_next_worker() {
     assert_eq!(bench.delta().end, Some(JobEnd::Reduced), "the first result");
 }
 
-/// Only one slot may run speculative copies, and the copy there hangs.
 #[test]
 fn hanging_copy_does_not_block_other_jobs_speculation() {
-    let (mut bench, alice, held, bob) = straggling();
+    let (mut bench, alice, _, bob) = straggling();
     bench.wait(600);
-    let extra = bench.given(bob);
     for session in [alice, bob] {
         bench.step(Event::Credit { session, limit: 1 });
     }
@@ -199,15 +193,17 @@ fn hanging_copy_does_not_block_other_jobs_speculation() {
         })
     };
     bench.wait(1_000);
-    assert!(!is_copied(&bench), "the only place is taken");
-    let mut waits = 0..30;
-    while !is_copied(&bench) {
-        waits.next().expect("half a minute is enough");
-        bench.beat(alice, &held, Stage::Running);
-        bench.beat(bob, &extra, Stage::Running);
-        bench.beat(carol, &last, Stage::Running);
-        bench.wait(1_000);
-    }
+    assert!(is_copied(&bench));
+}
+
+#[test]
+fn copy_gives_way_to_another_key() {
+    let (mut bench, _, _, bob) = straggling();
+    bench.wait(600);
+    let copy = bench.given(bob);
+    let other = bench.submit_with(2, 1, |it| it.owner = crate::Owner(2));
+    assert_eq!(bench.revoked(bob), [copy[0].range()]);
+    assert!(bench.scheduler.holds(bob, other));
 }
 
 #[test]

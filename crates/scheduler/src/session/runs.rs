@@ -1,0 +1,142 @@
+//! The server's view of which attempts have a slot, and since when.
+//!
+//! Heartbeats are too rare to tell, but workers start attempts in order: each result starts the next. Times are those at
+//! which the server would hear of a start, so that the time until a result arrives is its run time.
+
+use std::collections::BTreeSet;
+
+use shared::ids::{AttemptId, JobId, Nonce};
+use shared::time::Millis;
+
+use super::Session;
+use crate::assignment_batch::{AssignmentBatch, Slot, attempt};
+
+/// A held attempt.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Run {
+    pub(crate) attempt: AttemptId,
+    pub(crate) job: JobId,
+    pub(crate) slot: Slot,
+    /// Run time so far, in milliseconds.
+    pub(crate) run_ms: u64,
+    /// The rest of the round trip of an attempt that was just sent.
+    pub(crate) starts_in_ms: u64,
+}
+
+impl Run {
+    fn of(batch: &AssignmentBatch, attempt: AttemptId, start: Millis, now: Millis) -> Option<Self> {
+        Some(Self {
+            attempt,
+            slot: batch.slot(attempt.index).filter(Slot::is_held)?,
+            job: batch.segment(attempt.index)?.0,
+            run_ms: now.since(start),
+            starts_in_ms: start.since(now),
+        })
+    }
+}
+
+impl Session {
+    /// Gives the slots that have become free to the oldest waiting attempts.
+    pub(crate) fn start_next(&mut self, now: Millis) {
+        let mut started = std::mem::take(&mut self.started);
+        started.retain(|(attempt, _)| self.held_shard(*attempt).is_some());
+        self.started = started;
+        let free = (self.busy_slots() as usize).saturating_sub(self.started.len());
+        if free > 0 {
+            let next: Vec<_> = self
+                .waiting()
+                .take(free)
+                .map(|it| (it.attempt, now))
+                .collect();
+            self.started.extend(next);
+        }
+    }
+
+    /// Lets the attempts that the worker has reported as running displace those that were only assumed to.
+    pub(crate) fn note_reported_starts(&mut self, now: Millis) {
+        let reported = self
+            .waiting()
+            .filter(|it| it.slot.running_since().is_some());
+        let reported = reported.take(self.slots as usize);
+        let reported: Vec<_> = reported.map(|it| (it.attempt, now)).collect();
+        if !reported.is_empty() {
+            let mut started = std::mem::take(&mut self.started);
+            started.extend(reported);
+            started.sort_by_key(|(it, _)| {
+                let slot = self.batches.get(&it.nonce).and_then(|of| of.slot(it.index));
+                slot.and_then(|it| it.running_since()).is_none()
+            });
+            started.truncate(self.slots as usize);
+            self.started = started;
+        }
+    }
+
+    /// Discards the time that has passed for all attempts, after the worker was away.
+    pub(crate) fn restart_clocks(&mut self, now: Millis) {
+        self.busy_since = now;
+        for (_, since) in &mut self.started {
+            *since = now;
+        }
+        for batch in self.batches.values_mut() {
+            batch.measures_latency = false;
+        }
+    }
+
+    /// The attempts that have no slot yet, oldest first.
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = Run> {
+        let mut batches: Vec<_> = self
+            .batches
+            .iter()
+            .filter(|(_, it)| it.held() > 0)
+            .collect();
+        batches.sort_unstable_by_key(|(_, batch)| batch.serial);
+        let held = batches.into_iter().flat_map(|(nonce, batch)| {
+            let held = batch.slots().filter(|(_, slot)| slot.is_held());
+            held.filter_map(|(index, _)| {
+                Run::of(batch, attempt(*nonce, index), batch.sent, batch.sent)
+            })
+        });
+        held.filter(|run| self.started.iter().all(|(it, _)| *it != run.attempt))
+    }
+
+    pub(crate) fn running(&self) -> BTreeSet<AttemptId> {
+        self.started.iter().map(|(attempt, _)| *attempt).collect()
+    }
+
+    /// The attempts that have a slot.
+    pub(crate) fn runs(&self, now: Millis) -> Vec<Run> {
+        let started = self.started.iter();
+        let runs = started.filter_map(|it| self.run(self.batches.get(&it.0.nonce)?, *it, now));
+        runs.collect()
+    }
+
+    /// Like [`Session::runs`], for a batch that was taken out of the session.
+    pub(crate) fn runs_in(&self, nonce: Nonce, batch: &AssignmentBatch, now: Millis) -> Vec<Run> {
+        let started = self.started.iter().filter(|(it, _)| it.nonce == nonce);
+        started.filter_map(|it| self.run(batch, *it, now)).collect()
+    }
+
+    fn run(
+        &self,
+        batch: &AssignmentBatch,
+        (attempt, since): (AttemptId, Millis),
+        now: Millis,
+    ) -> Option<Run> {
+        let arrival = batch.sent.plus(self.latency.delay_ms() as u64);
+        Run::of(batch, attempt, since.max(arrival), now)
+    }
+
+    /// Returns the time since an attempt got a slot, less a round trip; 0 if it has none.
+    pub(crate) fn elapsed_ms(&self, attempt: AttemptId, now: Millis) -> u64 {
+        let found = self.started.iter().find(|(it, _)| *it == attempt);
+        found.map_or(0, |(_, since)| {
+            now.since(since.plus(self.latency.delay_ms() as u64))
+        })
+    }
+
+    /// Returns the time since a run started or its progress last rose.
+    pub(crate) fn unchanged_ms(&self, run: Run, now: Millis) -> u64 {
+        let progress = self.progress(run.attempt);
+        progress.map_or(run.run_ms, |(_, at)| now.since(at))
+    }
+}
