@@ -132,6 +132,7 @@ impl Session {
             Input::Interrupted(attempts) => {
                 self.give_back(&attempts, RejectionReason::Interrupted);
             }
+            Input::Skipped(attempts) => self.give_back(&attempts, RejectionReason::ExpiredInQueue),
             Input::Fetched { hash, text } => self.fetched(now, hash, text.as_deref()),
             Input::FetchedFile { hash, bytes } => {
                 if let Some(reason) = self.contents.fetched_file(hash, bytes, now.mono) {

@@ -36,6 +36,7 @@ pub(crate) struct Metrics {
     requests: Family<RequestLabels, Counter>,
     byes: Family<ReasonLabels, Counter>,
     rejections: Family<ReasonLabels, Counter>,
+    returned: Counter,
     commits: Histogram,
 }
 
@@ -98,6 +99,9 @@ impl Default for Metrics {
         let rejections = Family::default();
         let help = "Assignments rejected by workers, counted in attempts";
         registry.register("refusals", help, rejections.clone());
+        let returned = Counter::default();
+        let help = "Attempts that workers gave back because they waited behind slow ones";
+        registry.register("returned_attempts", help, returned.clone());
         // Buckets from half a millisecond to eight seconds: from an idle SSD to an overloaded disk.
         let commits = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let help = "Latency from a change to its database commit";
@@ -109,6 +113,7 @@ impl Default for Metrics {
             requests,
             byes,
             rejections,
+            returned,
             commits,
         }
     }
@@ -138,6 +143,11 @@ impl Metrics {
 
     /// Counts attempts that a worker rejected.
     pub(crate) fn rejection(&self, reason: RejectionReason, attempts: u32) {
+        // This happens in healthy jobs, so it must not trigger alerts.
+        if reason == RejectionReason::ExpiredInQueue {
+            self.returned.inc_by(attempts.into());
+            return;
+        }
         let labels = ReasonLabels {
             reason: name_of(&reason),
         };

@@ -51,8 +51,10 @@ pub enum Input {
     Frame(Vec<u8>),
     /// Results of attempts that were running.
     Finished(Vec<(AttemptId, ShardResult)>),
-    /// Attempts that lost their executor or were skipped by it, through no fault of their own.
+    /// Attempts that lost their executor, through no fault of their own.
     Interrupted(Vec<AttemptId>),
+    /// Attempts that were not started, because they waited behind a slow shard.
+    Skipped(Vec<AttemptId>),
     /// The outcome of [`Action::Fetch`]; `None` if it failed.
     Fetched {
         hash: Digest32,

@@ -381,13 +381,13 @@ pub enum RejectionReason {
     WrongContent,
     /// Code or args could not be fetched.
     ContentUnavailable,
-    /// Expired while queued.
+    /// Waited too long behind other shards.
     ExpiredInQueue,
     /// The volunteer paused or stopped the worker.
     Stopped,
     /// The time was not known yet.
     TimeUnknown,
-    /// The attempt's executor was stopped or delayed by another shard in it.
+    /// The attempt's executor was stopped by another shard in it.
     Interrupted,
     /// This device has blocked the job, which should not be sent there again.
     JobRefused,

@@ -2,10 +2,13 @@
 
 // Columns of a row: id, shard, units, offset, attempt, and four words of generator state.
 const COLUMNS = 9;
-// A message is sized for 50 ms. After two shards of this length its rest goes back, so that other slots can share it.
-// A single one may be an outlier or a first import.
+// A message is sized for 50 ms. After this time its rest goes back, with the messages that were queued behind it, so
+// that other slots can share them.
 const OVERRUN_MS = 200;
+// A shard of this length is reported at once, because the next one may be slow.
+const REPORTED_MS = 5;
 
+let hasOverrun = false;
 let head = null;
 let tail = null;
 let isRunning = false;
@@ -14,9 +17,13 @@ async function work() {
   isRunning = true;
   lastFlush = now();
   while (head !== null) {
-    const { load: newJob, count, table, items, files: named, checkpoint } = head.message;
+    const { load: newJob, count, table, items, files: named, checkpoint, isQueued } = head.message;
     head = head.next;
     if (head === null) tail = null;
+    if (hasOverrun && isQueued) {
+      post(port, 'overrun');
+      continue;
+    }
     if (newJob !== null) await awaitable(load(newJob, newJob.hasItems ?? items !== null));
     // Somebody only wants to know whether the code can run.
     if (count === 0 && !job.reportsReady) reply(0, body === null ? failed(compileError, compilePlace) : succeeded('', null, null), 0);
@@ -24,7 +31,7 @@ async function work() {
     const timer = count > 1 ? setNativeTimeout(flush, FLUSH_MS) : 0;
     itemFiles = filesOf(named);
     let nextItem = 0;
-    let slowShards = 0;
+    const began = now();
     for (let row = 0; row < count * COLUMNS; row += COLUMNS) {
       let item = null;
       if (items !== null) {
@@ -64,12 +71,12 @@ async function work() {
         post(port, 'spent');
         return flush();
       }
-      if (hasBuffers || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) {
+      if (hasBuffers || ended - started >= REPORTED_MS || ended - lastFlush >= FLUSH_MS || replies.length > FLUSH_CHARS) {
         reportMemory();
         flush();
       }
-      if (ended - started >= OVERRUN_MS) slowShards += 1;
-      if (slowShards === 2 && row + COLUMNS < count * COLUMNS) {
+      hasOverrun = ended - began >= OVERRUN_MS;
+      if (hasOverrun && row + COLUMNS < count * COLUMNS) {
         flush();
         post(port, 'overrun');
         break;

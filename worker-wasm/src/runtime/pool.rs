@@ -15,8 +15,6 @@ mod recent;
 mod warm;
 
 use std::collections::VecDeque;
-use std::rc::Rc;
-use std::sync::Arc;
 
 use indexmap::IndexMap;
 use shared::ids::{AttemptId, JobId};
@@ -29,7 +27,7 @@ use batch_size::BatchSizer;
 use crashes::Crashes;
 use current::CurrentJobs;
 use duty_cycle::DutyCycle;
-use executor::{Executor, KEEP_IDLE_MS, Overdue, Unreported};
+use executor::{Executor, KEEP_IDLE_MS, Overdue, Skipped, Unreported};
 use failure::Failure;
 use placement::Placement;
 
@@ -49,21 +47,17 @@ pub(crate) struct ExecutorId(pub(crate) u32);
 pub(crate) enum Command {
     Spawn(ExecutorId),
     Kill(ExecutorId),
-    /// Send rows to an executor, with the job's payload if the executor does not have it yet.
-    Post {
-        executor: ExecutorId,
-        payload: Option<Rc<JobPayload>>,
-        rows: Vec<f64>,
-        items: Option<Arc<str>>,
-    },
+    Post(ExecutorId, Message),
     /// Ask an idle executor whether job code still runs there.
     Ping(ExecutorId),
     /// Replace the frame, and every executor with it. The driver then calls [`Pool::frame_opened`].
     RebuildFrame,
     /// Results for the session.
     Finished(Vec<(AttemptId, ShardResult)>),
-    /// Attempts that lost their executor or were skipped by it, and are not blamed for that.
+    /// Attempts that lost their executor, and are not blamed for that.
     Interrupted(Vec<AttemptId>),
+    /// Attempts that waited behind a slow shard.
+    Skipped(Vec<AttemptId>),
     /// This job has killed too many executors.
     RefuseJob(JobId),
 }
@@ -273,14 +267,7 @@ impl Pool {
     }
 
     fn post(&mut self, executor: ExecutorId, messages: Vec<Message>) {
-        let posts = messages
-            .into_iter()
-            .map(|(payload, rows, items)| Command::Post {
-                executor,
-                payload,
-                rows,
-                items,
-            });
+        let posts = messages.into_iter().map(|it| Command::Post(executor, it));
         self.commands.extend(posts);
     }
 
@@ -364,12 +351,17 @@ impl Pool {
         let Some(skipped) = executor.and_then(|it| it.skip_message(now)) else {
             return self.died(now, id, "it skipped shards without running one");
         };
-        recent::entry(&mut self.batch_sizers, skipped.job).observe(skipped.shard_us);
-        if !skipped.attempts.is_empty() {
-            self.commands
-                .push_back(Command::Interrupted(skipped.attempts));
-        }
+        self.give_back(skipped);
         self.note_if_idle(now, id);
+    }
+
+    fn give_back(&mut self, skipped: Skipped) {
+        if let Some(shard_us) = skipped.shard_us {
+            recent::entry(&mut self.batch_sizers, skipped.job).observe(shard_us);
+        }
+        if !skipped.attempts.is_empty() {
+            self.commands.push_back(Command::Skipped(skipped.attempts));
+        }
     }
 
     /// Replaces an executor that has stopped by itself. Its remaining shards have not started, so none is blamed.
@@ -459,6 +451,13 @@ impl Pool {
         for (id, cause) in overdue.collect::<Vec<_>>() {
             self.terminate(now, id, cause);
         }
+        while let Some(skipped) = self
+            .executors
+            .values_mut()
+            .find_map(|it| it.release_blocked(now))
+        {
+            self.give_back(skipped);
+        }
         self.check_idle(now);
         let over = self.current.idle_since(now, KEEP_IDLE_MS);
         if let Some(job) = over.filter(|job| !self.is_running(*job)) {
@@ -481,6 +480,7 @@ impl Pool {
                     .map(|at| at.plus(START_TIMEOUT_MS)),
                 executor.load_deadline(),
                 executor.grace_deadline(),
+                executor.blocked_deadline(),
                 executor.idle_deadline(),
             ]
             .into_iter()

@@ -14,7 +14,7 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, File, SandboxEvent};
 use super::pool::ExecutorId;
-use super::work::{COLUMNS, JobPayload};
+use super::work::{COLUMNS, JobPayload, Message};
 use crate::messages::to_js;
 
 /// Unclaimed buffers of one executor: those of one result, and its JSON.
@@ -248,17 +248,16 @@ impl Sandbox {
     pub(super) fn post(
         &mut self,
         id: ExecutorId,
-        payload: Option<&JobPayload>,
-        rows: &[f64],
-        items: Option<&str>,
+        message: &Message,
         checkpoint: Option<ArrayBuffer>,
     ) {
+        let (rows, items) = (&message.rows[..], message.items.as_deref());
         let Some(executor) = self.executors.get_mut(&id) else {
             return;
         };
         let port = executor.listener.port.clone();
         let mut load = JsValue::NULL;
-        if let Some(payload) = payload {
+        if let Some(payload) = &message.payload {
             let list = payload.files.as_deref().unwrap_or_default();
             let has_files = executor.file_list.as_deref() == Some(list);
             if !has_files {
@@ -269,6 +268,7 @@ impl Sandbox {
         }
         let message = record([
             ("load", load),
+            ("isQueued", message.is_queued.into()),
             ("count", ((rows.len() / COLUMNS) as u32).into()),
             ("table", Float64Array::from(rows).into()),
             ("items", items.map_or(JsValue::NULL, Into::into)),

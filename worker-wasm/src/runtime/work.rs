@@ -139,9 +139,17 @@ impl Shard {
     }
 }
 
-/// One message to an executor: the job's payload unless the executor has it, the rows, and their items, which may be
-/// followed by those of later messages.
-pub(crate) type Message = (Option<Rc<JobPayload>>, Vec<f64>, Option<Arc<str>>);
+/// One message to an executor.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Message {
+    /// The job's payload, unless the executor has it.
+    pub(crate) payload: Option<Rc<JobPayload>>,
+    pub(crate) rows: Vec<f64>,
+    /// The items of the rows, which may be followed by those of later messages.
+    pub(crate) items: Option<Arc<str>>,
+    /// The message waits behind another, and is skipped if that one turns out slow.
+    pub(crate) is_queued: bool,
+}
 
 impl Work {
     /// The items of the shards from `first` on.

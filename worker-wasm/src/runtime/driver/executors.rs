@@ -13,7 +13,7 @@ use crate::runtime::heartbeat::Heartbeat;
 use crate::runtime::pool::{Command, ExecutorId};
 use crate::runtime::report;
 use crate::runtime::self_test::Step;
-use crate::runtime::work::{Purpose, Work};
+use crate::runtime::work::{Message, Purpose, Work};
 
 /// The self-test's executor. The pool's ids start at 1.
 const PROBE: ExecutorId = ExecutorId(0);
@@ -94,7 +94,16 @@ impl Runtime {
             Step::Reframe => self.replace_frame(),
             Step::Spawn => self.sandbox.spawn(PROBE, true),
             Step::Post { payload, rows } => {
-                self.sandbox.post(PROBE, Some(&payload), &rows, None, None)
+                let payload = Some(payload);
+                self.sandbox.post(
+                    PROBE,
+                    &Message {
+                        payload,
+                        rows,
+                        ..Message::default()
+                    },
+                    None,
+                );
             }
             Step::Done(outcome) => {
                 self.sandbox.kill(PROBE);
@@ -114,16 +123,9 @@ impl Runtime {
                 self.gpu.terminated(now.mono, id);
                 self.sandbox.kill(id);
             }
-            Command::Post {
-                executor,
-                payload,
-                rows,
-                items,
-            } => {
-                let (payload, items) = (payload.as_deref(), items.as_deref());
-                let checkpoint = self.take_restored(executor, &rows);
-                self.sandbox
-                    .post(executor, payload, &rows, items, checkpoint);
+            Command::Post(executor, message) => {
+                let checkpoint = self.take_restored(executor, &message.rows);
+                self.sandbox.post(executor, &message, checkpoint);
             }
             Command::RebuildFrame => self.replace_frame(),
             Command::Ping(id) => self.sandbox.ping_executor(id),
@@ -135,6 +137,10 @@ impl Runtime {
             Command::Interrupted(attempts) => {
                 self.forget_live(&|it| attempts.contains(&it));
                 self.input(now, Input::Interrupted(attempts));
+            }
+            Command::Skipped(attempts) => {
+                self.forget_live(&|it| attempts.contains(&it));
+                self.input(now, Input::Skipped(attempts));
             }
             Command::RefuseJob(job) => {
                 self.refuse_job(now, job, "it broke the sandbox");

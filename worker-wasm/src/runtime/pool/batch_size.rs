@@ -3,10 +3,10 @@
 //! Short shards are batched, because a round trip to an executor takes a millisecond. Long ones go alone, so that slots
 //! share them evenly and a timeout identifies its shard.
 
+use shared::limits::MAX_BATCHED_SHARD_MS;
+
 /// The target run time of one message, in microseconds: with a short queue, and with a long one.
 const MESSAGE_US: (f64, f64) = (10_000.0, 50_000.0);
-/// Shards that take at least this long are not queued behind one another in an executor.
-const VERY_LONG_US: f64 = 50_000.0;
 /// Maximum number of shards per message.
 const MAX_CHUNK: usize = 100;
 /// The weight of the newest observation in the moving average.
@@ -32,7 +32,7 @@ impl BatchSizer {
     /// An executor with at most this many unreported shards gets another message.
     pub(super) fn rows_ahead(self) -> usize {
         match self.shard_us {
-            Some(us) if us < VERY_LONG_US => self.shards_in(MESSAGE_US.1),
+            Some(us) if us < 1000.0 * MAX_BATCHED_SHARD_MS as f64 => self.shards_in(MESSAGE_US.1),
             Some(_) | None => 0,
         }
     }

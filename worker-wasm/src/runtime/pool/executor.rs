@@ -33,8 +33,11 @@ const SLOW_LOAD_MS: u64 = 250;
 pub(super) const KEEP_IDLE_MS: u64 = 30_000;
 pub(super) const KEEP_SESSION_MS: u64 = 600_000;
 
-/// A revoked shard may run on for this long to save a session's executor, in milliseconds. In Chromium, terminating it
-/// would block the slot for as long.
+/// Rows go back once they have waited this long for one shard, in milliseconds. It exceeds `OVERRUN_MS` in `work.js`, so
+/// the executor will skip them.
+pub(super) const BLOCKED_MS: u64 = 250;
+/// A revoked shard may run on for as long as replacing a session's executor would take: its start, and this many
+/// milliseconds for which a terminated one blocks its slot in Chromium.
 pub(super) const REVOKED_GRACE_MS: u64 = 2_000;
 
 /// Size at which an executor is replaced even on a large device, in MB: half of what WebAssembly can address.
@@ -78,6 +81,7 @@ struct Row {
 struct Message {
     rows: VecDeque<Row>,
     size: usize,
+    is_queued: bool,
 }
 
 #[derive(Debug)]
@@ -141,7 +145,7 @@ pub(super) struct Skipped {
     pub(super) job: JobId,
     pub(super) attempts: Vec<AttemptId>,
     /// Microseconds per shard of the part that ran.
-    pub(super) shard_us: f64,
+    pub(super) shard_us: Option<f64>,
 }
 
 /// The attempts that were pending when an executor ended.
@@ -392,14 +396,22 @@ impl Executor {
         let chunks = work.shards.chunk_by(is_together).map(|shards| {
             let items = work.items_from(first);
             first += shards.len();
-            (payload.take(), self.queue_message(shards), items)
+            work::Message {
+                payload: payload.take(),
+                is_queued: !self.messages.is_empty(),
+                rows: self.queue_message(shards),
+                items,
+            }
         });
         let messages = chunks.collect();
         if first_load.is_none() {
             return messages;
         }
         self.deferred = Some((work, messages));
-        vec![(first_load, Vec::new(), None)]
+        vec![work::Message {
+            payload: first_load,
+            ..work::Message::default()
+        }]
     }
 
     /// Gives up the work that waits for this executor's first load, if an executor for `purpose` can run it.
@@ -422,7 +434,8 @@ impl Executor {
         let is_shared = self
             .payload()
             .is_some_and(|it| it.environment_digest.is_some());
-        if !is_shared || !(self.is_loading || self.start_ms() >= SLOW_LOAD_MS) {
+        let may_end_soon = now.since(self.progress) < REVOKED_GRACE_MS;
+        if !is_shared || !(self.is_loading || may_end_soon || self.start_ms() >= SLOW_LOAD_MS) {
             return false;
         }
         if !self.has_wanted_rows() && self.deferred.take().is_some() {
@@ -444,7 +457,7 @@ impl Executor {
     pub(super) fn grace_deadline(&self) -> Option<Millis> {
         self.revoked_at
             .filter(|_| !self.is_loading)
-            .map(|at| at.plus(REVOKED_GRACE_MS))
+            .map(|at| at.plus(REVOKED_GRACE_MS + self.start_ms()))
     }
 
     pub(super) fn load_timeout_ms(&self) -> u64 {
@@ -483,6 +496,7 @@ impl Executor {
         }
         self.messages.push_back(Message {
             size: rows.len(),
+            is_queued: !self.messages.is_empty(),
             rows,
         });
         numbers
@@ -516,22 +530,50 @@ impl Executor {
         }
         self.progress = now;
         self.idle_watch = IdleWatch::new(now);
-        self.revoked_at = self.revoked_at.filter(|_| self.is_running_unwanted());
+        self.note_next_row(now);
         reported
     }
 
-    /// Drops the rest of the running message; `None` if none of its rows has run, so that a job always advances.
+    /// Starts or ends the grace period, depending on whether what runs next is wanted.
+    fn note_next_row(&mut self, now: Millis) {
+        self.revoked_at = self
+            .is_running_unwanted()
+            .then(|| self.revoked_at.unwrap_or(now));
+    }
+
+    /// Drops the rest of the running message; `None` if nothing has run before it, so that a job always advances.
     pub(super) fn skip_message(&mut self, now: Millis) -> Option<Skipped> {
         let job = self.job()?;
-        let Message { rows, size } = self.messages.pop_front_if(|it| it.rows.len() < it.size)?;
+        let may_skip = |it: &mut Message| it.is_queued || it.rows.len() < it.size;
+        let Message { rows, size, .. } = self.messages.pop_front_if(may_skip)?;
         let spent_us = now.since(self.message_began) as f64 * 1000.0;
         self.begin_message(now);
-        self.revoked_at = self.revoked_at.filter(|_| self.is_running_unwanted());
+        self.note_next_row(now);
         let wanted = rows.iter().filter(|row| row.is_wanted);
         Some(Skipped {
             job,
             attempts: wanted.map(|row| row.attempt).collect(),
-            shard_us: spent_us / (size - rows.len()) as f64,
+            shard_us: (rows.len() < size).then(|| spent_us / (size - rows.len()) as f64),
+        })
+    }
+
+    /// Returns when the rows behind the running one have waited too long; `None` if there are none.
+    pub(super) fn blocked_deadline(&self) -> Option<Millis> {
+        let mut behind = self.messages.iter().flat_map(|it| &it.rows).skip(1);
+        let is_blocking = matches!(self.stage, Stage::Ready) && behind.any(|row| row.is_wanted);
+        is_blocking.then(|| self.progress.plus(BLOCKED_MS))
+    }
+
+    /// Gives up the rows behind the running one, if they have waited too long.
+    pub(super) fn release_blocked(&mut self, now: Millis) -> Option<Skipped> {
+        self.blocked_deadline().filter(|at| *at <= now)?;
+        let behind = self.messages.iter_mut().flat_map(|it| &mut it.rows).skip(1);
+        let released =
+            behind.filter_map(|row| std::mem::take(&mut row.is_wanted).then_some(row.attempt));
+        Some(Skipped {
+            attempts: released.collect(),
+            job: self.job()?,
+            shard_us: Some(now.since(self.progress) as f64 * 1000.0),
         })
     }
 

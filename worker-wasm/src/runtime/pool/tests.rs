@@ -63,7 +63,7 @@ impl Tab {
                     self.pool.reported(Millis(self.now), id, ready);
                 }
                 Command::Kill(id) => self.killed.push(id),
-                Command::Post { executor, rows, .. } => {
+                Command::Post(executor, Message { rows, .. }) => {
                     let ids = rows
                         .chunks(super::super::work::COLUMNS)
                         .map(|row| row[0] as u64);
@@ -79,7 +79,7 @@ impl Tab {
                     self.finished
                         .extend(results.map(|(attempt, it)| (attempt.index, it.status)));
                 }
-                Command::Interrupted(attempts) => {
+                Command::Interrupted(attempts) | Command::Skipped(attempts) => {
                     self.interrupted
                         .extend(attempts.iter().map(|attempt| attempt.index));
                 }
@@ -866,4 +866,21 @@ fn executor_that_skips_a_whole_message_is_terminated() {
     tab.pool.reported(Millis(tab.now), id, Report::Overrun);
     tab.collect();
     assert_eq!(tab.killed, [id]);
+}
+
+#[test]
+fn rows_behind_a_slow_shard_go_back_while_it_runs() {
+    let mut tab = Tab::new(1);
+    tab.give(ONE, 3, 0);
+    tab.wait(executor::BLOCKED_MS - 1);
+    assert!(tab.interrupted.is_empty());
+    tab.wait(1);
+    assert_eq!(tab.interrupted, [1, 2]);
+
+    let (id, rows) = tab.posts[0].clone();
+    tab.report_rows(0, &rows[..1]);
+    tab.pool.reported(Millis(tab.now), id, Report::Overrun);
+    tab.collect();
+    assert_eq!(tab.finished, [(0, ResultStatus::Returned)]);
+    assert_eq!((tab.interrupted.len(), tab.killed.len()), (2, 0));
 }

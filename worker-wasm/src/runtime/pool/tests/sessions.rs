@@ -133,14 +133,15 @@ fn loading_goes_on_when_its_shard_is_revoked() {
 }
 
 #[test]
-fn a_revoked_shard_gets_a_short_grace_period() {
+fn a_revoked_shard_runs_on_for_as_long_as_a_restart_takes() {
     let mut tab = Tab::new(2);
     let id = tab.run_in_session(1, 1);
     let mut work = tab.work(JobId::from_bytes([1; 16]), 1, 0, 1);
     Rc::make_mut(&mut work.payload).environment_digest = Some(Digest32::of(&[1]));
     tab.pool.give(Millis(tab.now), work);
     tab.revoke_last();
-    tab.wait(REVOKED_GRACE_MS - 1);
+    let start_ms = tab.pool.status(Millis(tab.now)).warm[0].1;
+    tab.wait(REVOKED_GRACE_MS + u64::from(start_ms) - 1);
     assert!(tab.killed.is_empty());
     tab.wait(1);
     assert_eq!(tab.killed, [id]);
