@@ -24,6 +24,7 @@ pub(crate) mod settings;
 pub(crate) mod shard_name;
 mod shard_stats;
 pub(crate) mod signer;
+mod silence;
 mod stats;
 #[cfg(test)]
 mod tests;
@@ -118,6 +119,7 @@ impl Dispatch {
             clock,
             backlog: sent_backlog,
             logs: Default::default(),
+            silence: Default::default(),
         };
         let dispatch = Self::new(sender, backlog);
         let resumed = unfinished

@@ -60,11 +60,11 @@ pub(crate) async fn open(
         return Err(ApiError::NotAWorkerSocket);
     }
     let Extension(read_budget) = read_budget.unwrap_or_default();
-    let socket_permit = socket_permit_for(&gateway, caller, read_budget).await?;
+    let socket_permit = socket_permit_for(&gateway, caller, read_budget.clone()).await?;
     let network = AddressBlock::of(caller.address).network();
     Ok(upgrade.on_upgrade(move |socket| {
         let tasks = gateway.tasks.clone();
-        let transport = Transport::Socket(socket);
+        let transport = Transport::Socket(socket, read_budget);
         tasks.track_future(connection::serve(
             gateway,
             transport,

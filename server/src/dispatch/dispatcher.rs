@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 use super::backlog::Backlog;
 use super::long_shards::PendingLogs;
 use super::ready::ReadyJob;
+use super::silence::{Signs, SilenceDetector};
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::effects::{Commit, EffectRunner};
@@ -25,6 +26,7 @@ pub(super) struct Dispatcher {
     pub(super) clock: Clock,
     pub(super) backlog: watch::Sender<Backlog>,
     pub(super) logs: PendingLogs,
+    pub(super) silence: SilenceDetector,
 }
 
 impl Dispatcher {
@@ -38,7 +40,16 @@ impl Dispatcher {
             self.add_job(job).await;
         }
         loop {
-            let wake = self.scheduler.next_deadline();
+            let has_busy = self.scheduler.busy_sessions().len() > 0;
+            // Connections are not read while results are held back.
+            let sweep = self
+                .silence
+                .next_sweep(has_busy)
+                .filter(|_| !self.scheduler.is_congested());
+            let wake = sweep
+                .into_iter()
+                .chain(self.scheduler.next_deadline())
+                .min();
             let due = async {
                 match wake {
                     Some(at) => tokio::time::sleep_until(self.clock.instant(at)).await,
@@ -56,8 +67,30 @@ impl Dispatcher {
                     Some(message) => self.read(message).await,
                     None => break,
                 },
-                () = due => self.step(Event::Tick).await,
+                () = due => match wake == sweep {
+                    true => self.sweep().await,
+                    false => self.step(Event::Tick).await,
+                },
             }
+        }
+    }
+
+    async fn sweep(&mut self) {
+        let (scheduler, sessions) = (&self.scheduler, self.effects.sessions());
+        let signs = |session| {
+            Some(Signs {
+                is_transferring: scheduler.is_transferring(session),
+                ..sessions.take_signs(session)?
+            })
+        };
+        let (pings, events) =
+            self.silence
+                .sweep(self.clock.mono(), scheduler.busy_sessions(), signs);
+        for outbox in pings.into_iter().filter_map(|it| sessions.outbox(it)) {
+            outbox.ping();
+        }
+        for event in events {
+            self.step(event).await;
         }
     }
 
@@ -204,6 +237,9 @@ impl Dispatcher {
                 ..
             } => {
                 if self.effects.mark_seen(session, connection) {
+                    if self.silence.note_message(session) {
+                        self.step(Event::WorkerResponsive { session }).await;
+                    }
                     let prepared = self.effects.prepare(session, &mut report, &self.scheduler);
                     if let Some(status) = prepared.await {
                         self.step(status.into_event(session)).await;
@@ -355,6 +391,7 @@ impl Dispatcher {
                 credit: join.credit,
             }
         };
+        self.silence.note_message(session);
         self.effects.attach(join);
         self.step(event).await;
         if is_hidden {

@@ -316,7 +316,7 @@ impl EffectRunner {
             .mark_seen(session, connection, self.parts.clock.mono())
     }
 
-    /// Whether a session has a connection. One that has been silent this long is told to reconnect.
+    /// Returns whether a session has a connection, and closes it if it has been silent for `silence`.
     pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
         let Some(outbox) = self.sessions.outbox(session) else {
             return false;
@@ -326,6 +326,10 @@ impl EffectRunner {
             outbox.dismiss(ByeReason::ShuttingDown);
         }
         true
+    }
+
+    pub(super) const fn sessions(&self) -> &Sessions {
+        &self.sessions
     }
 
     pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {

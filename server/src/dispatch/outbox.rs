@@ -58,6 +58,11 @@ impl Outbox {
         self.send_encoded(wire::encode(message));
     }
 
+    /// Queues a ping, for which an empty frame stands.
+    pub(crate) fn ping(&self) {
+        self.send_encoded(Vec::new());
+    }
+
     /// As [`Self::send`], for a message that is encoded already.
     pub(crate) fn send_encoded(&self, frame: Vec<u8>) {
         let length = frame.len();

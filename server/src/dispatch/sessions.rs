@@ -11,9 +11,11 @@ use shared::time::Millis;
 use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
 
 use super::preparation::Preparation;
+use super::silence::Signs;
 use super::worker::{Join, LiveWorker};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::outbox::Outbox;
+use crate::limits::ReadBudget;
 use crate::limits::sockets::MAX_KNOWN_CONTENTS;
 
 #[derive(Debug, Default)]
@@ -43,6 +45,8 @@ struct Session {
 struct Socket {
     connection: u64,
     outbox: Outbox,
+    reads: ReadBudget,
+    silence_ms: u64,
     greeting: Option<Greeting>,
     /// Round-trip time of the last ping, in milliseconds.
     round_trip_ms: Option<u32>,
@@ -68,6 +72,8 @@ impl Sessions {
         let socket = Socket {
             connection: join.connection,
             outbox: join.outbox,
+            reads: join.reads,
+            silence_ms: join.silence_ms,
             greeting: Some(Greeting {
                 token: join.token,
                 limits: join.limits,
@@ -165,6 +171,17 @@ impl Sessions {
         if let Some(socket) = socket.filter(|socket| socket.connection == connection) {
             socket.round_trip_ms = Some(ms);
         }
+    }
+
+    /// Returns the signs of life on a session's connection since the last call.
+    pub(super) fn take_signs(&self, session: SessionId) -> Option<Signs> {
+        let socket = self.known.get(&session)?.socket.as_ref()?;
+        Some(Signs {
+            has_received: socket.reads.take_activity(),
+            round_trip_ms: socket.round_trip_ms.unwrap_or(0).into(),
+            is_transferring: false,
+            min_timeout_ms: socket.silence_ms,
+        })
     }
 
     /// Returns the status of a worker that the scheduler knows.

@@ -13,6 +13,7 @@ use store::invite_state::Closed;
 
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::outbox::Outbox;
+use crate::limits::ReadBudget;
 
 /// A connected worker, as clients see it.
 #[derive(Debug, Clone)]
@@ -83,6 +84,10 @@ pub(crate) struct Join {
     pub secret: Digest32,
     pub limits: WorkerLimits,
     pub outbox: Outbox,
+    /// Tells whether bytes arrive on the connection.
+    pub reads: ReadBudget,
+    /// `WORKER_SILENCE_MS`.
+    pub silence_ms: u64,
 }
 
 impl Join {
@@ -196,6 +201,8 @@ impl Join {
                 max_slots: 1,
             },
             outbox,
+            reads: ReadBudget::default(),
+            silence_ms: u64::MAX,
         }
     }
 }

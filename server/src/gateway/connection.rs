@@ -180,6 +180,8 @@ impl Connection {
             secret: admitted.secret,
             limits: self.gateway.settings.limits,
             outbox: self.outbox.clone(),
+            silence_ms: self.gateway.settings.silence.as_millis() as u64,
+            reads: self.socket.reads(),
         };
         if let Some(announcement) = &self.gateway.announcement {
             self.outbox.send(&ToWorker::Key(announcement.clone()));
@@ -202,6 +204,7 @@ impl Connection {
         loop {
             let step = tokio::select! {
                 next = self.outgoing.next() => match next {
+                    Ok(frame) if frame.is_empty() => self.ping().await,
                     Ok(frame) => {
                         self.gateway.metrics.frame(Direction::Out);
                         self.send(Message::Binary(frame.into())).await
@@ -225,12 +228,13 @@ impl Connection {
         match self.heartbeat.due() {
             Beat::Dead => Err(End::Silent),
             Beat::Rest(pause) => Ok(pause),
-            Beat::Ping(pause) => {
-                self.pinged = Some(Instant::now());
-                self.send(Message::Ping(axum::body::Bytes::new())).await?;
-                Ok(pause)
-            }
+            Beat::Ping(pause) => self.ping().await.map(|()| pause),
         }
+    }
+
+    async fn ping(&mut self) -> Result<(), End> {
+        self.pinged.get_or_insert_with(Instant::now);
+        self.send(Message::Ping(axum::body::Bytes::new())).await
     }
 
     async fn send(&mut self, message: Message) -> Result<(), End> {

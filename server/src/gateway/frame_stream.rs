@@ -10,6 +10,8 @@ use futures_util::{StreamExt, stream};
 use store::random;
 use tokio::sync::{Semaphore, mpsc};
 
+use crate::limits::ReadBudget;
+
 /// Size of a frame's length prefix.
 pub(super) const LENGTH_BYTES: usize = 4;
 /// Queue length in frames, in each direction.
@@ -26,6 +28,7 @@ pub(super) struct Streams(Arc<Mutex<HashMap<String, Peer>>>);
 pub(super) struct Peer {
     pub(super) frames: mpsc::Sender<Message>,
     pub(super) is_welcome: Arc<AtomicBool>,
+    pub(super) reads: ReadBudget,
     /// A single permit, held by the request that is delivering frames.
     pub(super) sender_lock: Arc<Semaphore>,
 }
@@ -49,6 +52,7 @@ pub(super) struct FrameStream {
     /// `None` after the stream was closed.
     outgoing: Option<mpsc::Sender<Bytes>>,
     is_welcome: Arc<AtomicBool>,
+    pub(super) reads: ReadBudget,
 }
 
 impl Streams {
@@ -63,7 +67,9 @@ impl Streams {
         // Lower case, because request paths are normalised to lower case.
         let text = format!("{:032x}", u128::from_le_bytes(random::bytes()));
         let is_welcome = Arc::new(AtomicBool::new(false));
+        let reads = ReadBudget::default();
         let peer = Peer {
+            reads: reads.clone(),
             frames,
             is_welcome: Arc::clone(&is_welcome),
             sender_lock: Arc::new(Semaphore::new(1)),
@@ -85,6 +91,7 @@ impl Streams {
             incoming,
             outgoing: Some(outgoing),
             is_welcome,
+            reads,
         };
         Some((stream, Body::from_stream(frames.map(Ok::<_, axum::Error>))))
     }

@@ -81,6 +81,7 @@ pub(crate) async fn receive(
     let mut rest = Vec::new();
     while let Some(bytes) = body.next().await {
         let bytes = bytes.map_err(|_| ApiError::BodyTooSlow)?;
+        peer.reads.took(bytes.len());
         rest.extend_from_slice(&bytes);
         let max = match peer.is_welcome.load(Ordering::Relaxed) {
             true => gateway.settings.limits.max_frame_bytes as usize,

@@ -19,6 +19,8 @@ settings! {
     WS_HEARTBEAT_INTERVAL_MS = "25000", millis(5000, DAY_MS) => ping_interval: Duration;
     /// Timeout for a worker to answer a ping or accept a frame, in milliseconds.
     WS_HEARTBEAT_TIMEOUT_MS = "12000", millis(2000, DAY_MS) => ping_timeout: Duration;
+    /// Time for a busy worker to answer a ping before others get its shards, in milliseconds. Slow links get more.
+    WORKER_SILENCE_MS = "1500", millis(500, DAY_MS) => silence: Duration;
 }
 
 /// Clamps the configured slot count to the protocol's limit.

@@ -65,6 +65,8 @@ pub(crate) struct GatewaySettings {
     pub ping_interval: Duration,
     /// Timeout for a pong, and for sending a frame.
     pub ping_timeout: Duration,
+    /// Shortest timeout for a busy worker's pong.
+    pub silence: Duration,
 }
 
 /// The gateway's dependencies.

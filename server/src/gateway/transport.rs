@@ -3,6 +3,7 @@
 use axum::extract::ws::{Message, WebSocket};
 
 use crate::gateway::frame_stream::FrameStream;
+use crate::limits::ReadBudget;
 
 #[expect(
     clippy::large_enum_variant,
@@ -10,7 +11,7 @@ use crate::gateway::frame_stream::FrameStream;
 )]
 #[derive(Debug)]
 pub(super) enum Transport {
-    Socket(WebSocket),
+    Socket(WebSocket, ReadBudget),
     /// The HTTP fallback, for networks that block WebSockets.
     Frames(FrameStream),
 }
@@ -19,22 +20,29 @@ impl Transport {
     /// Receives the next message. Returns `None` once the worker is gone.
     pub(super) async fn recv(&mut self) -> Option<Result<Message, axum::Error>> {
         match self {
-            Self::Socket(socket) => socket.recv().await,
+            Self::Socket(socket, _) => socket.recv().await,
             Self::Frames(stream) => stream.recv().await.map(Ok),
         }
     }
 
     pub(super) async fn send(&mut self, message: Message) -> Result<(), axum::Error> {
         match self {
-            Self::Socket(socket) => socket.send(message).await,
+            Self::Socket(socket, _) => socket.send(message).await,
             Self::Frames(stream) => stream.send(message).await,
+        }
+    }
+
+    /// Returns the meter of incoming bytes, which also sees parts of a frame.
+    pub(super) fn reads(&self) -> ReadBudget {
+        match self {
+            Self::Socket(_, reads) | Self::Frames(FrameStream { reads, .. }) => reads.clone(),
         }
     }
 
     /// Notes that the worker was admitted.
     pub(super) fn welcome(&self) {
         match self {
-            Self::Socket(_) => {}
+            Self::Socket(..) => {}
             Self::Frames(stream) => stream.welcome(),
         }
     }

@@ -9,6 +9,7 @@
 
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
@@ -30,7 +31,13 @@ impl SharedReadBudget {
 
 /// The read budget of one connection; unlimited unless it is metered.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReadBudget(Arc<Mutex<Option<Meter>>>);
+pub(crate) struct ReadBudget(Arc<Reads>);
+
+#[derive(Debug, Default)]
+struct Reads {
+    meter: Mutex<Option<Meter>>,
+    is_active: AtomicBool,
+}
 
 #[derive(Debug)]
 struct Meter {
@@ -68,14 +75,20 @@ impl ReadBudget {
         self.lock().as_mut().is_none_or(Meter::allows_more)
     }
 
-    fn took(&self, bytes: usize) {
+    /// Returns whether anything was read since the last call.
+    pub(crate) fn take_activity(&self) -> bool {
+        self.0.is_active.swap(false, Ordering::Relaxed)
+    }
+
+    pub(crate) fn took(&self, bytes: usize) {
+        self.0.is_active.store(true, Ordering::Relaxed);
         if let Some(meter) = self.lock().as_mut() {
             meter.left = meter.left.saturating_sub_unsigned(bytes as u64);
         }
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Meter>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.meter.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -327,6 +327,7 @@ fn gateway_settings(config: &Config) -> GatewaySettings {
         max_greeting_per_address: config.limits.greeting_per_address,
         message_rate: config.limits.message_rate(),
         ping_interval: config.workers.ping_interval,
+        silence: config.workers.silence,
         ping_timeout: config.workers.ping_timeout,
     }
 }

@@ -48,6 +48,7 @@ mod secrets;
 mod sessions;
 mod shares;
 mod shutdown;
+mod silence;
 mod stalls;
 mod stream;
 mod support;

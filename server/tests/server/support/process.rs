@@ -36,6 +36,7 @@ fn command_of(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Comm
             ("PORT", "0"),
             ("CLIENT_API_KEY", KEY),
             ("PYTHON_PACKAGES_URL", "off"),
+            super::server::NEVER_SILENT,
         ])
         .env("DATA_DIR", directory.join("data"))
         .envs(values.iter().copied())

@@ -22,6 +22,9 @@ pub(crate) struct TestServer {
     running: JoinHandle<anyhow::Result<()>>,
 }
 
+/// Scripted workers answer pings only while a test waits for their messages.
+pub(super) const NEVER_SILENT: (&str, &str) = ("WORKER_SILENCE_MS", "3600000");
+
 impl TestServer {
     pub(crate) async fn start() -> Self {
         Self::with(&[]).await
@@ -40,7 +43,7 @@ impl TestServer {
             ("CLIENT_API_KEY", KEY),
             ("SHUTDOWN_GRACE_SEC", "1"),
         ];
-        let defaults = [("PYTHON_PACKAGES_URL", "off")];
+        let defaults = [("PYTHON_PACKAGES_URL", "off"), NEVER_SILENT];
         for (name, text) in own.iter().chain(values).chain(&defaults) {
             let setting = settings().find(|setting| setting.name == *name);
             given.add(setting.expect("a known setting"), text);
