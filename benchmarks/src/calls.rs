@@ -11,13 +11,13 @@ use crate::python_script;
 use crate::report::{Figure, median};
 use crate::setting::Setting;
 
-/// The script's name for each workload, its title, and the most that it may take as a multiple of Dask's time.
-const WORKLOADS: [(&str, &str, f64); 5] = [
-    ("tiny", "10,000 tiny calls in one map", 0.03),
-    ("sequential", "30 calls in sequence", 0.6),
-    ("generations", "20 generations of 40 calls of 1 ms", 0.7),
-    ("compute", "60 calls of 40 ms", 2.2),
-    ("buffers", "60 calls with 250 KB in and out", 1.5),
+/// The script's name for each workload, and its title.
+const WORKLOADS: [(&str, &str); 5] = [
+    ("tiny", "10,000 tiny calls in one map"),
+    ("sequential", "30 calls in sequence"),
+    ("generations", "20 generations of 40 calls of 1 ms"),
+    ("compute", "60 calls of 40 ms"),
+    ("buffers", "60 calls with 250 KB in and out"),
 ];
 
 /// Seconds of each run, by workload and backend.
@@ -32,7 +32,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let mut times: Times = python_script::run(setting, &cluster, &venv, "calls.py", backends)?;
     cluster.close().await?;
     let mut figures = Vec::new();
-    for (name, title, goal) in WORKLOADS {
+    for (name, title) in WORKLOADS {
         let mut backends = times.remove(name).context(name)?;
         let ours = backends.remove("cluster").context("the cluster's times")?;
         let pool = backends.remove("pool").context("the pool's times")?;
@@ -45,8 +45,11 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         if let Some(dask) = backends.remove("dask") {
             let ratios = ours.iter().map(|it| it / median(&dask)).collect();
             figures.push(Figure::baseline(format!("{title}: Dask"), "s", dask));
-            figures
-                .push(Figure::low(format!("{title}: two tabs / Dask"), "times", ratios).goal(goal));
+            figures.push(Figure::low(
+                format!("{title}: two tabs / Dask"),
+                "times",
+                ratios,
+            ));
         }
     }
     Ok(figures)

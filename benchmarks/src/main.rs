@@ -12,6 +12,7 @@ mod dashboard;
 mod data;
 mod echo;
 mod executors;
+mod fleet;
 mod job;
 mod languages;
 mod latency;
@@ -138,6 +139,8 @@ enum Part {
     Languages,
     /// `ClusterExecutor` on two tabs, against Dask and a process pool.
     Calls,
+    /// Twelve uneven and unreliable tabs, against Dask and the ideal schedule.
+    Fleet,
     /// NumPy, scikit-learn and pandas on one tab, against one native thread.
     Native,
     /// The first scikit-learn job of a device, and its second.
@@ -176,6 +179,7 @@ impl Part {
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
             Self::Calls => calls::run(setting).await,
+            Self::Fleet => fleet::run(setting).await,
             Self::Native => native::run(setting).await,
             Self::Cold => cold_start::run(setting).await,
             Self::Sharing => sharing::run(setting).await,

@@ -49,9 +49,14 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         clients::ensure()?;
         python_wheels::ensure()?;
     }
-    if measures("calls") {
+    if measures("calls") || measures("fleet") {
         let directory = dask_directory(&tools::target_dir()?);
-        tools::ensure_python_program(&directory, "dask", &["dask[distributed]"], &tools::root())?;
+        tools::ensure_python_program(
+            &directory,
+            "dask",
+            &["dask[distributed]", "joblib"],
+            &tools::root(),
+        )?;
     }
     let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
     tools::exec(harness.args(&args.harness))

@@ -1,0 +1,134 @@
+//! Twelve tabs behind delayed links, some slow or silent, against Dask and the ideal schedule. The links and scenarios
+//! are in `clients/python/benchmarks/fleet.py`.
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+use testkit::artifacts::{dask_directory, target_dir};
+use testkit::{Browser, BrowserKind, WorkerTab};
+
+use crate::python_script;
+use crate::report::Figure;
+use crate::setting::Setting;
+
+const TWO_CORES: &str =
+    "Object.defineProperty(Navigator.prototype, 'hardwareConcurrency', { value: 2 })";
+
+#[derive(Deserialize)]
+struct Output {
+    scenarios: Vec<Scenario>,
+    /// Payload as a share of the link's rate.
+    link: f64,
+}
+
+#[derive(Deserialize)]
+struct Scenario {
+    title: String,
+    goal: f64,
+    tabs: Measured,
+    dask: Option<Measured>,
+}
+
+#[derive(Deserialize)]
+struct Measured {
+    efficiency: f64,
+    /// Time of attempts whose results did not count, as a share of the others.
+    lost: f64,
+}
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let directory = setting.directory()?;
+    let server = setting.server(directory.path(), 64)?.start()?;
+    let invite = server.api().invite()?;
+    let invite = invite["inviteUrl"].as_str().context("an invite")?;
+    // Python sleeps in `Atomics.wait`.
+    let flags = ["--enable-features=SharedArrayBuffer"];
+    // A call learns from its time zone whether it is on a phone.
+    let laptops =
+        Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-1")]).await?;
+    let phones =
+        Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-3")]).await?;
+    let venv = dask_directory(&target_dir()?);
+    let mut command = python_script::command(setting, &server, &venv, "fleet.py");
+    let mut script = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()?;
+    let mut lines = BufReader::new(script.stdout.take().context("a pipe")?).lines();
+    let mut next_line = || tokio::task::block_in_place(|| lines.next()).context("fleet.py failed");
+    let ports: Vec<u16> = serde_json::from_str(&next_line()??)?;
+    let path = invite.splitn(4, '/').last().context("a path")?;
+    let mut tabs = Vec::new();
+    for (port, browser) in ports
+        .into_iter()
+        .zip([&laptops, &laptops, &phones].into_iter().cycle())
+    {
+        tabs.push(join(browser, &format!("http://127.0.0.1:{port}/{path}")).await?);
+    }
+    drop(script.stdin.take());
+    let output = serde_json::from_str(&next_line()??)?;
+    ensure!(script.wait()?.success(), "fleet.py failed");
+    laptops.close().await?;
+    phones.close().await?;
+    Ok(figures(&output))
+}
+
+async fn join(browser: &Browser, url: &str) -> Result<WorkerTab> {
+    let page = browser.open_isolated("about:blank").await?;
+    page.run_before_load(TWO_CORES).await?;
+    let tab = WorkerTab::follow(page, url).await?;
+    tab.start().await?;
+    // Drawing twelve pages in software would take a whole CPU core.
+    tab.page()
+        .evaluate("document.documentElement.style.visibility = 'hidden'")
+        .await?;
+    Ok(tab)
+}
+
+fn figures(output: &Output) -> Vec<Figure> {
+    let (mut figures, mut ours, mut theirs) = (Vec::new(), Vec::new(), Vec::new());
+    for Scenario {
+        title,
+        goal,
+        tabs,
+        dask,
+    } in &output.scenarios
+    {
+        ours.push(tabs.efficiency);
+        figures.push(Figure::high(title, "of ideal", vec![tabs.efficiency]).goal(*goal));
+        figures.push(Figure::low(
+            format!("{title}, lost attempts"),
+            "% of compute",
+            vec![100.0 * tabs.lost],
+        ));
+        if let Some(dask) = dask {
+            theirs.push(dask.efficiency);
+            figures.push(Figure::baseline(
+                format!("{title}, with Dask"),
+                "of ideal",
+                vec![dask.efficiency],
+            ));
+        }
+    }
+    let mean = |all: &[f64]| {
+        (!all.is_empty()).then(|| vec![all.iter().product::<f64>().powf(1.0 / all.len() as f64)])
+    };
+    figures.extend(
+        mean(&ours).map(|it| Figure::high("fleet: geometric mean", "of ideal", it).goal(0.87)),
+    );
+    figures.extend(
+        mean(&theirs)
+            .map(|it| Figure::baseline("fleet: geometric mean, with Dask", "of ideal", it)),
+    );
+    figures.push(
+        Figure::high(
+            "250 KB each way behind 50 Mbit/s",
+            "of the link",
+            vec![output.link],
+        )
+        .goal(0.9),
+    );
+    figures
+}
