@@ -14,6 +14,10 @@ pub(super) const KEEP_BYTES: usize = 4 * 1024 * 1024;
 pub(super) const KEEP_FILE_BYTES: u64 = 256 * 1024 * 1024;
 /// Number of eviction candidates, of which the smallest file is evicted.
 const EVICTION_CHOICES: usize = 8;
+/// After a file that takes this much of the cache, only this many are fetched at a time. Files that share a link all
+/// arrive at its end, so nothing would be computed or uploaded meanwhile.
+const LARGE_FILE_BYTES: u64 = 1 << 20;
+const MAX_LARGE_FETCHES: usize = 2;
 /// Maximum fetch attempts per content.
 const MAX_TRIES: u32 = 4;
 /// Initial retry backoff, doubled each time, in milliseconds.
@@ -33,6 +37,7 @@ pub(super) struct ContentCache {
     /// The size of each fetched file. The driver holds the bytes.
     files: BTreeMap<Digest32, u64>,
     wanted: BTreeMap<Digest32, Wanted>,
+    is_last_file_large: bool,
 }
 
 impl ContentCache {
@@ -59,7 +64,11 @@ impl ContentCache {
     /// Schedules downloads of the missing files, given in order of need. If the cache is full, only the first is
     /// scheduled.
     pub(super) fn want_files(&mut self, hashes: &[Digest32], now: Millis) {
-        let most = if self.has_capacity() { hashes.len() } else { 1 };
+        let most = match (self.has_capacity(), self.is_last_file_large) {
+            (true, false) => hashes.len(),
+            (true, true) => MAX_LARGE_FETCHES,
+            (false, _) => 1,
+        };
         let missing = hashes.iter().filter(|hash| !self.has_file(**hash));
         let missing: Vec<Digest32> = missing.take(most).copied().collect();
         for hash in missing {
@@ -157,6 +166,7 @@ impl ContentCache {
             return self.missed(hash, now);
         };
         self.files.insert(hash, bytes);
+        self.is_last_file_large = bytes >= LARGE_FILE_BYTES;
         self.wanted.remove(&hash);
         None
     }

@@ -23,7 +23,8 @@ _T = TypeVar("_T")
 PART_BYTES = 8 << 20
 # The timeout for creating a dataset. The server parses all of it before it responds, at 80 MB/s or more.
 _READ_SECONDS = 3600
-_PARALLEL_UPLOADS = 6
+# Small files are limited by round trips, and large ones by memory.
+_PARALLEL_UPLOADS, _PARALLEL_SMALL_UPLOADS, _SMALL_BYTES = 6, 32, 1 << 20
 _MAX_REMEMBERED = 100_000
 
 
@@ -50,6 +51,8 @@ class Blob:
     hash: str
     #: A function is only called if the server says that it lacks the file. It may raise `ClusterError`.
     content: bytes | Path | Callable[[], bytes]
+    #: The size of content that is not in memory, or 0 if that is unknown.
+    stored_size: int = 0
 
     def read(self) -> bytes:
         if isinstance(self.content, bytes):
@@ -135,7 +138,8 @@ class Uploads:
                 except Exception as error:
                     errors.append(error)
 
-        others = range(min(len(queue), _PARALLEL_UPLOADS) - 1)
+        large = sum(not 0 < (it.size or it.stored_size) <= _SMALL_BYTES for it in queue)
+        others = range(min(len(queue), _PARALLEL_UPLOADS if large > _PARALLEL_UPLOADS else _PARALLEL_SMALL_UPLOADS) - 1)
         threads = [threading.Thread(target=upload, name="cluster-upload", daemon=True) for _ in others]
         for thread in threads:
             thread.start()

@@ -113,7 +113,8 @@ class SharedFile:
         with path.open("rb") as file:
             if self._has_copy:
                 content = file.read()
-                self.size, self._blob = len(content), Blob(hashlib.sha256(content).hexdigest(), copies.add(content))
+                self.size = len(content)
+                self._blob = Blob(hashlib.sha256(content).hexdigest(), copies.add(content), self.size)
 
     def is_current(self, status: os.stat_result) -> bool:
         """Whether the file, whose `lstat` this is, still has this version."""
@@ -130,7 +131,7 @@ class SharedFile:
     def blob(self) -> Blob:
         """Returns the content as a blob. Raises `ClusterError` if it is no longer available."""
         if self._blob is None:
-            self._blob = Blob(hashlib.sha256(self._read_original()).hexdigest(), self._read_original)
+            self._blob = Blob(hashlib.sha256(self._read_original()).hexdigest(), self._read_original, self.size)
         return self._blob
 
     def _read_original(self) -> bytes:
