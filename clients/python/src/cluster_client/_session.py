@@ -227,6 +227,7 @@ class Session(Executor, ABC):
             buffersize,
             until,
             self._progress if progress is None else progress,
+            lambda: self._max_workers,
         )
         return Mapped(self._dispatcher, plan, zip(*iterables))
 

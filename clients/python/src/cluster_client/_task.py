@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol
 
+from ._errors import ClusterError
 from ._storage import Blob
 
 #: A value and None, or None and an exception.
@@ -44,3 +45,10 @@ class RunAgain(BaseException):
     def __init__(self, change: Callable[[PendingTask], None]) -> None:
         super().__init__()
         self.change = change
+
+
+class Postponed(ClusterError):
+    """The outcome of a call that a device has left out of its chunk, because the one before was slow."""
+
+    def __init__(self) -> None:
+        super().__init__("A device skipped a call without being asked to: try again with redundancy")

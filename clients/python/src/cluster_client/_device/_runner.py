@@ -16,7 +16,8 @@ import json
 import math
 import pickle
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from time import monotonic
 from typing import Any
 
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
@@ -36,6 +37,8 @@ from ._settings import Settings
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
+#: After a call of this length, the rest of an automatic chunk goes back to be shared out. Its failures are null.
+_SLOW_SECONDS = 0.2
 #: Large definitions are kept only while they are the latest.
 _MAX_KEPT_BYTES = 16 << 20
 
@@ -72,12 +75,21 @@ def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: An
     if callee is None:
         scope = _scope(args["definitions"][number], None)
         with _running(job, scope.classes):
-            return _run_json(scope.definitions[0], calls)
+            return _run_json(scope.definitions[0], calls, args)
     exact, entry = Item(args, _payload(args["state"]), packages), args["definitions"][number]
     entries = filter(None, (args.get("initializer"), entry))
     exact.attached = attached
     exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
     return _run_exact(exact, entry, callee, calls, job)
+
+
+def _until_slow(calls: Sequence[Any], args: Mapping[str, Any]) -> Iterator[tuple[int, Any]]:
+    """Enumerates calls, and stops after a slow one if the job allows that."""
+    for numbered in enumerate(calls):
+        begin = monotonic()
+        yield numbered
+        if args.get("maySplit") and monotonic() >= begin + _SLOW_SECONDS:
+            return
 
 
 def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
@@ -183,8 +195,9 @@ def _run_calls(
             own += notices[0]
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
     encoder = Encoder(classes, item.args.get("types", ()))
-    failures: dict[int, Any] = {}
-    for position, call in enumerate(calls):
+    failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
+    for position, call in _until_slow(calls, item.args):
+        del failures[position]
         if item.again:
             break
         try:
@@ -233,11 +246,11 @@ def _unpickled(parts: Sequence[bytes]) -> Any:
 # Cluster
 
 
-def _run_json(function: Any, calls: Sequence[Any]) -> list[Any]:
+def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list[Any]:
     """Runs an item of a `Cluster`. Returns `[values, {position: error}, names of the types that JSON changes]`."""
     values: list[Any] = []
-    errors = {}
-    for position, call in enumerate(calls):
+    errors: dict[str, Any] = {}
+    for position, call in _until_slow(calls, args):
         arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
         try:
             value = function(*arguments, **named)
@@ -247,6 +260,8 @@ def _run_json(function: Any, calls: Sequence[Any]) -> list[Any]:
             value = None
             errors[str(position)] = _described(error)
         values.append(value)
+    errors |= dict.fromkeys(map(str, range(len(values), len(calls))))
+    values += [None] * (len(calls) - len(values))
     changed: set[str] = set()
     with contextlib.suppress(RecursionError):
         _find_changes(values, changed)

@@ -12,12 +12,13 @@ import threading
 from collections import Counter, deque
 from collections.abc import Iterable
 from concurrent.futures import CancelledError, Future, InvalidStateError
+from functools import partial
 from typing import Any
 
 from .._codec._exceptions import printable
 from .._job import ended_early
 from .._storage import UploadFailed, Uploads
-from .._task import RunAgain
+from .._task import Outcome, Postponed, RunAgain
 from .._transport._calls import Calls
 from .._transport._results import Line, Restorer
 from . import _exit
@@ -63,6 +64,9 @@ class Dispatcher:
 
     def submit(self, tasks: Iterable[Task]) -> None:
         _exit.check_running()
+        self._enqueue(tasks)
+
+    def _enqueue(self, tasks: Iterable[Task]) -> None:
         with self._lock:
             for task in tasks:
                 if task.done():
@@ -126,6 +130,7 @@ class Dispatcher:
         with self._lock:
             job = self._open.pop(task, None)
             self._awaited.discard(task)
+            task.single = None
             if task.may_run_again:
                 task.drop_input()
             if job:
@@ -235,7 +240,7 @@ class Dispatcher:
             while self._queue and self._in_flight < (self._max_in_flight or sys.maxsize):
                 task = self._queue[0]
                 if not task.done():
-                    batch = batch or Batch(task.sending, max_args_bytes)
+                    batch = batch or Batch(task.sending, max_args_bytes, is_first=not self._in_flight)
                     if not batch.add(task):
                         break
                     self._in_flight += 1
@@ -322,6 +327,9 @@ class Dispatcher:
             if "unreadable" in line:
                 raise line["unreadable"]
             value = task.read(line)
+            if (single := task.single) and isinstance(value[-1][1], Postponed):
+                self._split(task, value, {n: single(n) for n, it in enumerate(value) if isinstance(it[1], Postponed)})
+                return
         except RunAgain as again:
             self._run_again(task, again, line["shown"])
         except Exception as error:
@@ -329,6 +337,29 @@ class Dispatcher:
         else:
             with contextlib.suppress(InvalidStateError):  # It was abandoned meanwhile.
                 task.set_result(value)
+
+    def _split(self, chunk: Task, outcomes: list[Outcome], singles: dict[int, Task]) -> None:
+        """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done."""
+
+        def fill(position: int, single: Future[list[Outcome]]) -> None:
+            error: Any = single.exception()
+            with self._lock:
+                outcomes[position] = single.result()[0] if error is None else (None, error)
+                del singles[position]
+                if singles:
+                    return
+            with contextlib.suppress(InvalidStateError):
+                chunk.set_result(outcomes)
+
+        with self._lock:
+            if job := self._open.get(chunk):
+                self._open[chunk] = None
+                self._leave(job, chunk)
+        for position, single in list(singles.items()):
+            single.start()
+            single.add_done_callback(partial(fill, position))
+        self._enqueue(list(singles.values()))
+        chunk.add_done_callback(lambda _: self.abandon(singles.values()))
 
     def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
         """Requeues a task at the front, ahead of those that no device has had. Its future stays running."""

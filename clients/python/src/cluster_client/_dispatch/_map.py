@@ -28,6 +28,9 @@ _MAX_CALLS, _MAX_BYTES = 200_000, 32 << 20
 _GATHER_SECONDS = 0.5
 # Up to this many calls get an item each. More are grouped into this many items.
 _USUAL_ITEMS = 1_000
+# Chunks that can be split start this many times as long. Each has at most one share of the remaining calls, so that
+# devices finish together (guided self-scheduling). There are two shares for each slot, and at least `_MIN_SHARES`.
+_HEAD_FACTOR, _MIN_SHARES = 4, 64
 #: Errors that concern a whole job, so that repeating single calls would not help.
 _JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
 
@@ -47,6 +50,8 @@ class Plan:
     # The deadline, in `time.monotonic()` seconds.
     until: float | None
     is_shown: bool | None
+    #: Returns twice the number of slots, which may take a request.
+    parallelism: Callable[[], int]
 
 
 class _Chunk(NamedTuple):
@@ -66,6 +71,10 @@ class Mapped:
         self._packer = plan.new_packer()
         plan.check(self._packer.definitions())
         self._name = self._packer.name
+        # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
+        options = plan.sending.options
+        is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
+        plan.sending.may_split = not (plan.chunksize or is_fixed)
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._chunks: deque[_Chunk] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
@@ -188,7 +197,9 @@ class Mapped:
         groups: list[list[Part] | CannotTravel] = []
         group: list[Part] = []
         size = 0
-        for call in calls:
+        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._plan.sending.may_split and length > 1 else 0
+        longest = min(_HEAD_FACTOR * length, _MAX_CALLS // _USUAL_ITEMS)
+        for position, call in enumerate(calls):
             if isinstance(call, CannotTravel):
                 groups.append(call)
                 group = []
@@ -199,6 +210,8 @@ class Mapped:
             if not group or len(group) > length or size + weight > MAX_ITEM_CHARACTERS:
                 group, size = [packer.callee], 0
                 groups.append(group)
+                if shares:
+                    length = min(longest, -(-(len(calls) - position) // shares))
             group.append(call)
             size += weight
         return [_Chunk(it, 1) if isinstance(it, CannotTravel) else self._chunk(definitions, it) for it in groups]
@@ -206,6 +219,9 @@ class Mapped:
     def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
         calls = len(parts) - 1
         task = self._plan.new_task(self._name, definitions, parts)
+        if calls > 1 and self._plan.sending.may_split:
+            new_task = partial(self._plan.new_task, self._name, definitions)
+            task.single = lambda position: new_task((parts[0], parts[position + 1]))
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:

@@ -13,7 +13,7 @@ from .._codec._exceptions import built, has_own_text, printable
 from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
-from .._task import MISSING_FILE, Outcome
+from .._task import MISSING_FILE, Outcome, Postponed
 from .._transport._results import Line
 from .._values import warn_once
 from . import _output, _pickled
@@ -47,7 +47,7 @@ def json_outcomes(
         values, errors, changed = value
         outcomes: list[Outcome] = [(it, None) for it in values]
         for position, error in errors.items():
-            outcomes[int(position)] = None, raised(error, source_paths)
+            outcomes[int(position)] = None, Postponed() if error is None else raised(error, source_paths)
         kinds = [printable(kind)[:60] for kind in changed[:_MAX_KINDS_OF_CHANGE]]
     except (AttributeError, LookupError, TypeError, ValueError):
         raise _malformed() from None
@@ -112,6 +112,8 @@ def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exc
             broken = BrokenProcessPool(f"The initializer failed on a device: {_last_line(traceback)}")
             broken.__cause__ = with_traceback(error, traceback, source_paths)
             return broken
+        case None:
+            return Postponed()
         case ("result", None, str(problem)):
             return CannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "

@@ -33,6 +33,8 @@ _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 # Upload limits of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOAD_BYTES, _MAX_UPLOADS = 4 << 20, 64
+# The byte limit while devices have nothing else to do.
+_FIRST_UPLOAD_BYTES = 512 << 10
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
 _ARGS_RESERVE, _ENTRY_BYTES = 256, 80
@@ -75,6 +77,8 @@ class Sending:
         self.is_awaited = True
         #: Whether a progress bar shows why the tasks wait.
         self.has_bar = False
+        #: Whether a device returns the rest of a chunk after a slow call.
+        self.may_split = False
         # Returns the total size of the shared files that a call names.
         self.shared_bytes: Callable[[Part], int] = lambda _: 0
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
@@ -109,6 +113,8 @@ class Task(Future[Any]):
         self.replayed: Counter[tuple[int, str]] | None = None
         # The hash of a file of this task whose upload failed.
         self.failed_upload: str | None = None
+        #: Creates a task for the call at a position of a chunk that may be split.
+        self.single: Callable[[int], Task] | None = None
         self._is_started = False
 
     def result(self, timeout: float | None = None) -> Any:
@@ -155,8 +161,9 @@ class Task(Future[Any]):
 class Batch:
     """The tasks of one job."""
 
-    def __init__(self, sending: Sending, max_args_bytes: int) -> None:
+    def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
         self.sending = sending
+        self._max_upload_bytes = _FIRST_UPLOAD_BYTES if is_first else _MAX_UPLOAD_BYTES
         self.tasks: list[Task] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
@@ -190,7 +197,7 @@ class Batch:
             or (task.state and task.state.key) != (self._state and self._state[0])
             or len(self.tasks) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
-            or (unsent and (self._upload_bytes >= _MAX_UPLOAD_BYTES or self._uploads >= _MAX_UPLOADS))
+            or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= _MAX_UPLOADS))
             or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
             or (is_new and self._remaining < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
@@ -251,6 +258,7 @@ class Batch:
         }
         calls |= {"pickles": True} if options.unpickles else {}
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
+        calls |= {"maySplit": True} if sending.may_split else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),

@@ -1,0 +1,70 @@
+"""No call waits behind a slow one: automatic chunks shrink and split, and idle slots take over."""
+
+import time
+
+import joblib
+import pytest
+
+import cluster_client.joblib  # noqa: F401
+from cluster_client import Cluster, ClusterExecutor, Pool
+from cluster_client._dispatch._dispatcher import Dispatcher
+
+CALLS = 1_100
+
+
+def slow_at_first(number):
+    time.sleep(0.25 if number == 0 else 0)
+    return number
+
+
+def fails_after_slow(number):
+    return 1 // (slow_at_first(number) - 2)
+
+
+@pytest.fixture
+def chunks(monkeypatch):
+    """The number of calls in each task, for each submission."""
+    submitted, enqueue = [], Dispatcher._enqueue
+
+    def recording(self, tasks):
+        tasks = list(tasks)
+        submitted.extend([[len(it.parts) - 1 for it in tasks]] if tasks else [])
+        enqueue(self, tasks)
+
+    monkeypatch.setattr(Dispatcher, "_enqueue", recording)
+    return submitted
+
+
+@pytest.mark.parametrize("kind", [Cluster, ClusterExecutor, Pool])
+def test_automatic_chunks_shrink_and_are_split_after_a_slow_call(state, chunks, kind):
+    with kind() as pool:
+        assert list(pool.map(slow_at_first, range(CALLS))) == list(range(CALLS))
+    assert (chunks[0][0], chunks[0][-60:], chunks[1]) == (8, [1] * 60, [1] * 7)
+
+
+@pytest.mark.parametrize("options", [{"chunksize": 2}, {"seed": 7}, {"redundancy": "quorum"}])
+def test_explicit_seeded_and_checked_chunks_stay_whole(state, chunks, options):
+    with ClusterExecutor() as pool:
+        assert list(pool.map(slow_at_first, range(CALLS), **options)) == list(range(CALLS))
+    assert chunks == [[2] * (CALLS // 2)]
+
+
+def test_postponed_call_raises_at_its_position(pool):
+    results = pool.map(fails_after_slow, range(CALLS))
+    assert [next(results), next(results)] == [-1, -1]
+    with pytest.raises(ZeroDivisionError):
+        next(results)
+
+
+def test_joblib_returns_the_fastest_first(real_pool):
+    def endless_second(number):
+        while number == 1:
+            pass
+        return number
+
+    with joblib.parallel_config(backend="cluster", executor=real_pool):
+        parallel = joblib.Parallel(n_jobs=4, return_as="generator_unordered", timeout=120)
+        results = parallel(map(joblib.delayed(endless_second), range(10)))
+        assert sorted(next(results) for _ in range(9)) == [0, *range(2, 10)]
+        with pytest.warns(UserWarning, match="cancelled"):
+            results.close()
