@@ -82,6 +82,10 @@ class Rejected(ValueError):
     def __str__(self):
         return f"invalid {self.field}"
 
+class Bag:
+    def __iter__(self):
+        return iter(())
+
 class Label:
     def __repr__(self):
         return str(self.style.replace(self.change))

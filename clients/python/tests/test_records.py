@@ -226,6 +226,8 @@ def test_stand_in_names_the_remedy_for_each_difference(acme):
     for use in lambda: money + money, lambda: code.is_valid:
         with pytest.raises(CannotTravel, match=r"acme\.\w+\.\w+ does not run .* result_types=\[(Money|Code)\]"):
             use()
+    with pytest.raises(CannotTravel, match=r"result_types=\[Bag\]"):
+        list(loads(dumps(acme.Bag(), ())))
     with pytest.warns(DeviceDiffers, match="Code.__eq__ does not run"):
         assert (code == "ab") is False
     money.cents = 1

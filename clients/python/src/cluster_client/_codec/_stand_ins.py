@@ -126,6 +126,8 @@ def stand_in(kind: Any, packages: frozenset[str]) -> Any:
     members |= {name: it for name, it in _FIXED.items() if name in replaced}
     members |= {"__repr__": _repr, "__init__": _base_of(kind).__init__, "__slots__": (), "__packages__": packages}
     members |= {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+    if "__iter__" in code and _built_in(kind, "__iter__") is None:
+        members["__iter__"] = _iter
     members.setdefault("__hash__", kind.__hash__)
     if not issubclass(kind, tuple):
         members["__new__"] = _new
@@ -262,6 +264,11 @@ def _repr(self: Any) -> Any:
 def _str(self: Any) -> Any:
     texts = _texts_of(self)
     return texts["__str__"] if "__str__" in texts else _Hidden(class_of(self), "__str__").__get__(self, type(self))()
+
+
+def _iter(self: Any) -> Any:
+    """Raises when it is called, because Python replaces an error of the lookup with "not iterable"."""
+    raise Withheld(_explained(class_of(self), "__iter__"))
 
 
 def _getattr(self: Any, name: str) -> Any:
