@@ -113,7 +113,7 @@ def test_large_arguments_and_constants_travel_as_files(state: server.State) -> N
     cluster = Cluster()
     large = ["é" * 300_000, "x" * 3_000_000, "", b"x" * 20_000, [b"x" * 20_000, "x" * 300_000]]
     assert list(cluster.map(len, large)) == [300_000, 3_000_000, 0, 20_000, 2]
-    assert [len(str(item)) < 200 for item in state.jobs[0].items] == [True] * 5
+    assert [len(str(item)) < 200 for job in state.jobs for item in job.items] == [True] * 5
     table = list(range(1000, 60_000))
     assert cluster.submit(lambda: sum(table)).result() == sum(table)
     assert len(state.jobs[-1].fields["files"]) == 2  # The definitions, and the client's modules.

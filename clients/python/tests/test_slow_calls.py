@@ -9,16 +9,16 @@ import cluster_client.joblib  # noqa: F401
 from cluster_client import Cluster, ClusterExecutor, Pool
 from cluster_client._dispatch._dispatcher import Dispatcher
 
-CALLS = 1_100
+CALLS, FIRST_CHUNK = 1_100, 64
 
 
-def slow_at_first(number):
-    time.sleep(0.25 if number == 0 else 0)
+def slow_once(number):
+    time.sleep(0.25 if number == FIRST_CHUNK else 0)
     return number
 
 
 def fails_after_slow(number):
-    return 1 // (slow_at_first(number) - 2)
+    return 1 // (slow_once(number) - FIRST_CHUNK - 2)
 
 
 @pytest.fixture
@@ -38,20 +38,21 @@ def chunks(monkeypatch):
 @pytest.mark.parametrize("kind", [Cluster, ClusterExecutor, Pool])
 def test_automatic_chunks_shrink_and_are_split_after_a_slow_call(state, chunks, kind):
     with kind() as pool:
-        assert list(pool.map(slow_at_first, range(CALLS))) == list(range(CALLS))
-    assert (chunks[0][0], chunks[0][-60:], chunks[1]) == (8, [1] * 60, [1] * 7)
+        assert list(pool.map(slow_once, range(CALLS))) == list(range(CALLS))
+    assert (chunks[0][: FIRST_CHUNK + 1], chunks[0][-60:]) == ([1] * FIRST_CHUNK + [8], [1] * 60)
+    assert [1] * 7 in chunks
 
 
 @pytest.mark.parametrize("options", [{"chunksize": 2}, {"seed": 7}, {"redundancy": "quorum"}])
 def test_explicit_seeded_and_checked_chunks_stay_whole(state, chunks, options):
     with ClusterExecutor() as pool:
-        assert list(pool.map(slow_at_first, range(CALLS), **options)) == list(range(CALLS))
+        assert list(pool.map(slow_once, range(CALLS), **options)) == list(range(CALLS))
     assert chunks == [[2] * (CALLS // 2)]
 
 
 def test_postponed_call_raises_at_its_position(pool):
     results = pool.map(fails_after_slow, range(CALLS))
-    assert [next(results), next(results)] == [-1, -1]
+    assert [next(results) for _ in range(FIRST_CHUNK + 2)] == [-1] * (FIRST_CHUNK + 2)
     with pytest.raises(ZeroDivisionError):
         next(results)
 

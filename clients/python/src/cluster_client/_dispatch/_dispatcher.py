@@ -52,7 +52,7 @@ class Dispatcher:
         self._open: dict[Task, AcceptedJob | None] = {}
         self._awaited: set[Task] = set()
         self._in_flight = self._idle = 0
-        self._is_sending = False
+        self._is_sending = self._is_cancelling = False
         self._jobs: dict[str, AcceptedJob] = {}
         self._releases = Releases(calls.http)
         self._streams = Streams(calls, self._lock, self._releases)
@@ -90,8 +90,9 @@ class Dispatcher:
         wait_for(self._changed, lambda: not self._awaited)
 
     def cancel_waiting(self) -> None:
-        """Cancels the tasks that no device has."""
+        """Cancels the tasks that no device has, and the calls that devices postpone from now on."""
         with self._lock:
+            self._is_cancelling = True
             tasks = list(self._open)
         for task in reversed(tasks):
             task.cancel()
@@ -342,7 +343,7 @@ class Dispatcher:
         """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done."""
 
         def fill(position: int, single: Future[list[Outcome]]) -> None:
-            error: Any = single.exception()
+            error: Any = CancelledError() if single.cancelled() else single.exception()
             with self._lock:
                 outcomes[position] = single.result()[0] if error is None else (None, error)
                 del singles[position]
@@ -356,8 +357,9 @@ class Dispatcher:
                 self._open[chunk] = None
                 self._leave(job, chunk)
         for position, single in list(singles.items()):
-            single.start()
             single.add_done_callback(partial(fill, position))
+            if self._is_cancelling:
+                single.cancel()
         self._enqueue(list(singles.values()))
         chunk.add_done_callback(lambda _: self.abandon(singles.values()))
 

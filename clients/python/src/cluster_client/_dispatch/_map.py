@@ -30,6 +30,7 @@ _GATHER_SECONDS = 0.5
 _USUAL_ITEMS = 1_000
 # Chunks that can be split start this many times as long. Each has at most one share of the remaining calls, so that
 # devices finish together (guided self-scheduling). There are two shares for each slot, and at least `_MIN_SHARES`.
+# That many calls at the start go alone, so that the first results come soon.
 _HEAD_FACTOR, _MIN_SHARES = 4, 64
 #: Errors that concern a whole job, so that repeating single calls would not help.
 _JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
@@ -211,7 +212,7 @@ class Mapped:
                 group, size = [packer.callee], 0
                 groups.append(group)
                 if shares:
-                    length = min(longest, -(-(len(calls) - position) // shares))
+                    length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
             group.append(call)
             size += weight
         return [_Chunk(it, 1) if isinstance(it, CannotTravel) else self._chunk(definitions, it) for it in groups]

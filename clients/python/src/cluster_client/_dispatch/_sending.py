@@ -33,7 +33,7 @@ _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 # Upload limits of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOAD_BYTES, _MAX_UPLOADS = 4 << 20, 64
-# The byte limit while devices have nothing else to do.
+# The byte limit while devices have nothing else to do. Seeded results depend on where a job ends, and keep the other.
 _FIRST_UPLOAD_BYTES = 512 << 10
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
@@ -163,7 +163,7 @@ class Batch:
 
     def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
         self.sending = sending
-        self._max_upload_bytes = _FIRST_UPLOAD_BYTES if is_first else _MAX_UPLOAD_BYTES
+        self._max_upload_bytes = _FIRST_UPLOAD_BYTES if is_first and sending.may_split else _MAX_UPLOAD_BYTES
         self.tasks: list[Task] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
