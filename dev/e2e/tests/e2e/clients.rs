@@ -27,8 +27,19 @@ fn worker_script_unit_tests_pass() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_client_suite_passes() -> Result<()> {
-    let tests = pytest("not (scientific or slow or full or faults or interpreters)")?;
+async fn python_client_suite_passes_from_a_to_g() -> Result<()> {
+    pass_python_files_but("*/test_[!a-g]*.py").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn python_client_suite_passes_from_h_to_z() -> Result<()> {
+    pass_python_files_but("*/test_[a-g]*.py").await
+}
+
+/// The suite is serial and takes minutes, so its halves run side by side.
+async fn pass_python_files_but(ignored: &str) -> Result<()> {
+    let mut tests = pytest("not (scientific or slow or full or faults or interpreters)")?;
+    tests.arg(format!("--ignore-glob={ignored}"));
     pass_with_workers(tests, None, SKIPPED).await
 }
 
