@@ -114,7 +114,7 @@ fn long_calls_are_rarely_mistaken_for_slow_devices() {
         };
         check(
             &[],
-            &Vec::from_iter((0..20).map(|it| (two_kinds(it).collect(), 1.0))),
+            &Vec::from_iter((0..50).map(|it| (two_kinds(it).collect(), 1.0))),
             0.85,
             0.05,
         );

@@ -93,6 +93,8 @@ fn files_are_prefetched_for_next_items_then_evicted() {
     assert_eq!(tab.run(1), attempts(50, 0..1));
     tab.input(Input::Tick);
     assert!(tab.other.contains(&Action::ForgetFile(hash("0"))));
+    assert_eq!(asked_for(&tab), 16, "large files are fetched in order");
+    fetched(&mut tab, "15", Some(0));
     assert_eq!(asked_for(&tab), 17);
     assert_eq!(tab.run(9), attempts(50, 1..3));
 }

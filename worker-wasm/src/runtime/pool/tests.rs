@@ -1,5 +1,7 @@
 //! Tests of the pool, which play the executors themselves.
 
+use std::rc::Rc;
+
 use shared::wire::ResultStatus;
 
 use super::crashes::{FIRST_ISOLATION, MAX_BLAMED, MAX_UNBLAMED};
@@ -408,9 +410,9 @@ fn batch_timeout_interrupts_shards_without_blame_or_rerun() {
 fn each_report_restarts_the_shard_timeout() {
     let mut tab = Tab::new(1);
     tab.warm_up(ONE);
-    tab.give(ONE, 3, 1_000);
+    tab.give(ONE, 3, 220);
     for row in 1..=3 {
-        tab.wait(900);
+        tab.wait(200);
         tab.report_rows(1, &[row]);
     }
     assert_eq!(tab.finished.len(), 3);

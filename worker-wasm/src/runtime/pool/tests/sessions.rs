@@ -140,8 +140,7 @@ fn a_revoked_shard_runs_on_for_as_long_as_a_restart_takes() {
     Rc::make_mut(&mut work.payload).environment_digest = Some(Digest32::of(&[1]));
     tab.pool.give(Millis(tab.now), work);
     tab.revoke_last();
-    let start_ms = tab.pool.status(Millis(tab.now)).warm[0].1;
-    tab.wait(REVOKED_GRACE_MS + u64::from(start_ms) - 1);
+    tab.wait(REVOKED_GRACE_MS + 1_000 - 1);
     assert!(tab.killed.is_empty());
     tab.wait(1);
     assert_eq!(tab.killed, [id]);
