@@ -4,7 +4,7 @@ use shared::rng::{ShardRandom, shard_state};
 
 use super::simulation::{DeviceSpec, Dynamics, JobSpec, Scenario, simulate_with};
 
-const DEFAULT_FLEETS: u64 = 100;
+const DEFAULT_FLEETS: u64 = 25;
 
 /// Returns a number in 0..1 that depends only on its arguments.
 pub(crate) fn draw(seed: u64, index: u64) -> f64 {
