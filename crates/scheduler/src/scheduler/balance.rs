@@ -275,6 +275,10 @@ impl Scheduler {
                 tried.push(worker.clone());
             }
         }
+        // A moved check would be rejected if its giver is the more independent voter.
+        if takeover == Takeover::Move {
+            tried.clear();
+        }
         let is_alone = session.is_free() && taker.shards.is_empty() && self.may_reserve();
         let candidates = job.candidates(&self.queues.active);
         (is_alone || !shards.is_suspect(shard))
