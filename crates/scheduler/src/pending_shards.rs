@@ -344,8 +344,8 @@ impl PendingShards {
             && !self.suspects.has_any(is_for_others, |_| true)
     }
 
-    /// Assigns a shard that `first` holds to `second` on `worker` too. A moved attempt keeps its number, since workers
-    /// isolate repeated ones at a cost.
+    /// Assigns a shard that `first` holds to `second` on `worker` too. Its only attempt keeps its number if it moves,
+    /// since workers isolate repeated ones at a cost.
     pub(crate) fn add_attempt(
         &mut self,
         shard: u64,
@@ -357,7 +357,8 @@ impl PendingShards {
         let entry = self.entry(shard);
         entry.note_given(worker);
         if takeover == Takeover::Move {
-            entry.attempts = entry.attempts.saturating_sub(1);
+            let is_only = entry.holders.len() == 1;
+            entry.attempts = entry.attempts.saturating_sub(is_only.into());
         } else {
             entry.copies += 1;
             self.copies.insert(shard, takeover);
