@@ -140,7 +140,7 @@ impl Scheduler {
     }
 
     /// Returns how many more shards a worker would finish before the others have finished all `backlog` unassigned ones.
-    /// Its own loading does not count, or it would never get warm for the short jobs of a session.
+    /// The worker's own loading does not count, or it would never get warm for the short jobs of a session.
     pub(super) fn useful_shards(&mut self, id: SessionId, job_id: JobId, backlog: u64) -> u32 {
         let (session, job) = (&self.sessions[&id], &self.jobs[&job_id]);
         // Retries and checks are for particular devices, and speed must not decide who checks a result.
