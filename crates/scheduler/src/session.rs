@@ -267,9 +267,16 @@ impl Session {
 
     /// The job and shard of an attempt that it holds.
     pub(crate) fn held_shard(&self, attempt: AttemptId) -> Option<(JobId, u64)> {
+        let (job, slot) = self.unfinished(attempt)?;
+        slot.is_held().then_some((job, slot.shard))
+    }
+
+    /// An attempt whose result may still come, even if it was revoked.
+    pub(crate) fn unfinished(&self, attempt: AttemptId) -> Option<(JobId, Slot)> {
         let batch = self.batches.get(&attempt.nonce)?;
-        let slot = batch.slot(attempt.index).filter(Slot::is_held)?;
-        Some((batch.segment(attempt.index)?.0, slot.shard))
+        let (job, slot) = (batch.segment(attempt.index)?.0, batch.slot(attempt.index)?);
+        let is_revoked = matches!(slot.state, SlotState::Taken | SlotState::Late);
+        (slot.is_held() || is_revoked).then_some((job, slot))
     }
 
     /// The progress of an attempt, and when it last rose.

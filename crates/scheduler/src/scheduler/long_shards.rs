@@ -26,14 +26,17 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
-        let Some((job, shard)) = session.held_shard(update.attempt) else {
+        let Some((job, slot)) = session.unfinished(update.attempt) else {
             return;
         };
         let mut known = std::mem::take(&mut session.updates);
-        known.retain(|attempt, _| session.held_shard(*attempt).is_some());
+        known.retain(|attempt, _| session.unfinished(*attempt).is_some());
         session.updates = known;
         let reported = session.updates.entry(update.attempt).or_default();
         reported.printed = reported.printed.max(update.printed);
+        if !slot.is_held() {
+            return;
+        }
         let progress = update.progress.map(|it| it.min(FULL_PROGRESS));
         if progress > reported.progress.map(|(old, _)| old) {
             reported.progress = progress.map(|it| (it, self.now));
@@ -42,7 +45,7 @@ impl Scheduler {
             && let Some(job) = self.jobs.change(job)
         {
             reported.has_checkpoint = true;
-            job.pending_shards.note_checkpoint(shard);
+            job.pending_shards.note_checkpoint(slot.shard);
         }
         let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);
         self.renew(id, &[Held { range, stage }]);
@@ -56,12 +59,21 @@ impl Scheduler {
         reported.is_some_and(|it| it.has_checkpoint)
     }
 
-    /// Returns the job and shard of a held attempt, and the number of its output lines already forwarded.
+    /// Returns the job and shard of an attempt whose result would count, and the number of its output lines already
+    /// forwarded. A copy repeats the lines of its original, unless it may have resumed from a checkpoint.
     pub fn printed(&self, session: SessionId, attempt: AttemptId) -> Option<(JobId, u64, u32)> {
-        let session = self.sessions.get(&session)?;
-        let (job, shard) = session.held_shard(attempt)?;
-        let printed = session.updates.get(&attempt).map_or(0, |it| it.printed);
-        Some((job, shard, printed))
+        let (job, slot) = self.sessions.get(&session)?.unfinished(attempt)?;
+        let shards = &self.jobs.get(&job)?.pending_shards;
+        if slot.is_tracked && !shards.is_open(slot.shard) {
+            return None;
+        }
+        let holders = shards.holders(slot.shard).iter().copied();
+        let printed = holders
+            .filter(|it| !self.has_checkpoint(*it))
+            .chain([Holder { session, attempt }])
+            .filter_map(|it| self.sessions.get(&it.session)?.updates.get(&it.attempt))
+            .fold(0, |most, it| most.max(it.printed));
+        Some((job, slot.shard, printed))
     }
 
     /// For each job with running shards that report progress, the sum of their fractions.

@@ -142,7 +142,13 @@ fn pass(mut tests: Command, skip_mark: &str) -> Result<()> {
             .iter()
             .any(|it| line.starts_with(it))
     };
-    for line in stdout.lines().filter(is_summary).take(30) {
+    let node_failure = stdout.lines().skip_while(|it| !it.contains("not ok "));
+    for line in stdout
+        .lines()
+        .filter(is_summary)
+        .chain(node_failure)
+        .take(30)
+    {
         println!("{line:.300}");
     }
     ensure!(output.status.success(), "{stdout}\n{stderr}");

@@ -109,3 +109,39 @@ fn timed_out_attempt_with_new_checkpoint_may_resume() {
         assert!(access.unwrap().may_resume);
     }
 }
+
+fn printed(bench: &Bench, session: SessionId, given: Given) -> Option<u32> {
+    let found = bench
+        .scheduler
+        .printed(session, attempt(given.nonce, given.index));
+    found.map(|(_, _, lines)| lines)
+}
+
+#[test]
+fn copies_of_a_shard_log_each_line_once() {
+    let (mut bench, alice, held, bob) = straggling();
+    let update = ShardUpdate {
+        attempt: attempt(held[0].nonce, held[0].index),
+        progress: None,
+        has_checkpoint: false,
+        printed: 2,
+        lines: Vec::new(),
+    };
+    bench.step(Event::Update {
+        session: alice,
+        update,
+    });
+    bench.wait(400);
+    let copy = bench.given_ever(bob)[0];
+    assert_eq!(printed(&bench, bob, copy), Some(2));
+    bench.results(alice, &held);
+    assert_eq!(printed(&bench, bob, copy), None);
+}
+
+#[test]
+fn revoked_attempt_logs_while_its_result_would_count() {
+    let (mut bench, alice, held, _) = straggling();
+    bench.step(Event::WorkerSilent { session: alice });
+    assert_eq!(bench.held(alice), []);
+    assert_eq!(printed(&bench, alice, held[0]), Some(0));
+}
