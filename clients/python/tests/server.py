@@ -163,6 +163,8 @@ class Handler(BaseHTTPRequestHandler):
     def _respond(self, body):
         state = self.state
         state.requests.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
+        if not self.headers["user-agent"]:  # As firewalls do.
+            return self._json(403, b"")
         if (self.headers["authorization"], self.headers["x-client-token"]) not in state.accepted:
             return self._json(401, {"error": "Unauthorized"})
         for number, (pattern, fault) in enumerate(state.faults):

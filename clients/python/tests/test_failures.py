@@ -20,6 +20,8 @@ import server
 
 from cluster_client import Cluster, ClusterError, ClusterExecutor, KeyRefused, Refused, Unreachable, ValueChanged
 from cluster_client._errors import reported
+from cluster_client._transport._calls import error_of
+from cluster_client._transport._results import follow
 
 
 def square(number: int) -> int:
@@ -38,11 +40,28 @@ def test_transient_errors_are_retried_after_retry_after(state: server.State) -> 
         ("POST /api/calls", (429, {"retry-after": "1"})),
         ("POST /api/calls", (409, {"retry-after": "0"})),
         ("POST /api/calls", (502, {})),
+        ("GET /api/public-config", (521, {})),
+        ("PUT /api/files", (530, {})),
     ]
     begin = time.monotonic()
     assert list(Cluster().map(square, [3])) == [9]
     assert time.monotonic() - begin >= 1
     assert state.faults == []
+
+
+def test_errors_of_a_proxy_name_it() -> None:
+    assert "larger than the proxy" in str(error_of("URL", 413, b"<html>"))
+    assert "proxy in front of URL cannot reach" in str(error_of("URL", 521, b"<html>"))
+
+
+def test_results_are_polled_when_a_tunnel_holds_the_stream_back() -> None:
+    bodies = {"from=0": b'{"index":0}\n{"index":2}\n', "from=1": b'{"index":1}\n{"index":2}\n'}
+    calls = SimpleNamespace(
+        stream=lambda *_: None,
+        request=lambda _, path: SimpleNamespace(body=bodies[path.rpartition("&")[2]]),
+        backoff=lambda: SimpleNamespace(extend=list),
+    )
+    assert list(itertools.islice(follow(calls, "job"), 2)) == [[{"index": 0}], [{"index": 1}, {"index": 2}]]
 
 
 def test_url_login_is_sent_as_basic_auth_beside_the_key(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:

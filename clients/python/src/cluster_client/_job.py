@@ -127,6 +127,7 @@ class Job:
         """The lines that running and finished shards have printed. With `follow`, continues until the job has ended."""
         seq, backoff = 0, self._calls.backoff()
         while follow and self.details["status"] not in _ENDED:
+            backoff.extend()  # Some tunnels hold the stream back until it ends.
             if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", backoff):
                 with closing(stream), reporting(self._calls.http, self.id):
                     for block in stream.blocks():

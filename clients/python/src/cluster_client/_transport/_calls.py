@@ -25,8 +25,8 @@ _RETRY_SECONDS = 600
 # How long to retry a server that has never responded, whose address may be wrong.
 _INITIAL_RETRY_SECONDS = 3
 _INITIAL_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 0.1, 10.0
-# HTTP statuses that are retried: the server is busy or starting, or a proxy cannot reach it.
-_TRANSIENT_STATUSES = frozenset((408, 429, 502, 503, 504))
+# HTTP statuses that are retried: the server is busy or starting, or a proxy cannot reach it (from 520: Cloudflare).
+_TRANSIENT_STATUSES = frozenset((408, 429, 502, 503, 504, 520, 521, 522, 523, 524, 530))
 #: The server sends an empty line every 15 s, so a stream that is silent for longer is broken.
 _MAX_SILENCE_SECONDS = 45
 # Smaller request bodies are not compressed.
@@ -174,6 +174,10 @@ class Backoff:
         time.sleep(pause)
         self._next = min(self._next * 2, _MAX_BACKOFF_SECONDS)
 
+    def extend(self) -> None:
+        """Restarts the retry period, because another request has reached the server."""
+        self._begin, self._first_failure = time.monotonic(), None
+
     def _report(self, error: Exception) -> None:
         outage = error.status if isinstance(error, Refused) else 0
         if outage != self._reported and outage not in self._calls.outages:
@@ -212,5 +216,10 @@ def unreadable(error: Exception) -> ClusterError:
 
 
 def _not_a_cluster_error(url: str, status: int) -> Refused:
+    if status == 413:
+        text = f"The request is larger than the proxy in front of {url} allows (status 413)"
+        return Refused(f"{text}. Raise the proxy's limit, or send smaller files and arguments", status)
+    if status in _TRANSIENT_STATUSES and status >= 500:
+        return Refused(f"The proxy in front of {url} cannot reach the server (status {status})", status)
     text = f"{url} answered with status {status}, but not as a cluster server does"
     return Refused(f"{text}. Does the address include the base path?", status)

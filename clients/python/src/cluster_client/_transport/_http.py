@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import base64
 import contextlib
 import gzip
@@ -22,6 +23,7 @@ from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
 from .._errors import OutOfTime, Unreachable
+from .._version import RELEASE
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
@@ -136,11 +138,13 @@ class Http:
         self._port = parts.port or (443 if self._is_https else 80)
         self._base = parts.path
         self._headers = {"accept-encoding": "identity", **_auth_headers(parts.username, parts.password, key)}
+        self._headers["user-agent"] = f"cluster-client/{RELEASE}"  # Firewalls block requests without one.
         self._tls = _tls_context() if self._is_https else None
         self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
         weakref.finalize(self, _close_all, self._idle).atexit = False
+        _pools.add(self)
 
     def request(
         self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None, seconds: float = 60
@@ -245,6 +249,16 @@ class Http:
                 advice += ". If this Python has no CA certificates, run pip install certifi"
             return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")
         return Unreachable(f"Cannot reach {self.url}: {cause}. Is the server running, and is this its address?")
+
+
+_pools: weakref.WeakSet[Http] = weakref.WeakSet()
+
+
+@atexit.register
+def _close_pools() -> None:
+    """Runs after the exit handlers of the layers above, which still send requests."""
+    for pool in list(_pools):
+        _close_all(pool._idle)
 
 
 class Stream:

@@ -16,6 +16,7 @@ from ._http import Stream
 
 # The limit for all files of one result. A device may name any file, any number of times.
 _MAX_FILE_BYTES = 1 << 30
+_POLLED_ROWS = 1000
 _HASH = re.compile(r"[0-9a-f]{64}")
 #: A string, a bracket, or a number that is too long for a field of the server.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[\[\]{}]|[-\d][\d.eE+-]{30,}')
@@ -28,29 +29,37 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
 
     Without `in_order` they come as they are ready.
     """
-    cursor = "from=0" if in_order else "order=done&after=0"
-    backoff = calls.backoff()
-    while True:
-        stream = calls.stream(f"/api/jobs/{job}/results?follow=1&{cursor}", backoff)
-        if stream is None:
-            continue
-        with contextlib.closing(stream):
-            for block in stream.blocks():
-                lines = _parsed_lines([*filter(None, block.split(b"\n"))])  # Empty lines keep the connection alive.
-                if lines:
-                    yield lines
-                backoff = calls.backoff()
-                if not lines:
-                    continue
-                last = lines[-1]
-                if "end" in last:
-                    return
-                is_in_order = in_order or "seq" not in last  # Servers without `order=done` send no `seq`.
-                cursor = f"from={last['index'] + 1}" if is_in_order else f"order=done&after={last['seq']}"
-        backoff.wait(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
+    cursor, position = "from" if in_order else "order=done&after", 0
+
+    def blocks() -> Iterator[list[Line]]:
+        route, backoff = f"/api/jobs/{job}/results", calls.backoff()
+        while True:
+            is_silent = True
+            if stream := calls.stream(f"{route}?follow=1&{cursor}={position}", backoff):
+                with contextlib.closing(stream):
+                    for block in stream.blocks():
+                        yield _parsed_lines(block)
+                        is_silent, backoff = False, calls.backoff()
+                backoff.wait(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
+            while is_silent:  # Some tunnels hold a response back until it ends.
+                lines = _parsed_lines(calls.request("GET", f"{route}?limit={_POLLED_ROWS}&{cursor}={position}").body)
+                if cursor == "from":
+                    lines = [it for index, it in enumerate(lines, position) if it["index"] == index]
+                yield lines
+                is_silent = len(lines) == _POLLED_ROWS
+                backoff.extend()
+
+    for lines in filter(None, blocks()):
+        yield lines
+        last = lines[-1]
+        if "end" in last:
+            return
+        is_in_order = in_order or "seq" not in last  # Servers without `order=done` send no `seq`.
+        cursor, position = ("from", last["index"] + 1) if is_in_order else (cursor, last["seq"])
 
 
-def _parsed_lines(texts: Sequence[bytes]) -> list[Line]:
+def _parsed_lines(block: bytes) -> list[Line]:
+    texts = [*filter(None, block.split(b"\n"))]  # Empty lines keep the connection alive.
     try:
         return json.loads(b"[" + b",".join(texts) + b"]")  # type: ignore[no-any-return]  # Faster than each line.
     except (ValueError, RecursionError):
