@@ -5,6 +5,7 @@ import importlib.util
 import os
 import shutil
 import subprocess
+import warnings
 
 import pytest
 import server
@@ -90,7 +91,9 @@ def science(account):
     with ClusterExecutor(**account, progress=False, packages=wanted) as pool:
         if lacking := set(wanted) - pool._finder._offer.versions.keys():
             pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
-        pool._finder.check(wanted, Needs())  # Otherwise the first test would get the warning about other versions.
+        with warnings.catch_warnings():  # Otherwise the first test would get the warning about other versions.
+            warnings.simplefilter("ignore")
+            pool._finder.check(wanted, Needs())
         yield pool
 
 

@@ -1,7 +1,9 @@
 """A device without a browser: an isolated Python process that only gets programs, arguments and items."""
 
 import base64
+import functools
 import json
+import marshal
 import pickle
 import subprocess
 import sys
@@ -14,9 +16,12 @@ from cluster_client._pickling._libraries import Mode
 from cluster_client._pickling._program import SOURCES_FILE, packed, program, sources
 
 _LOOP = """
-import base64, json, pickle, runpy, sys
+import base64, json, marshal, pickle, runpy, sys
 requests, responses, programs = sys.stdin.buffer, sys.stdout.buffer, {}
-sys.stdout = sys.stderr
+sys.stdout, runtime = sys.stderr, sys.argv[1]
+compiled = pickle.load(requests)
+def precompiled(text, name, mode):
+    return marshal.loads(compiled[name])
 def plain(value):
     if isinstance(value, bytes):
         return {"$bytes": base64.b64encode(value).decode()}
@@ -24,10 +29,10 @@ def plain(value):
 while True:
     text, args, item = pickle.load(requests)
     if text not in programs:
-        programs[text] = {"__name__": "job"}
+        programs[text] = {"__name__": "job", "compile": precompiled}
         exec(compile(text, "job.py", "exec"), programs[text])
     if "job" in programs[text]["run"].__code__.co_varnames:
-        args["job"] = runpy.run_path(sys.argv[1])["Host"](".").job()
+        args["job"] = runpy.run_path(runtime)["Host"](".").job()
     try:
         line = json.dumps({"value": programs[text]["run"](item, **args)}, default=plain)
     except Exception as error:
@@ -35,6 +40,12 @@ while True:
     responses.write(line.encode() + b"\\n")
     responses.flush()
 """
+
+
+@functools.lru_cache(maxsize=256)
+def _compiled(name, text):
+    """Compiling the client's modules would be most of the start of each device."""
+    return marshal.dumps(compile(text, name, "exec"))
 
 
 class Device:
@@ -48,6 +59,8 @@ class Device:
         self._sources.write_text(self._relocated(sources().decode()))
         command = [sys.executable, "-I", "-c", _LOOP, Path(__file__).with_name("runtime.py")]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=directory)
+        modules = json.loads(self._sources.read_text()).items()
+        pickle.dump({f"<{name}>": _compiled(f"<{name}>", text) for name, text in modules}, self._process.stdin)
 
     def run(self, text, args, item):
         """Runs an item, and returns a result line with `value` or `error`."""

@@ -392,7 +392,7 @@ sys.addaudithook(lambda event, arguments: _current and event == "open" and _curr
 
 
 @contextlib.contextmanager
-def measured(max_calls):
+def measured(max_calls, *, traces_memory=True):
     """Counts the work of this thread, and ends it after `max_calls`."""
     work = Work()
 
@@ -405,7 +405,8 @@ def measured(max_calls):
             work.texts.append(code.co_filename)
 
     _current.append(work)
-    tracemalloc.start()
+    if traces_memory:
+        tracemalloc.start()
     sys.setprofile(count)
     try:
         yield work

@@ -40,8 +40,8 @@ def test_random_nested_values_come_back_as_they_were_sent(pool):
 
 
 @pytest.mark.interpreters
-@pytest.mark.parametrize("version", ["3.10", "3.14"])
-def test_values_round_trip_from_python_3_10_and_3_14(account, python):
+@pytest.mark.parametrize("version", ["3.10", "3.14", "3.15"])
+def test_values_round_trip_from_old_and_new_pythons(account, python):
     tests = Path(__file__).parent
     environment = {
         **os.environ,

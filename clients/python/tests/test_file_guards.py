@@ -311,7 +311,7 @@ def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, m
         for options in {"share": "data"}, {"share": list(root.glob("data/*"))}:
             with ClusterExecutor(**options) as pool:
                 list(pool.map(len, ["data/1", "1"]))
-                with hostile.measured(10**6) as measured:
+                with hostile.measured(10**6, traces_memory=False) as measured:
                     future = pool.submit(len, "data/2")
                 future.result()
                 work.append((measured.calls, len(json.dumps(state.jobs[-1].items))))
@@ -323,7 +323,7 @@ def test_large_arguments_are_not_searched_for_paths_without_share(state, root):
     with ClusterExecutor(outputs="out") as pool:
         for count in 100, 1_000:
             packer, words = pool._packer(len), [f"word {it}" for it in range(count)]
-            with hostile.measured(10**6) as measured:
+            with hostile.measured(10**6, traces_memory=False) as measured:
                 part = packer.call((words, "last"), {})
             work.append(measured.calls)
             assert "last" in part.paths and len(part.paths) < 50

@@ -381,6 +381,14 @@ def test_paths_of_a_windows_caller(sharing, tmp_path, monkeypatch):
     root = (tmp_path.drive or "C:") + str(tmp_path).removeprefix(tmp_path.drive).replace("/", "\\")
     assert sharing(share="data", outputs="out").submit(look, root).result() == (["a"] * 3, ["a.txt"])
     assert read("out/new.txt") == "new"
+    with pytest.warns(DeviceDiffers, match="string with backslashes"):
+        assert sharing(share="data", outputs="out").submit(read, "data\\a.txt").result() == "a"
+
+
+def test_accents_match_in_either_form_as_on_macos(sharing, monkeypatch):
+    monkeypatch.setattr(_sharing, "IGNORES_CASE", True)
+    write({"data/donne\u0301es.csv": "a"})
+    assert sharing(share="data").submit(read, "data/Donn\u00e9es.csv").result() == "a"
 
 
 @pytest.mark.slow

@@ -248,7 +248,7 @@ def test_a_large_argument_is_uploaded_once_and_again_if_the_server_loses_it(stat
     np = pytest.importorskip("numpy")
     state.packages = [{"name": "numpy", "version": np.__version__}]
     table = np.arange(200_000.0).reshape(1000, 200)[:, 1:]
-    with ClusterExecutor() as pool, pytest.warns(UserWarning, match="32 bits"):
+    with ClusterExecutor() as pool:
         assert list(pool.map(lambda it, row: float(it[row, 0]), [table] * 3, range(3))) == [1, 201, 401]
         assert sum(size > 1_000_000 for size in state.received) == 1
         state.files.clear()

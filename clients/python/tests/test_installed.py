@@ -460,3 +460,13 @@ def test_install_command_continues_after_a_failed_package(state, site, tmp_path)
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     assert (done.returncode, (tmp_path / "new/acme.py").exists()) == (1, True)
     assert "Cannot install acme-new==1" in done.stderr
+
+
+def test_install_command_takes_the_nearest_version_that_has_a_wheel(state, monkeypatch, capsys):
+    def pip(command, **_):
+        return subprocess.CompletedProcess(command, int(command[-2:] != ["--only-binary=acme", "acme<2.6"]))
+
+    state.packages = [{"name": "acme", "version": "2.4.6"}]
+    monkeypatch.setattr(subprocess, "run", pip)
+    assert main(["install", "acme"]) == 0
+    assert "nearest version in place of acme==2.4.6" in capsys.readouterr().err

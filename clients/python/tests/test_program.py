@@ -26,6 +26,7 @@ from helpers import shapes
 from helpers.text import shortened
 
 from cluster_client import CannotTravel, RemoteError
+from cluster_client._pickling._libraries import Mode
 from cluster_client._pickling._program import packed, program
 
 LIMIT = 3
@@ -281,7 +282,7 @@ def test_unpicklable_value_is_named_in_the_error() -> None:
         (eval("adbmal"[::-1] + ": 1"), "source"),
     ]:
         with pytest.raises(CannotTravel) as caught:
-            packed(function)
+            packed(function, Mode.CLUSTER)
         assert words in str(caught.value), str(caught.value)
     with pytest.raises(CannotTravel, match="is not a function"):
         packed(3)  # type: ignore[arg-type]

@@ -224,9 +224,9 @@ def test_library_class_with_a_pickling_hook_is_rejected_by_encoder_and_decoder(a
 def test_stand_in_names_the_remedy_for_each_difference(acme):
     money, code = loads(dumps([acme.Money(150), acme.Code("AB")], ()))
     for use in lambda: money + money, lambda: code.is_valid:
-        with pytest.raises(CannotTravel, match=r"acme\.\w+\.\w+ does not run .* result_types=\[(Money|Code)\]"):
+        with pytest.raises(CannotTravel, match=r"acme\.\w+\.\w+ does not run .* result_types=(?=.*Money)(?=.*Code)"):
             use()
-    with pytest.raises(CannotTravel, match=r"result_types=\[Bag\]"):
+    with pytest.raises(CannotTravel, match=r"result_types=\[acme.Bag"):
         list(loads(dumps(acme.Bag(), ())))
     with pytest.warns(DeviceDiffers, match="Code.__eq__ does not run"):
         assert (code == "ab") is False
@@ -245,6 +245,9 @@ def test_result_types_admits_further_classes(pool, account):
             pool.submit(kind, 3).result()
         [back] = pool.map(kind, [3], result_types=[kind])
         assert type(back) is kind and back.wrap("ab cd") == ["ab", "cd"]
+    error = pool.submit(lambda: [textwrap.TextWrapper(), Narrow()]).exception()
+    assert "result_types=[textwrap.TextWrapper, test_records.Narrow]" in str(error)
+    assert "result_types" not in str(pool.submit(lambda: [Narrow(), iter([])]).exception())
     for wrong in Narrow, ["Narrow"], "Narrow", iter([Narrow]):
         with pytest.raises(TypeError, match="must be a list of classes"):
             ClusterExecutor(**account, result_types=wrong)

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
+from cluster_client import CannotTravel, ClusterExecutor
+from cluster_client._pickling._program import packed
+from cluster_client._pickling._statements import Statements
 
 np = pytest.importorskip("numpy")
 arrays = pytest.importorskip("arrays", reason="needs pandas and scipy", exc_type=ImportError)
@@ -30,11 +32,18 @@ def test_arguments_keep_their_dtype_and_are_writable_copies(science):
         assert isinstance(science.submit(len, np.zeros(1, np.longdouble)).exception(), CannotTravel)
 
 
-def test_the_32_bit_default_is_reported_once(state):
+@pytest.mark.filterwarnings("error::cluster_client.DeviceDiffers")
+def test_numpy_gives_no_general_warning(state):
     state.packages = [{"name": "numpy", "version": np.__version__}]
-    with ClusterExecutor() as pool, pytest.warns(DeviceDiffers, match="32 bits") as caught:
-        assert [pool.submit(lambda: np.arange(3).sum()).result() for _ in range(2)] == [3, 3]
-    assert [it.filename for it in caught if it.category is DeviceDiffers] == [__file__]
+    with ClusterExecutor() as pool:
+        assert pool.submit(lambda: np.arange(3).sum()).result() == 3
+
+
+def test_choosing_the_scheduler_of_dask_is_not_reported():
+    import dask
+
+    with dask.config.set(scheduler="sync"):
+        assert Statements().warning(packed(dask.delayed), None) is None
 
 
 def test_overflow_warns_at_the_line_of_the_call(science):

@@ -91,7 +91,7 @@ pub fn wasm_program(name: &str) -> Result<PathBuf> {
 }
 
 /// The oldest and the newest Python that the client is tested with.
-pub const PYTHON_VERSIONS: [&str; 2] = ["3.10", "3.14"];
+pub const PYTHON_VERSIONS: [&str; 3] = ["3.10", "3.14", "3.15"];
 
 pub fn python_interpreter_directory(target: &Path, version: &str) -> PathBuf {
     target.join(format!("python{version}"))

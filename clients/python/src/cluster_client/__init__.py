@@ -4,6 +4,7 @@
 `Pool` replaces `multiprocessing.Pool`. `Cluster` passes JSON values instead, and also runs whole programs.
 """
 
+from . import _version
 from ._cluster import Cluster
 from ._comparison import Comparison
 from ._current import CurrentJob, current_job
@@ -26,6 +27,7 @@ from ._local import LocalCluster
 from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._packages._messages import PackageUpload
 from ._pool import Pool
+from ._replace import replace_pools
 from ._storage import DataSet
 from ._values import ValueChanged
 
@@ -58,4 +60,11 @@ __all__ = [
     "ValueChanged",
     "WrongResults",
     "current_job",
+    "replace_pools",
 ]
+
+
+def __getattr__(name: str) -> str:
+    if name == "__version__":  # It reads all source files, so it is computed on demand.
+        return _version.version()
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

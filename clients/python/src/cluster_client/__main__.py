@@ -1,4 +1,4 @@
-"""`python -m cluster_client install`: installs the versions of packages that devices have."""
+"""The command line, and its command `install`, which installs the versions of packages that devices have."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from . import _run, _version
 from ._errors import ClusterError
 from ._local._managed import ManagedProcess
 from ._packages._environment import Environment
 from ._packages._finder import offer_of
+from ._packages._messages import MATCHING_PYTHON
 from ._packages._resolver import Offer
-from ._packages._wheels import _MARKERS, normalized
+from ._packages._wheels import normalized
 from ._transport._calls import Calls
 from ._transport._http import Http
 from ._transport._settings import account, connection_check
@@ -30,9 +32,13 @@ _PIN = re.compile(r"[a-z0-9][a-z0-9-]*==[0-9][A-Za-z0-9.!+]*")
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs the command line, and returns the exit status."""
-    parser = argparse.ArgumentParser(prog="python -m cluster_client")
+    parser = argparse.ArgumentParser(prog="python -m cluster_client", allow_abbrev=False)
+    parser.add_argument("--version", action="version", version=_version.version())
+    commands = parser.add_subparsers(required=True, dest="command")
+    about = "Runs an unchanged script, with its process pools and joblib's default backend on the cluster."
+    _run.add_arguments(commands.add_parser("run", help=about, description=about, allow_abbrev=False))
     about = "Installs the versions of packages that devices have into this Python environment, with pip or uv."
-    install = parser.add_subparsers(required=True, dest="command").add_parser("install", help=about, description=about)
+    install = commands.add_parser("install", help=about, description=about)
     usual = f"default: {', '.join(_ALWAYS)}, and Matplotlib if it is installed"
     install.add_argument("packages", nargs="*", metavar="PACKAGE", help=usual)
     install.add_argument("--print", action="store_true", help="only print the versions, as a requirements file")
@@ -40,6 +46,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     install.add_argument("--key", help="its API key (default: CLIENT_API_KEY, or that of `cluster login`)")
     options = parser.parse_args(arguments)
     try:
+        if options.command == "run":
+            return _run.run(options)
         pins = _pins(_read_offer(options.url, options.key), options.packages)
         if options.print:
             sys.stdout.writelines(f"{it}\n" for it in pins)
@@ -105,18 +113,26 @@ def _install(pins: Sequence[str]) -> None:
 
     def run(*some: str) -> bool:
         # A version without a wheel for this Python would compile for minutes, and then usually fail.
-        wheels_only = [f"--only-binary={it.partition('==')[0]}" for it in some]
+        wheels_only = [f"--only-binary={re.split('[=~<]', it)[0]}" for it in some]
         return subprocess.run([*installer, *wheels_only, *some], check=False).returncode == 0
 
     if run(*pins):
         return
-    if failed := [it for it in pins if len(pins) == 1 or not run(it)]:
+    inexact = [it for it in pins if len(pins) == 1 or not run(it)]
+    if failed := [it for it in inexact if not any(map(run, _nearest(it)))]:
         others = "The others are installed. " if len(failed) < len(pins) else ""
         raise ClusterError(
-            f"Cannot install {', '.join(failed)}; the installer's output has the reason. {others}A newer Python may "
-            f"be needed: this is {sys.version_info[0]}.{sys.version_info[1]}, and devices run "
-            f"{_MARKERS['python_version']}"
+            f"Cannot install {', '.join(failed)}; the installer's output has the reason. {others}{MATCHING_PYTHON}"
         )
+    if inexact:
+        sys.stderr.write(f"note: installed the nearest version in place of {', '.join(inexact)}. {MATCHING_PYTHON}\n")
+
+
+def _nearest(pin: str) -> list[str]:
+    """Ever wider requirements around a version: its later patches, up to the next minor version, and any."""
+    name, _, version = pin.partition("==")
+    found = re.match(r"(\d+)\.(\d+)", version)
+    return [f"{name}~={version}", f"{name}<{found[1]}.{int(found[2]) + 2}", name] if found else [name]
 
 
 if __name__ == "__main__":

@@ -80,7 +80,7 @@ class Cluster(Session):
         mapped.start_lazily()
         return mapped.results()
 
-    def _packer(self, function: Callable[..., Any]) -> Packer:
+    def _packer(self, function: Callable[..., Any], options: object = None) -> Packer:  # noqa: ARG002
         return JsonPacker(function, packed(function, Mode.CLUSTER), self._uploads, self._warned)
 
     def _tasks(self, sending: Sending) -> NewTask:

@@ -7,11 +7,21 @@ import builtins
 import concurrent.futures
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 # The longest `KeyError` text that is parsed. A set literal with chosen hashes would take quadratic time.
 _MAX_LITERAL = 2000
+
+
+#: Functions that rewrite the options in a message, for a user who passes them on a command line.
+ADVICE_FILTERS: list[Callable[[str], str]] = []
+
+
+def advice(text: str) -> str:
+    for rewrite in ADVICE_FILTERS:
+        text = rewrite(text)
+    return text
 
 
 class ClusterError(Exception):
@@ -48,6 +58,9 @@ class KeyRefused(Refused, PermissionError):
 class CannotTravel(ClusterError, TypeError):
     """A function, a value that it uses, an argument or a result cannot be sent to or from a device."""
 
+    def __str__(self) -> str:
+        return advice(super().__str__())
+
 
 class JobFailed(ClusterError):
     """A job ended without a result."""
@@ -57,7 +70,10 @@ class JobFailed(ClusterError):
 
 
 class DeviceDiffers(UserWarning):
-    """Devices may compute other results than this machine: they have 32 bits, or another version of a package."""
+    """Devices may compute other results than this machine: they lack a file, or have another version of a package."""
+
+    def __str__(self) -> str:
+        return advice(super().__str__())
 
 
 class UntrustedOutput(UserWarning):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextvars
 import copy
 import itertools
+import sys
 import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
@@ -12,13 +13,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from . import _unread
 from ._adapters import UNPICKLING
 from ._codec import _registry
 from ._comparison import Comparison, compared
 from ._dispatch._globals import lookups_of
 from ._dispatch._outcomes import SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer
-from ._dispatch._sending import Files, Options, Sending, Task
+from ._dispatch._sending import Call, Files, Options, Sending, Task
 from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
@@ -26,7 +28,7 @@ from ._groups import group_of
 from ._notices import KINDS, Notices, Origin
 from ._options import ExecutorOptions, MapOptions
 from ._packages._missing import Requests, import_kinds
-from ._pickling._program import Packed, packed_initializer
+from ._pickling._program import Packed, name_of, packed_all, packed_initializer
 from ._pickling._statements import Statements
 from ._session import NewTask, Session
 from ._state._environment import Env, variables_of
@@ -68,6 +70,8 @@ class ClusterExecutor(Session):
     """
 
     _shows_output = _sends_installed = _may_unpickle = True
+    #: Devices keep module variables apart for executors that differ in this, even if they share a session.
+    _generation = 0
 
     def __init__(
         self,
@@ -118,11 +122,14 @@ class ClusterExecutor(Session):
         try:
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
-            return self._submit(self._packer(fn), args, kwargs, finish)
+            future: Call = self._submit(self._packer(fn), args, kwargs, finish)
         except CannotTravel as error:
-            failed: Future[_T] = Future()
-            failed.set_exception(error)
-            return failed
+            future = Call()
+            future.set_exception(error)
+        failures = self._failures(fn)
+        future.on_read = failures.mark_read
+        failures.watch(future, is_chunk=False)
+        return failures.read_through(future)
 
     def map(
         self,
@@ -148,7 +155,19 @@ class ClusterExecutor(Session):
             fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
         )
         mapped.start()
-        return mapped.results()
+        failures = self._failures(fn)
+        for chunk in mapped.chunks():
+            failures.watch(chunk, is_chunk=True)
+        return failures.read_through(failures.iterate(mapped.results()))
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Takes no more calls, waits for those that were submitted, and warns of failures that nobody has read."""
+        super().shutdown(wait, cancel_futures=cancel_futures)
+        if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
+            _unread.report(self._session_prefix)
+
+    def _failures(self, function: object) -> _unread.Failures:
+        return _unread.Failures(self._session_prefix, name_of(function))
 
     def compare(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Comparison:
         """Runs a call on a device and on this machine, and reports the first difference between the results."""
@@ -156,8 +175,14 @@ class ClusterExecutor(Session):
         arguments, named = copy.deepcopy((args, kwargs))
         return compared(fn(*arguments, **named), remote.result())
 
-    def _packer(self, function: Callable[..., Any]) -> Packer:
-        return ExactPacker(function, self._uploads, has_share=bool(self._sharing.roots))
+    def _packer(self, function: Callable[..., Any], options: Options | None = None) -> Packer:
+        pack = partial(self._pack, (options or self._options).packages)
+        return ExactPacker(function, self._uploads, pack, has_share=bool(self._sharing.roots))
+
+    def _pack(self, packages: Sequence[str | Path], definitions: Sequence[object]) -> Packed:
+        whole = packed_all(definitions)
+        absent = self._finder.absent(packages, whole.needs)
+        return packed_all(definitions, absent=absent) if absent else whole
 
     def _check(self, options: Options, definitions: Packed) -> None:
         for module in () if options.unpickles else UNPICKLING & definitions.needs.imports:
@@ -168,7 +193,7 @@ class ClusterExecutor(Session):
         super()._check(options, definitions)
 
     def _tasks(self, sending: Sending) -> NewTask:
-        state, submitter = Snapshot(sending.options.variables), Origin.here()
+        state, submitter = Snapshot(sending.options.variables, self._generation), Origin.here()
         # Readers outlive the submission, so they refer to neither the executor nor the whole state.
         notices, logs, environment = self._notices, state.logs, state.environment
         kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
@@ -194,7 +219,9 @@ class ClusterExecutor(Session):
                 if logger := logs.handle(records, source_paths):
                     notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
 
-            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": partial(notices.read, origin, explained)}
+            withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
+            read_notices = partial(notices.read, origin, explained, withheld=withheld)
+            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": read_notices}
             files = ItemFiles(submission, origin, parts, source_paths.values())
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}

@@ -3,23 +3,38 @@
 from __future__ import annotations
 
 import sys
-import warnings
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from ._codec._exceptions import printable
-from ._device import _fonts
+from ._device import _facts, _filters, _fonts
 from ._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
 from ._device._notices import MAX_CHARACTERS, MAX_NOTICES
 from ._device._sandbox import ADVICE
-from ._errors import DeviceDiffers
+from ._errors import CannotTravel, DeviceDiffers, advice
 from ._task import Outcome
 
 # Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
 Explain = Callable[[str], str | None]
 
+#: Packages that submit calls for the program, whose line is more useful in a warning.
+_SUBMITTERS = ("cluster_client", "joblib", "tqdm")
+
+
+def _explain_version(text: str) -> str | None:
+    """Explains an error about syntax, or about a name that this Python's standard library has."""
+    version, _, feature = text.partition(" ")
+    module, _, name = feature.rpartition(".")
+    is_here = feature in sys.modules or name in getattr(sys.modules.get(module), "__dict__", ())
+    if feature != "syntax" and not (is_here and feature.partition(".")[0] in sys.stdlib_module_names):
+        return None
+    return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
+
+
 #: The kinds that need nothing but their text. `ClusterExecutor._tasks` adds those that depend on the submission.
 KINDS: Mapping[str, Explain] = {
+    "fact": _facts.REPORTS.get,
+    "version": _explain_version,
     "font": _fonts.explain,
     "logs": lambda _: (
         f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
@@ -42,9 +57,12 @@ class Origin(NamedTuple):
     def here(cls, name: str = "") -> Origin:
         """Returns the origin at the innermost stack frame outside this package."""
         frame = sys._getframe()
-        while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] == "cluster_client":
+        while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] in _SUBMITTERS:
             frame = frame.f_back
         return cls(name, frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__")))
+
+    def warn(self, text: str) -> None:
+        _filters.insist(DeviceDiffers(text), self.file, self.line, self.module)
 
 
 class Notices:
@@ -53,11 +71,24 @@ class Notices:
     def __init__(self) -> None:
         self._given: dict[tuple[Origin, str], dict[str, object]] = {}
 
-    def read(self, origin: Origin, kinds: Mapping[str, Explain], notices: object, outcomes: list[Outcome]) -> None:
-        """The reader of the section `notices`. A warning that a filter makes an error fails its call."""
+    def read(
+        self,
+        origin: Origin,
+        kinds: Mapping[str, Explain],
+        notices: object,
+        outcomes: list[Outcome],
+        withheld: Mapping[str, str] = {},
+    ) -> None:
+        """The reader of the section `notices`. A warning that a filter makes an error fails its call.
+
+        So does the use of a `withheld` variable, even if the call has caught the error.
+        """
         counts: dict[tuple[int, str], int] = {}
         for notice in notices if isinstance(notices, list) else ():
             match notice:
+                case (int(position), "global", str(text)) if text in withheld and 0 <= position < len(outcomes):
+                    error = CannotTravel(f"{origin.name} cannot travel: {withheld[text]}")
+                    error.__cause__, outcomes[position] = outcomes[position][1], (None, error)
                 case (int(position), str(kind), str(text)) if kind in kinds and 0 <= position < len(outcomes):
                     count = counts[position, kind] = counts.get((position, kind), 0) + 1
                     # The first call also has the notices of the initializer and of the definitions.
@@ -70,7 +101,7 @@ class Notices:
         if len(given) >= MAX_NOTICES or given.setdefault(sentence, token) is not token:
             return
         try:
-            warnings.warn_explicit(f"{origin.name} {sentence}", DeviceDiffers, origin.file, origin.line, origin.module)
+            origin.warn(f"{origin.name} {sentence}")
         except DeviceDiffers:
             del given[sentence]  # Later calls must fail too.
             raise
@@ -80,7 +111,7 @@ class Notices:
         error = outcome[1]
         if error is not None:
             notes = vars(error).setdefault("__notes__", [])
-            if (note := f"{origin.name} {sentence}.") not in notes:
+            if (note := advice(f"{origin.name} {sentence}.")) not in notes:
                 notes.append(note)
         if error is None or sys.version_info < (3, 11):  # Python 3.10 does not show notes.
             try:

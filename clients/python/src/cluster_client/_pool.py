@@ -36,6 +36,8 @@ class Pool(standard.Pool):
     `processes` limits the tasks in flight; by default all devices are used. `options` are those of `ClusterExecutor`.
     """
 
+    _executor_class: type[ClusterExecutor] = ClusterExecutor
+
     def __init__(
         self,
         processes: int | None = None,
@@ -51,7 +53,7 @@ class Pool(standard.Pool):
             raise ValueError("Number of processes must be at least 1")
         if maxtasksperchild is not None and (not isinstance(maxtasksperchild, int) or maxtasksperchild <= 0):
             raise ValueError("maxtasksperchild must be a positive int or None")
-        self._executor = ClusterExecutor(
+        self._executor = self._executor_class(
             processes,
             initializer=initializer,
             initargs=initargs,
@@ -95,7 +97,7 @@ class Pool(standard.Pool):
         error_callback: _Callback = None,
     ) -> standard.AsyncResult[_T]:
         """Starts `func(*args, **kwds)`."""
-        result = _Result(self, callback, error_callback)
+        result = _Result(self, func, callback, error_callback)
         try:
             future = self._executor.submit(func, *args, **kwds)
         except BaseException as error:
@@ -236,12 +238,12 @@ class Pool(standard.Pool):
         self._check_running()
         items: Any = iterable if hasattr(iterable, "__len__") else list(iterable)
         if not len(items):
-            result = _Result(self, None, None)  # A standard pool calls no callback either.
+            result = _Result(self, func, None, None)  # A standard pool calls no callback either.
             result.finish(([], None))
             return result, None
         if chunksize is not None and chunksize < 1:
             raise ValueError(f"Chunksize must be 1+, not {chunksize}")
-        result = _Result(self, callback, error_callback)
+        result = _Result(self, func, callback, error_callback)
         try:
             mapped = self._mapped(func, items, chunksize)
             chunks = mapped.submit(map(arguments, items))
@@ -271,7 +273,7 @@ class Pool(standard.Pool):
             mapped = self._mapped(func, (), chunksize)
         except Exception as error:
             mapped = error
-        results = _Results(self, is_ordered=is_ordered, is_chunked=chunksize > 1)
+        results = _Results(self, func, is_ordered=is_ordered, is_chunked=chunksize > 1)
         feed = contextvars.copy_context().run
         arguments = results.feed, mapped, iterable, chunksize
         threading.Thread(target=feed, args=arguments, name="cluster-pool-input", daemon=True).start()
@@ -334,8 +336,10 @@ def _joined(chunks: Iterable[Future[list[Outcome]]]) -> Outcome:
 class _Result(standard.AsyncResult[Any]):
     """The `AsyncResult` of a task or a map. It keeps its pool alive until it is ready."""
 
-    def __init__(self, pool: Pool, callback: _Callback, error_callback: _Callback) -> None:
+    def __init__(self, pool: Pool, function: object, callback: _Callback, error_callback: _Callback) -> None:
         pool._count(1)
+        self._failures = pool._executor._failures(function)
+        self._failures.read_through(self)
         self._owner: Pool | None = pool
         self._callbacks = callback, error_callback
         self._outcome: Outcome = None, None
@@ -346,6 +350,8 @@ class _Result(standard.AsyncResult[Any]):
         try:
             if callback := self._callbacks[error is not None]:
                 callback(value if error is None else error)
+            else:
+                self._failures.add(error)
         finally:
             pool, self._owner = self._owner, None
             assert pool
@@ -357,6 +363,7 @@ class _Result(standard.AsyncResult[Any]):
     def successful(self) -> bool:
         if not self.ready():
             raise ValueError(f"{self!r} not ready")
+        self._failures.mark_read()
         return self._outcome[1] is None
 
     def wait(self, timeout: float | None = None) -> None:
@@ -367,6 +374,7 @@ class _Result(standard.AsyncResult[Any]):
         self.wait(timeout)
         if not self.ready():
             raise multiprocessing.TimeoutError
+        self._failures.mark_read()
         value, error = self._outcome
         if error is not None:
             raise error
@@ -376,8 +384,10 @@ class _Result(standard.AsyncResult[Any]):
 class _Results(standard.IMapIterator):  # type: ignore[type-arg]
     """The iterator of `imap`, over values or over the lists of chunks."""
 
-    def __init__(self, pool: Pool, *, is_ordered: bool, is_chunked: bool) -> None:
+    def __init__(self, pool: Pool, function: object, *, is_ordered: bool, is_chunked: bool) -> None:
         pool._count(1)
+        self._failures = pool._executor._failures(function)
+        self._failures.read_through(self)
         self._owner, self._is_ordered, self._is_chunked = pool, is_ordered, is_chunked
         self._ready: deque[Outcome] = deque()
         #: The outcomes that have overtaken earlier ones, by position.
@@ -420,6 +430,7 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
 
     def _end_chunk(self, position: int, futures: Sequence[Future[list[Outcome]]], size: int) -> None:
         values, error = _joined(futures)
+        self._failures.add(error)
         with self._owner._changed:
             position = position if self._is_ordered else self._released
             self._early[position] = values if self._is_chunked or error is not None else values[0], error
@@ -439,6 +450,7 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
         return self._is_read and self._ended == self._submitted
 
     def next(self, timeout: float | None = None) -> Any:
+        self._failures.mark_read()
         with self._owner._changed:
             self._owner._wait(lambda: self._ready or self._is_complete(), timeout)
             if not self._ready:

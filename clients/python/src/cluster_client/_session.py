@@ -18,8 +18,9 @@ from ._dispatch._dispatcher import Dispatcher
 from ._dispatch._map import Mapped, Plan
 from ._dispatch._packing import Packer
 from ._dispatch._sending import Files, Options, Sending, Task
-from ._errors import ClusterError, DeviceDiffers
+from ._errors import ClusterError
 from ._groups import Guard, merged
+from ._notices import Origin
 from ._packages._finder import Finder
 from ._pickling._program import Packed, name_of
 from ._state._environment import Variables
@@ -29,7 +30,6 @@ from ._transport._calls import Calls
 from ._transport._http import Http
 from ._transport._results import Line
 from ._transport._settings import account, connection_check
-from ._values import warn
 
 Reader = Callable[[Line], list[Outcome]]
 # Creates a task from a function's name, its definitions, and the callable followed by its calls. The task's result is
@@ -41,7 +41,6 @@ _REDUNDANCY_FIELDS = ("quorum", "checkRate")
 #: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
 _MIN_PARALLELISM = 4
 _SLOTS_SECONDS = 10.0
-_32_BITS = "numpy's default integer has 32 bits on devices; an overflow gives a RuntimeWarning"
 
 
 class Session(Executor, ABC):
@@ -133,7 +132,7 @@ class Session(Executor, ABC):
         self.shutdown()
 
     @abstractmethod
-    def _packer(self, function: Callable[..., Any]) -> Packer:
+    def _packer(self, function: Callable[..., Any], options: Options | None = None) -> Packer:
         """Returns a packer for the calls of a function, with the function's current state."""
 
     @abstractmethod
@@ -163,13 +162,11 @@ class Session(Executor, ABC):
         for packed in (options.initializer, definitions):
             if packed:
                 self._finder.check(options.packages, packed.needs)
-                if "numpy" in packed.needs.modules:
-                    self._warn_once(_32_BITS)
 
     def _warn_once(self, text: str) -> None:
         if text not in self._warned:
             self._warned.add(text)
-            warn(DeviceDiffers(text))
+            Origin.here().warn(text)
 
     def _submit(
         self,
@@ -219,7 +216,7 @@ class Session(Executor, ABC):
         self._mapped.add(name_of(function))
         plan = Plan(
             sending,
-            partial(self._packer, function),
+            partial(self._packer, function, options),
             partial(self._check, options),
             self._tasks(sending),
             _length(iterables),

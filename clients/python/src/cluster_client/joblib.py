@@ -34,7 +34,7 @@ from ._dispatch._sending import Task
 from ._errors import CannotTravel
 from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._groups import restrictions_of
-from ._packages._messages import INSTALL_COMMAND
+from ._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
 from ._packages._missing import missing_module_note
 from ._pickling._program import name_of
 from ._transport._settings import Account, account
@@ -76,7 +76,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self._options, self._is_given = options, executor is not None
         self._executor = executor or _shared_executor(account(None, None), os.getpid())
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
-        outer = getattr(get_active_backend()[0], "_restrictions", {})
+        outer = {} if executor else getattr(get_active_backend()[0], "_restrictions", {})
         inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
         self._restrictions = _restrictions(inherited) | _restrictions(options)
         #: The `initializer` and `initargs` of the current `Parallel`.
@@ -93,6 +93,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             own = copy.copy(self)
             own.parallel, own._futures = parallel, set()
             raise FallbackToBackend(own)
+        self._choose_executor(options)
+        return self.effective_n_jobs(n_jobs)
+
+    def _choose_executor(self, options: dict[str, Any]) -> None:
         restrictions = self._restrictions | _restrictions(options)
         if self._is_given and (named := _restrictions(self._options) | _restrictions(options)):
             raise ValueError(f"With executor=…, pass {' and '.join(named)} to that executor instead of joblib")
@@ -104,7 +108,6 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             self._executor = ClusterExecutor(progress=False, **self._initialization, **restrictions)
         elif restrictions and not self._is_given:
             self._executor = _shared_executor(account(None, None), os.getpid(), **restrictions)
-        return self.effective_n_jobs(n_jobs)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Returns the number of batches to run at a time. None or a negative number means the whole cluster."""
@@ -171,6 +174,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             raise CannotTravel(
                 f"scikit-learn is {versions[0]} on this machine and {versions[1]} on devices, whose tasks differ. "
                 f"To use the cluster: {INSTALL_COMMAND} scikit-learn, or pip install scikit-learn=={versions[1]}"
+                + INSTALL_CAVEAT
             )
 
     def _follow(self, future: Future[Any], outcome: Future[Any], batch: Any) -> None:
@@ -201,6 +205,29 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
                 # One thread, because the tasks were written for separate processes.
                 self._local = ThreadPoolExecutor(1, "cluster-joblib", **self._initialization)
             return self._local.submit(batch)
+
+
+class _DefaultBackend(ClusterBackend):
+    """Takes the place of joblib's process backends within `replace_pools`."""
+
+    default_n_jobs = 1
+    supports_inner_max_num_threads = True
+
+    def __init__(self, executor: ClusterExecutor, new: Callable[..., ClusterExecutor], options: dict[str, Any]) -> None:
+        super().__init__(executor, **options)
+        self._new_executor = new
+
+    def _choose_executor(self, options: dict[str, Any]) -> None:
+        options = self._options | options
+        if named := _restrictions(options):
+            raise ValueError(f"Pass {' and '.join(named)} to replace_pools() instead of joblib")
+        if options.get("initializer") is not None:
+            self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
+            self._executor = self._new_executor(**self._initialization)
+
+    def effective_n_jobs(self, n_jobs: int | None) -> int:
+        """One job means no pool. Any other number describes this machine, and stands for the whole cluster."""
+        return 1 if n_jobs in (None, 1) else max(super().effective_n_jobs(n_jobs and -1), 2)
 
 
 def _restrictions(options: dict[str, Any]) -> dict[str, Any]:

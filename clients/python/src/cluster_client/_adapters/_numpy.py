@@ -28,6 +28,20 @@ _BIT_GENERATORS = ("MT19937", "PCG64", "PCG64DXSM", "Philox", "SFC64")
 _GENERATOR_WORK = 4096
 #: numpy's polynomials print these attributes once for each coefficient.
 _SYMBOLS, _MAX_SYMBOL_LENGTH = ("_symbol", "_variable"), 100
+#: The nodes of a device's default integers. They travel with 32 bits, and arrive in the receiver's default type.
+_DEFAULTS = {"int": "<i4", "uint": "<u4"}
+#: Whether the running code may have chosen C's `long` to get 32 bits. `_device/_word_size.py` replaces this.
+is_ambiguous: Callable[[], bool] = bool
+
+
+def explicit(dtype: Any) -> Any:
+    """A 32-bit integer dtype as `np.int32` or `np.uint32`, which a device tells from its default. Others stay."""
+    return np.dtype(dtype.name) if dtype.str in _DEFAULTS.values() else dtype
+
+
+def _whole_dtype_node(dtype: Any) -> Any:
+    is_default = dtype.char in "lL" and explicit(dtype).char != dtype.char and not is_ambiguous()
+    return dtype.name.removesuffix("32") if is_default else _dtype_node(dtype)
 
 
 def _encode(encoder: Any, value: Any) -> Any:
@@ -37,7 +51,7 @@ def _encode(encoder: Any, value: Any) -> Any:
     if isinstance(value, np.generic):
         return ["np.scalar", array_node(encoder, np.asarray(value))]
     if isinstance(value, np.dtype):
-        return ["np.dtype", "O" if value.kind == "O" else _dtype_node(value)]
+        return ["np.dtype", "O" if value.kind == "O" else _whole_dtype_node(value)]
     if kind.__name__ in ("matrix", "recarray"):
         return [f"np.{kind.__name__}", array_node(encoder, np.asarray(value))]
     if kind.__name__ == "MaskedArray":
@@ -68,7 +82,7 @@ def _dtype_node(dtype: Any) -> Any:
 def _dtype(node: Any, depth: int = 0) -> Any:
     match node:
         case str() if _DTYPE.fullmatch(node):
-            return np.dtype(node)
+            return explicit(np.dtype(node))
         case ["record", int(size), [_, *_] as fields] if size > 0 and depth < _MAX_DTYPE_DEPTH:
             names, nodes, offsets = zip(*fields, strict=True)
             formats = [_dtype(it, depth + 1) for it in nodes]
@@ -86,7 +100,7 @@ def item_bytes(dtype: Any) -> int:
 
 
 def _lone_dtype(decoder: Any, node: Any) -> Any:
-    dtype = np.dtype(object) if node == "O" else _dtype(node)
+    dtype = np.dtype(node) if node in ("O", *_DEFAULTS) else _dtype(node)
     decoder.implied += item_bytes(dtype)
     return dtype
 
@@ -111,11 +125,14 @@ def array_node(encoder: Any, array: Any) -> Any:
     if array.dtype.kind == "T" and not hasattr(array.dtype, "na_object"):
         return ["np.strings", shape, *array.ravel().tolist()]
     order = "F" if array.flags.f_contiguous and not array.flags.c_contiguous else "C"
-    return ["np.array", _dtype_node(array.dtype), shape, order, encoder.buffer(array.tobytes(order))]
+    return ["np.array", _whole_dtype_node(array.dtype), shape, order, encoder.buffer(array.tobytes(order))]
 
 
 def _array(decoder: Any, dtype: Any, shape: Any, order: str, length: int) -> Any:
-    flat = np.frombuffer(bytearray(decoder.buffer(length)), _dtype(dtype))
+    if type(dtype) is str and dtype in _DEFAULTS:
+        flat = np.frombuffer(decoder.buffer(length), _DEFAULTS[dtype]).astype(dtype)
+    else:
+        flat = np.frombuffer(bytearray(decoder.buffer(length)), _dtype(dtype))
     decoder.spend(flat.size * item_bytes(flat.dtype))
     _check_text(flat)
     return _reshaped(decoder, flat, shape, order)
@@ -237,6 +254,8 @@ def _check_symbols(record: object) -> None:
 def _reduce(value: Any) -> Any:
     if isinstance(value, np.dtype) and value.char in "gG":
         raise CannotTravel(f"the dtype {value} has another layout on devices: convert it with astype()")
+    if isinstance(value, np.dtype) and value.str in _DEFAULTS.values() and not (value.metadata or value.names):
+        return np.dtype, (value.name,)
     if type(value) is np.memmap or (type(value) is np.ndarray and not value.flags.forc):
         # Only the buffer of a contiguous array travels separately, and so only once.
         return np.array(value, order="C").__reduce_ex__(5)

@@ -17,7 +17,7 @@ import pandas as pd
 from .._codec import _decoder, _encoder, _hashing
 from .._codec._format import Unsupported
 from .._codec._registry import ALL, Adapter, Setting, Values
-from ._numpy import array_node, check_range, item_bytes, ndarray
+from ._numpy import array_node, check_range, explicit, item_bytes, ndarray
 from ._options import is_changed, write_options
 
 _MASKED = {"b": "BooleanArray", "i": "IntegerArray", "u": "IntegerArray", "f": "FloatingArray"}
@@ -86,7 +86,7 @@ def _extension_node(encoder: Any, array: Any) -> Any:
         return ["pd.strings", dtype.na_value is pd.NA, *encoder.members(array.to_numpy(object, na_value=None))]
     if type(array).__name__ in _MASKED.values():
         data = array.to_numpy(dtype.numpy_dtype, na_value=dtype.numpy_dtype.type(0))
-        return ["pd.nullable", encoder.part(data), encoder.part(array.isna())]
+        return ["pd.nullable", encoder.part(data.view(explicit(data.dtype))), encoder.part(array.isna())]
     raise Unsupported(f"has the dtype {dtype}")
 
 

@@ -12,7 +12,7 @@ import numpy as np
 
 from .._codec import _format, _hashing, _registry
 from .._codec._registry import PAIRS, Adapter
-from ._numpy import check_range, checked_shape, ndarray
+from ._numpy import check_range, checked_shape, explicit, ndarray
 
 _SPARSE = ("csr", "csc", "bsr", "coo", "dia", "lil", "dok")
 _PIECEWISE = ("PPoly", "CubicSpline", "CubicHermiteSpline", "PchipInterpolator", "Akima1DInterpolator")
@@ -52,6 +52,7 @@ def _sparse_node(encoder: Any, matrix: Any) -> Any:
     else:
         rows = matrix.tocsr() if matrix.format in ("lil", "dok") else matrix
         parts = (rows.data, rows.indices, rows.indptr)
+    parts = (parts[0], *(it.view(explicit(it.dtype)) for it in parts[1:]))
     is_array = type(matrix).__name__.endswith("_array")
     return ["scipy.sparse", matrix.format, is_array, [*map(int, matrix.shape)], *encoder.parts(*parts)]
 
@@ -117,6 +118,13 @@ def _finish(result: Any) -> None:
         _format.set_fields(result, {_ARRAY_MODULE: import_module("scipy._lib._array_api").array_namespace(np.empty(0))})
 
 
+def _reduce(value: Any) -> Any:
+    """A k-d tree is built again, because its state is raw memory with this machine's pointers and widths."""
+    if type(value).__name__ not in ("KDTree", "cKDTree"):
+        return None
+    return type(value), (value.data, value.leafsize, True, False, True, value.boxsize)
+
+
 ADAPTER = Adapter(
     _encode,
     {"scipy.sparse": _sparse, "scipy.PPoly": _piecewise, "scipy.OptimizeResult": _optimize_result},
@@ -128,4 +136,5 @@ ADAPTER = Adapter(
     finish=_finish,
     iterates=lambda name: name is None,
     is_numeric=True,
+    reduce=_reduce,
 )

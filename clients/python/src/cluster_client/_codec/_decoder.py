@@ -29,6 +29,7 @@ from .._errors import CannotTravel, ClusterError, DeviceDiffers
 from . import _exceptions, _exposure, _format, _hashing, _records, _registry
 from ._exposure import Exposed
 from ._registry import Policy
+from ._stand_ins import as_option
 
 if TYPE_CHECKING:
     from ._graph import Graph
@@ -59,6 +60,8 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = (), policy: Poli
     except Exception as error:
         problem = _exceptions.printable(str(error)[:200])
         raise ClusterError(f"A device returned a malformed result ({problem}): try again with redundancy") from None
+    if decoder.refused:
+        raise CannotTravel(f"A result has objects that would lack methods here: add {as_option(decoder.refused)}")
     for kind in decoder.rebuilt:
         if method := _format.skipped_method(kind):
             text = (
@@ -138,6 +141,8 @@ class Decoder:
         self._describes_memory = self._has_lookups = False
         #: The caller's classes that have instances in the message, each with the type of their content.
         self.rebuilt: dict[type, Any] = {}
+        #: The classes whose stand-ins a strict policy does not accept.
+        self.refused: dict[type, None] = {}
 
     def spend(self, work: int) -> None:
         """Accounts for work that is about to be done, in bytes of memory or steps of native code."""

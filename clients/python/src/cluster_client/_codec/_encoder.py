@@ -121,6 +121,8 @@ class Encoder:
         self.admitted = admitted
         #: The number of library objects whose text was too long to send.
         self.long_texts = 0
+        #: The library classes so far that are not admitted.
+        self.stand_ins: dict[type, None] = {}
         self._sent = list(classes)
         self._classes = {kind: number for number, kind in enumerate(classes)}
         # Whether records and enums of libraries may be encoded, by the name of their class.

@@ -46,8 +46,10 @@ _HEAP_TYPE = 1 << 9
 class Unsupported(TypeError):
     """Raised for a value that the closed format cannot encode."""
 
-    def __init__(self, problem: str) -> None:
+    def __init__(self, problem: str, kind: type | None = None) -> None:
         super().__init__(problem)
+        #: The class that `result_types=` might admit.
+        self.kind = kind
         self._steps: list[str] = []
 
     @classmethod
@@ -55,7 +57,7 @@ class Unsupported(TypeError):
         """The error for a value of an unknown type."""
         kind = type(value)
         module = "" if kind.__module__ in ("builtins", "__main__") else f"{kind.__module__}."
-        return cls(f"has the type {module}{kind.__qualname__}")
+        return cls(f"has the type {module}{kind.__qualname__}", None if hasattr(kind, "__del__") else kind)
 
     def prepend(self, step: str) -> None:
         """Records the step from a container to the value, such as `[3]`."""

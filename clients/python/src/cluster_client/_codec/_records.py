@@ -73,6 +73,8 @@ def encode(encoder: Any, value: Any) -> Any:
     # `pickle` also replaces a method that was bound to the instance with the one of its class.
     fields = {name: it for name, it in _format.fields_of(value).items() if not _is_rebound(value, name, it)}
     _registry.of_module(kind.__module__).prepare(fields)
+    if not is_admitted:
+        encoder.stand_ins[kind] = None
     long_texts = encoder.long_texts
     content, pairs = encoder.part(_format.content_of(storage, value)), encoder.pairs(fields.items(), ".{}")
     # Printing a cycle or long texts once for each object in them would take quadratic time.
@@ -127,7 +129,7 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
         and not decoder.open_errors
         and (_stand_ins.loses_operators(kind) or _format.package_of(kind) not in policy.packages)
     ):
-        raise CannotTravel(f"A result has the type {kind.__module__}.{kind.__qualname__}: add it to result_types=")
+        decoder.refused[kind] = None
     while nodes and nodes[0] in _stand_ins.DESCRIBED and nodes[0] not in texts:
         texts[nodes[0]], nodes = _exceptions.printable(decoder.value(nodes[1], str)), nodes[2:]
     computes = _registry.is_listed(kind) and not _registry.is_listed(kind, as_holder=True)

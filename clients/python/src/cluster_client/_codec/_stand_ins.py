@@ -15,7 +15,7 @@ import reprlib
 import sys
 import types
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from .._errors import CannotTravel, DeviceDiffers
@@ -31,6 +31,8 @@ _OF_PLAIN_DATA = frozenset(name for it in _format.STORAGE for name in dir(it))
 _ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
 #: By the `id` of a stand-in: its `_version`, and the device's texts by method. An attribute would count as a field.
 _texts: dict[int, tuple[list[int], dict[str, str]]] = {}
+#: The classes that have had a stand-in, other than exceptions.
+_replaced: dict[type, None] = {}
 
 
 class Withheld(CannotTravel, AttributeError):
@@ -119,6 +121,8 @@ def _base_of(kind: type) -> Any:
 def stand_in(kind: Any, packages: frozenset[str]) -> Any:
     """Returns the stand-in of a class. `packages` are those that count as the call's own code."""
     code = code_of(kind)
+    if not issubclass(kind, Exception):
+        _replaced[kind] = None
     hiders = {name: _HiddenProperty if hasattr(type(it), "__set__") else _Hidden for name, it in code.items()}
     members: dict[str, Any] = {name: it(kind, name) for name, it in hiders.items() if name not in vars(StandIn)}
     generated = ("__eq__", "__hash__", *_ORDER) if dataclasses.is_dataclass(kind) else ()
@@ -153,10 +157,16 @@ def _built_in(kind: type, name: str) -> Any:
     return next((vars(it)[name] for it in kind.__mro__ if is_built_in(it) and name in vars(it)), None)
 
 
+def as_option(kinds: Iterable[type]) -> str:
+    return f"result_types=[{', '.join(dict.fromkeys(f'{it.__module__}.{it.__qualname__}' for it in kinds))}]"
+
+
 def _explained(kind: type, name: str) -> str:
+    """Also names the package's other classes that results have had, which the program would run into next."""
+    others = (it for it in list(_replaced) if _format.package_of(it) == _format.package_of(kind))
     return (
         f"{kind.__module__}.{kind.__qualname__}.{name} does not run on data from a device. "
-        f"If you trust the class with any attributes, pass result_types=[{kind.__qualname__}]"
+        f"If you trust the classes with any attributes, add {as_option([kind, *others])}"
     )
 
 

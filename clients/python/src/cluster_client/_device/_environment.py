@@ -68,7 +68,7 @@ def import_with(variables: dict[str, str], modules: list[str]) -> None:
                 _Environ.__delitem__(os.environ, name)
 
 
-def _reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
+def reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
     """Returns whether the caller's code is reading, and the reading frame: None if `os.getenv` itself was submitted."""
     for frame in stack():
         module = module_of(frame)
@@ -90,12 +90,12 @@ class _Watched(_Environ):  # type: ignore[misc]
 
     def __getitem__(self, key: Any) -> Any:
         name = os.fsdecode(self.encodekey(key))
-        if name not in _sent and name not in _assigned and name not in _listed and _reader(_PROXIES)[0]:
+        if name not in _sent and name not in _assigned and name not in _listed and reader(_PROXIES)[0]:
             _notices.add("variable", name)
         return super().__getitem__(key)
 
     def __iter__(self) -> Iterator[Any]:
-        is_own, frame = _reader(_PROXIES | _READERS_OF_ALL)
+        is_own, frame = reader(_PROXIES | _READERS_OF_ALL)
         if is_own:
             # Reads of a copy cannot be seen, but the code probably spells the names or their prefix.
             _notices.add("environment", " ".join(sorted(set(_words(frame and frame.f_code)) - _sent)))

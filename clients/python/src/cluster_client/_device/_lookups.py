@@ -6,6 +6,7 @@ that uses `globals`, `eval` or `exec` gets the functions of this module under th
 
 # No `from __future__ import annotations`, which the code that `exec` runs would inherit.
 
+import functools
 import re
 import sys
 import types
@@ -17,6 +18,8 @@ from . import _notices
 # Replaces the name in a notice if code iterates over all globals.
 ALL = "*"
 _MAX_NAME = 200
+#: An id of `sys.monitoring` that is not reserved for debuggers or profilers.
+_TOOL = 4
 _QUOTED = re.compile(r"'(\w+)'")
 
 
@@ -42,6 +45,31 @@ class WatchedModule(types.ModuleType):
     def __getattr__(self, name: str) -> Any:
         _missed(vars(self), name)
         raise AttributeError(f"module {vars(self).get('__name__')!r} has no attribute {name!r}", name=name, obj=self)
+
+
+class WithheldAttribute:
+    """Takes the place of a class attribute that cannot be sent."""
+
+    def __init__(self, owner: str, name: str) -> None:
+        self._owner, self._name = owner, name
+
+    def __get__(self, *_: object) -> Any:
+        _missed({"__name__": self._owner}, self._name)
+        raise AttributeError(f"{self._owner}.{self._name} was not sent")
+
+
+@functools.cache
+def watch_name_errors() -> None:
+    """Also reports the missing globals whose error the code catches."""
+
+    def raised(_: object, __: int, error: BaseException) -> None:
+        if type(error) is NameError:
+            _missed(sys._getframe(1).f_globals, error.name)
+
+    if monitoring := getattr(sys, "monitoring", None):
+        monitoring.use_tool_id(_TOOL, __name__)
+        monitoring.register_callback(_TOOL, monitoring.events.RAISE, raised)
+        monitoring.set_events(_TOOL, monitoring.events.RAISE)
 
 
 class _Globals(dict[str, Any]):

@@ -9,6 +9,8 @@ from typing import Any
 
 from ._concern import Concern, Item, is_importing, module_of, stack
 from ._files import files
+from ._filters import is_overflow
+from ._sandbox import ADVICE
 
 _MAX_OUTPUT_BYTES = 1 << 20
 _MAX_WARNINGS = 100
@@ -87,8 +89,12 @@ class Output(Concern):
 
     def _warn(self, message: Any, category: Any, file: str, line: int, *others: Any) -> None:
         text = str(message)
+        if any(it in text for it in ADVICE.values()):  # A library has handled the error, or the call gets a notice.
+            return
         if self._is_checked and not (category is RuntimeWarning and text.startswith("overflow") and not is_importing()):
             self._before[2](message, category, file, line, *others)
+        elif is_overflow(text) and any(it[1:4] == (text, file, line) for it in self.warnings):
+            return
         elif len(self.warnings) < _MAX_WARNINGS:
             module = next((module_of(it) for it in stack() if it.f_code.co_filename == file), None)
             self.warnings.append((message, text, file, line, module))

@@ -522,10 +522,10 @@ class Overlay {
     const listing = this.listings.get(directory);
     const implied = this.implied.get(directory);
     if (this.settings.ignoresCase && !listing?.entries.has(name) && !implied?.has(name)) {
-      const folded = name.toLowerCase();
-      if (listing) listing.folded ??= new Map([...listing.entries.keys()].map((it) => [it.toLowerCase(), it]));
+      const folded = this.fold(name);
+      if (listing) listing.folded ??= new Map([...listing.entries.keys()].map((it) => [this.fold(it), it]));
       const others = [...(implied ?? []), ...Object.keys(parent.contents)];
-      const spelling = listing?.folded?.get(folded) ?? others.find((it) => it.toLowerCase() === folded);
+      const spelling = listing?.folded?.get(folded) ?? others.find((it) => this.fold(it) === folded);
       return spelling === undefined ? undefined : FS.lookupNode(parent, spelling);
     }
     const entry = listing?.entries.has(name) ? listing.entries.get(name) : implied?.has(name) ? null : undefined;
@@ -605,10 +605,16 @@ class Overlay {
     return false;
   }
 
+  /** A name as the caller's file system compares it. That of macOS also ignores whether accents are composed.
+   * @param {string} name */
+  fold(name) {
+    if (!this.settings?.ignoresCase) return name;
+    return (this.settings.isWindows ? name : name.normalize()).toLowerCase();
+  }
+
   /** @param {string} path */
   isOutput(path) {
-    const fold = (/** @type {string} */ it) => (this.settings?.ignoresCase ? it.toLowerCase() : it);
-    return Boolean(this.settings?.outputs.some((root) => isWithin(fold(normalized(path)), fold(root))));
+    return Boolean(this.settings?.outputs.some((root) => isWithin(this.fold(normalized(path)), this.fold(root))));
   }
 
   /** @param {string} path Returns whether libraries keep files there, outside the caller's directories. */

@@ -15,6 +15,7 @@ import importlib
 import io
 import linecache
 import pickle
+import re
 import sys
 import threading
 import types
@@ -35,6 +36,11 @@ _P = typing.ParamSpec("_P")
 
 class Absent:
     """The placeholder for a value that calls may not need, such as an annotation's, if it cannot be sent or loaded."""
+
+
+class _Unpickler(pickle.Unpickler):
+    def persistent_load(self, text: str) -> str:
+        return sys.intern(text)
 
 
 class Scope:
@@ -58,6 +64,7 @@ class Scope:
         #: Global objects of libraries, with the state that they have at the caller.
         self.exports: list[tuple[object, _exports.State]] = []
         self.sources: list[Source] = []
+        self.spelled: dict[re.Pattern[str], bool] = {}
         self.definitions: list[Any] = []
         self.classes: list[type] = []
         self.annotators: list[_annotations.Annotator] = []
@@ -67,7 +74,7 @@ class Scope:
     def load(self, payload: bytes) -> None:
         """Rebuilds the definitions that `_payload.Payload` wrote."""
         self.activate()
-        reader = pickle.Unpickler(io.BytesIO(payload))
+        reader = _Unpickler(io.BytesIO(payload))
         self.definitions = reader.load()
         self.classes = reader.load()
         # Optional bindings follow until the end. A failure of the unpickler itself leaves the rest unbound.
@@ -208,6 +215,22 @@ def detached(identity: int, name: str, package: str | None) -> types.ModuleType:
 def watch(module: types.ModuleType) -> None:
     """Makes a module report lookups of attributes that it lacks."""
     module.__class__ = _lookups.WatchedModule
+
+
+def withhold(module: types.ModuleType, name: str) -> None:
+    """Leaves a variable unbound, unless the initializer has set it, and reports its use."""
+    if (id(module), name) not in _active.pinned:
+        vars(module).pop(name, None)
+    watch(module)
+    _lookups.watch_name_errors()
+
+
+def is_spelled(pattern: re.Pattern[str]) -> bool:
+    """Whether a pattern occurs in the running definitions, or in the `repr` of a short string among their globals."""
+    if pattern not in _active.spelled:
+        strings = (it for owner in _active.owners() for it in vars(owner).values() if type(it) is str and len(it) < 100)
+        _active.spelled[pattern] = any(map(pattern.search, (*(it[2] for it in _active.sources), *map(repr, strings))))
+    return _active.spelled[pattern]
 
 
 def reorder(module: types.ModuleType, names: Sequence[str]) -> None:

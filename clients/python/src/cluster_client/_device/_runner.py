@@ -16,14 +16,14 @@ import json
 import math
 import pickle
 import traceback
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from time import monotonic
 from typing import Any
 
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
-from . import _notices, _pickled
+from . import _facts, _notices, _pickled
 from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
@@ -50,6 +50,7 @@ _CONCERNS: tuple[Concern, ...] = (
     Sandbox(),
     MissingGlobals(),
     Settings(),
+    _facts.facts,
     Imports(),
     files,
 )
@@ -107,9 +108,9 @@ def _payload(entry: Sequence[Any]) -> bytes:
         return file.read()
 
 
-def _scope(entry: Sequence[Any], initialized: Scope | None) -> Scope:
+def _scope(entry: Sequence[Any], initialized: Scope | None, generation: int = 0) -> Scope:
     """Activates a set of definitions. Unchanged ones are reused, so variables persist as in a worker process."""
-    key = entry[0]
+    key = f"{entry[0]} {generation}"
     if key not in _scopes:
         # Scopes that share the initializer's modules overwrite each other's variables.
         while _scopes and (
@@ -186,7 +187,7 @@ def _run_calls(
             initialized = _initialize(initializer, notices[0])
         stage, of_initializer = "call", len(notices[0])
         with _Call(notices[0]):
-            item.scope = _scope(entry, initialized)
+            item.scope = _scope(entry, initialized, _facts.sent.get("generation", 0))
             classes = item.scope.classes + (initialized.classes if initialized else [])
     except MemoryError:
         raise
@@ -212,13 +213,32 @@ def _run_calls(
             raise  # Another device may have more memory.
         except BaseException as error:
             if stage == "result" and isinstance(error, Unsupported):
-                failures[position] = ("result", None, error.at("result"))
+                failures[position] = ("result", None, _refusal(error, value, classes, encoder.admitted))
             else:
                 failures[position] = ("call", error, _traceback(error))
     if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True
     return encoder, values, failures
+
+
+def _refusal(error: Unsupported, value: object, classes: Sequence[type], admitted: Collection[str]) -> str:
+    """Describes a result that cannot be encoded. Names all classes that `result_types=` needs, if that would help."""
+    needed: list[type] = []
+    problem = error
+    while problem.kind and problem.kind not in needed:
+        needed.append(problem.kind)
+        encoder = Encoder(classes, [*admitted, *(it.__qualname__ for it in needed)])
+        try:
+            encoder.attempt(value)
+        except Unsupported as further:
+            problem = further
+        else:
+            from .._codec._stand_ins import as_option, loses_operators
+
+            needed += filter(loses_operators, encoder.stand_ins)
+            return f"{error.at('result')}. If you trust the classes with any attributes, add {as_option(needed)}"
+    return error.at("result")
 
 
 def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:

@@ -31,7 +31,7 @@ ADVICE = {
     "zone": "Devices cannot change their time zone. Set it on this machine before submitting, or use zoneinfo",
     "errstate": _floating_point.EXPLANATION,
 }
-#: Libraries have no equivalent fallback for these, so they are reported even if a library catches the error.
+#: Libraries other than `uuid` have no fallback for these, so they are reported even if a library catches the error.
 _WITHOUT_FALLBACK = ("timer", "network")
 _MAX_ERRORS = 100
 
@@ -134,7 +134,8 @@ class Sandbox(Concern):
         for kind, it, is_direct in raised:
             is_seen = is_direct or any(it is cause for cause in chain) or any(map(is_own, _frames(it)))
             # A library may try only once in an interpreter, which checked jobs must not notice.
-            if it is not error and (is_seen or (kind in _WITHOUT_FALLBACK and not self._is_checked)):
+            is_lost = kind in _WITHOUT_FALLBACK and not self._is_checked and "uuid" not in map(module_of, _frames(it))
+            if it is not error and (is_seen or is_lost):
                 _notices.add("sandbox", kind)
         if self._is_installed and not any(it is error for _, it, _ in raised):
             for found in filter(None, map(_kind_of, chain)):

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from .._adapters import _options
 from .._codec import _registry
 from .._codec._registry import Setting, Values
-from . import _environment, _logs, _notices, _remote, _time_zone
+from . import _environment, _facts, _filters, _logs, _notices, _remote, _time_zone
 from ._concern import Concern, Item
 from ._import_hooks import when_imported
 
@@ -89,7 +89,7 @@ def _described(entry: Any) -> tuple[Any, ...]:
     return action, message, tuple(map(_name_of, category if isinstance(category, tuple) else [category])), module, line
 
 
-def _filters(described: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
+def _entries(described: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
     action, message, categories, module, line = described
     message, module = (re.compile(*it) if isinstance(it, tuple) else it for it in (message, module))
     for package, name in categories:
@@ -105,15 +105,18 @@ def _write_filters(module: Any, values: Values, before: Values) -> None:
         if (it[1] or it[2].__module__ != "builtins") and _described(it) not in values and _described(it) not in before
     ]
     module.resetwarnings()
-    module.filters.extend([*(it for described in values for it in _filters(described)), *others])
+    module.filters.extend([*(it for described in values for it in _entries(described)), *others])
 
 
 # The settings of the standard library, by the name of their module. Adapters have the others.
 SETTINGS = {
     "os": Setting(_environment.read, _environment.write, "environment variables"),
+    "builtins": Setting(lambda _: {}, _facts.write, "process's facts"),
     "sys": Setting(_read_limits, _write_limits, "limits on recursion and on the digits of integers"),
     "time": Setting(lambda _: {}, _time_zone.write, "time zone"),
-    "warnings": Setting(lambda it: dict.fromkeys(map(_described, list(it.filters))), _write_filters, "warning filters"),
+    "warnings": Setting(
+        lambda _: dict.fromkeys(map(_described, _filters.current())), _write_filters, "warning filters"
+    ),
     "logging": Setting(_logs.read, _logs.write, "logging levels"),
     "decimal": Setting(_read_decimal, _write_decimal, "decimal context"),
 }

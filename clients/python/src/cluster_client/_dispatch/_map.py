@@ -118,6 +118,10 @@ class Mapped:
             chunks[-1].add_done_callback(partial(self._count_finished, calls))
         return chunks
 
+    def chunks(self) -> list[futures.Future[list[Outcome]]]:
+        """The futures of the chunks that are submitted and not yet returned."""
+        return [it.task if isinstance(it.task, Task) else failed(it.task) for it in self._chunks]
+
     def _count_finished(self, calls: int, _: object) -> None:
         self._finished += calls
 

@@ -12,6 +12,7 @@ from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
 from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
+from .._device import _filters
 from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
 from .._task import MISSING_FILE, Outcome, Postponed
 from .._transport._results import Line
@@ -117,7 +118,7 @@ def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exc
         case ("result", None, str(problem)):
             return CannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "
-                "Return plain data, arrays, frames or instances of your own classes, name the class in result_types=, "
+                "You can return plain data, arrays, frames or instances of your own classes, "
                 'or use devices that you trust, with group= and results="pickle"'
             )
     return _malformed()
@@ -156,7 +157,10 @@ def _warn(warning: object, source_paths: Mapping[str, str], shown: dict[Any, Any
             line = min(max(line, 0), 10**9)
             module = rest[0][:200] if rest and isinstance(rest[0], str) else location.removesuffix(".py")
             try:
-                warnings.warn_explicit(instance, type(instance), location, line, module, shown)
+                if _filters.is_overflow(text):
+                    _filters.insist(instance, location, line, module, shown)
+                else:
+                    warnings.warn_explicit(instance, type(instance), location, line, module, shown)
             except Warning:  # The filters that held for the call have not made it an error.
                 warnings.showwarning(instance, type(instance), location, line)
 

@@ -104,10 +104,17 @@ class RecentFunction:
 class ExactPacker:
     """Pickles each call by itself, so that it gets its own copy of the callable and the arguments."""
 
-    def __init__(self, function: Callable[..., Any], uploads: Uploads, *, has_share: bool = False) -> None:
+    def __init__(
+        self,
+        function: Callable[..., Any],
+        uploads: Uploads,
+        pack: Callable[[Sequence[object]], Packed] = packed_all,
+        *,
+        has_share: bool = False,
+    ) -> None:
         check_callable(function)
         self.name = name_of(function)
-        self._uploads, self._has_share = uploads, has_share
+        self._uploads, self._pack, self._has_share = uploads, pack, has_share
         self._pickler = ArgumentPickler()
         self._packed: tuple[int, Packed] | None = None
         try:
@@ -130,7 +137,7 @@ class ExactPacker:
     def definitions(self) -> Packed:
         definitions = self._pickler.definitions
         if self._packed is None or self._packed[0] != len(definitions):
-            self._packed = len(definitions), packed_all(definitions)
+            self._packed = len(definitions), self._pack(definitions)
         needs = Needs()
         needs.update(self._packed[1].needs)
         needs.update(self._pickler.needs)

@@ -89,7 +89,29 @@ class Sending:
         return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
 
 
-class Task(Future[Any]):
+class Call(Future[Any]):
+    """A future that tells when its outcome is read, and whose waits end at Ctrl-C."""
+
+    on_read: Callable[[], None] | None = None
+
+    def result(self, timeout: float | None = None) -> Any:
+        self._wait(timeout)
+        try:
+            return super().result(0)
+        finally:
+            del self  # The traceback of the task's exception would refer to the task.
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._wait(timeout)
+        return super().exception(0)
+
+    def _wait(self, timeout: float | None) -> None:
+        wait_for(self._condition, self.done, timeout)
+        if self.on_read and self.done():
+            self.on_read()
+
+
+class Task(Call):
     """The future of one item. It can be cancelled until a device has it."""
 
     def __init__(
@@ -116,17 +138,6 @@ class Task(Future[Any]):
         #: Creates a task for the call at a position of a chunk that may be split.
         self.single: Callable[[int], Task] | None = None
         self._is_started = False
-
-    def result(self, timeout: float | None = None) -> Any:
-        wait_for(self._condition, self.done, timeout)
-        try:
-            return super().result(0)
-        finally:
-            del self  # The traceback of the task's exception would refer to the task.
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        wait_for(self._condition, self.done, timeout)
-        return super().exception(0)
 
     def cancel(self) -> bool:
         is_cancelled = super().cancel()

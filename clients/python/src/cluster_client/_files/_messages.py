@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from .._device._files import DEVICE_HOME
-from ._outputs import Outputs
-from ._paths import home, names_below, on_device, shown
+from ._outputs import Outputs, risks
+from ._paths import Root, home, names_below, on_device, shown
 from ._snapshot import Directory
 
 _SHARE = "To let devices read it, name it or its directory in share="
@@ -26,7 +26,7 @@ _TEXTS = {
     "write": "tried to create {} in a directory that devices do not have. " + _OUTPUTS,
     "remove": "tried to remove {}, which devices do not have. Remove it on this machine: share= only sends copies",
     "removed": "removed or renamed {} on a device, which leaves your file as it is. Do that on this machine",
-    "left": "wrote {} on a device, where it is lost. " + _OUTPUTS + ", or use tempfile if it is only for this call",
+    "left": "wrote {} on a device, where it is lost. " + _OUTPUTS + ". Use tempfile if it is only for this call",
     "link": "made the link {}, which outputs= does not take. Write a copy instead",
     "discarded": "wrote {}, which is discarded: outputs= only gets the files of calls that succeed",
     "stale": "found {}, which an earlier call has left on the same device, and which other devices lack. "
@@ -34,6 +34,12 @@ _TEXTS = {
     "cwd": "asked for the working directory, which is {} on devices. With share= or outputs= it is the same as here",
 }
 _HIDDEN = ". Hidden files have to be named themselves"
+_ALSO_OUTPUTS = ". If calls write files too, name their directory in outputs="
+_ALSO_SHARE = ". If calls read your files too, name them in share="
+_OWN_DIRECTORY = (
+    "Devices may not write to its directory, which {}. To get it, write it to a directory of its own and name that in "
+    "outputs=, or, for a relative path, start in an empty directory with outputs='.' as the option"
+)
 # Events that are not reported if this machine lacks the path too.
 _MISSES = ("open", "stat", "list", "remove")
 _MAX_LISTINGS = 64
@@ -54,6 +60,7 @@ class Explainer:
         """One sentence for each kind of event, with its first paths. `anchors` are paths that the caller chose."""
         by_device = ChainMap({on_device(it): it for it in anchors}, self._anchors)
         found: dict[str, list[str]] = {}
+        parents: dict[str, Path | None] = {}
         for kind, path in events:
             if kind not in _TEXTS or len(found.get(kind, ())) > 3:
                 continue
@@ -64,10 +71,20 @@ class Explainer:
                 candidates = [on_device(it / path) for it in ([cwd, home()] if names else [cwd])]
             if kind not in _MISSES or not all(self._is_absent(kind, it, by_device) for it in candidates):
                 found.setdefault(kind, []).append(path)
+                parents.setdefault(kind, by_device.get(candidates[0].rpartition("/")[0]))
         for kind, paths in found.items():
             listed = ", ".join(map(shown, paths[:3])) + (" and more" if len(paths) > 3 else "")
             is_hidden = self._is_shared and kind in _MISSES and "/." in paths[0]
-            yield kind, _TEXTS[kind].format(listed) + (_HIDDEN if is_hidden else "")
+            text = _TEXTS[kind].format(listed) + (_HIDDEN if is_hidden else "")
+            parent = parents[kind] if _OUTPUTS in text else None
+            if parent and (risk := next(risks(Root(parent, parent.resolve())), None)):
+                text = text.replace(_OUTPUTS, _OWN_DIRECTORY.format(risk))
+            # A call ends at its first error, and so hides the accesses that would follow.
+            if not self._is_shared and len(found) == 1:
+                text += {"open": _ALSO_OUTPUTS, "list": _ALSO_OUTPUTS, "stat": _ALSO_OUTPUTS, "write": _ALSO_SHARE}.get(
+                    kind, ""
+                )
+            yield kind, text
 
     def _is_absent(self, kind: str, path: str, anchors: Mapping[str, Path]) -> bool:
         """Whether this machine certainly lacks the path. For a listing, an empty directory counts as well."""

@@ -61,14 +61,14 @@ class Output(NamedTuple):
 
 def check_directory(root: Root) -> None:
     """Raises `ValueError` if files in this directory could become code that runs here."""
-    if reason := next(_risks(root), None):
+    if reason := next(risks(root), None):
         raise ValueError(
             f"outputs={str(root.given)!r} is refused, because it {reason}. "
             "Devices write there: name a directory of its own, such as outputs='results'"
         )
 
 
-def _risks(root: Root) -> Iterator[str]:
+def risks(root: Root) -> Iterator[str]:
     real, cwd = root.real, Path.cwd().resolve()
     if real.exists() and not real.is_dir():
         yield "is not a directory"

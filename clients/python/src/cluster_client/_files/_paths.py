@@ -7,6 +7,7 @@ import os
 import re
 import stat
 import sys
+import unicodedata
 from collections.abc import Iterable
 from pathlib import Path, PurePath, PureWindowsPath
 from typing import Any, NamedTuple
@@ -77,8 +78,13 @@ def names_below(path: str, root: str) -> list[str] | None:
     """The names that lead from `root` to `path`, both as devices spell them. None if it lies elsewhere."""
     start, names = root.rstrip("/").split("/"), path.rstrip("/").split("/")
     head = names[: len(start)]
-    is_within = head == start or (IGNORES_CASE and [*map(str.lower, head)] == [*map(str.lower, start)])
+    is_within = head == start or (IGNORES_CASE and [*map(_folded, head)] == [*map(_folded, start)])
     return names[len(start) :] if is_within else None
+
+
+def _folded(name: str) -> str:
+    """macOS also ignores whether accents are composed."""
+    return (unicodedata.normalize("NFC", name) if sys.platform == "darwin" else name).lower()
 
 
 def is_link(status: os.stat_result) -> bool:
@@ -100,7 +106,7 @@ def named_in(values: Iterable[Any], *, has_share: bool) -> tuple[str, ...]:
             continue
         remaining = max(limit - len(pending), 0)
         if isinstance(value, str | PurePath):
-            text = str.__str__(value) if isinstance(value, str) else str(value)
+            text = str.__str__(value) if isinstance(value, str) else value.as_posix()
             if 0 < len(text) <= _MAX_PATH and "\0" not in text and "\n" not in text:
                 found[text] = None
         elif isinstance(value, functools.partial):

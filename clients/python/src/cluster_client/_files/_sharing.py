@@ -204,10 +204,21 @@ class ItemFiles:
             certain = [path for it in groups if len(it) <= _MAX_NAMED for path in it]
             self._attachments = Attachments([*self._sharing.of_setup.copy(), *certain], named, self._origin.name)
             self._verified = set(named)
+            if self._submission.settings["isWindows"]:
+                self._warn_of_backslashes(self._state.snapshot)
             task.parts, task.may_run_again = (*task.parts, self._part()), bool(self._sharing.roots)
         except ClusterError as error:
             task.fail(error)
         task.add_done_callback(self._release)
+
+    def _warn_of_backslashes(self, snapshot: Snapshot) -> None:
+        texts = (it.replace("\\", "/") for names in self._groups for it in names if "\\" in it)
+        if self._submission.files_among(texts, snapshot):
+            sentence = (
+                "gets a path as a string with backslashes. The file opens on devices, but os.path and Path do not "
+                "split it there, so names derived from it are wrong. Pass Path objects"
+            )
+            self._submission.notices.warn(self._origin, "backslash", sentence)
 
     def _release(self, _: object) -> None:
         """Drops the snapshot, so that a future that the caller keeps does not keep the copies of old files."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import re
 import sys
 import threading
@@ -91,6 +92,27 @@ class Finder:
         Raises `CannotTravel` for one that devices cannot have.
         """
         return self._with_earlier(wanted, needs).packages
+
+    def absent(self, wanted: Sequence[str | Path], needs: Needs) -> dict[str, str]:
+        """The reason for each needed module that devices cannot have."""
+
+        def problem(some: Needs) -> str:
+            try:
+                self._exactly(_asked(wanted), some)
+            except CannotTravel as error:
+                return str(error)
+            return ""
+
+        with self._lock:
+            known = self._used.get(_asked(wanted), Needs()).certain
+            if needs.modules.keys() <= known or not problem(needs) or problem(Needs()):
+                return {}
+            reasons = {}
+            for module, user in needs.modules.items():
+                alone = copy.copy(needs)
+                alone.modules = {module: user}
+                reasons[module] = problem(alone)
+            return {module: it for module, it in reasons.items() if it}
 
     def for_devices(self, wanted: Sequence[str | Path], needs: Needs) -> tuple[Packages, Mapping[str, Any]]:
         """Like `find`, but also returns the optional modules that devices may request, and the digests to compare."""

@@ -14,6 +14,14 @@ from ._resolver import Offer, Resolution, Source
 from ._wheels import _MARKERS, Wheel, normalized
 
 INSTALL_COMMAND = "python -m cluster_client install"
+#: The versions of Python for which PyPI has wheels of all the devices' scientific packages.
+_OLDEST, _NEWEST = (3, 12), (3, 14)
+MATCHING_PYTHON = (
+    f"All of the devices' versions exist for Python 3.{_OLDEST[1]} to 3.{_NEWEST[1]}, and this is "
+    f"3.{sys.version_info[1]}. `uv venv --python {_MARKERS['python_version']}` makes an environment with theirs"
+)
+#: Follows each recommendation of `INSTALL_COMMAND`.
+INSTALL_CAVEAT = "" if _OLDEST <= sys.version_info[:2] <= _NEWEST else f". {MATCHING_PYTHON}"
 _PRERELEASE = re.compile(r"\d(a|b|rc|\.dev)\d")
 
 
@@ -51,7 +59,7 @@ class Messages:
                     continue
                 remedy = f"{INSTALL_COMMAND} {name}, or " if isinstance(source, str) else ""
                 text += ", so calls may fail or give other results. "
-                text += f"To use the same version: {remedy}pip install {name}=={there}"
+                text += f"To use the same version: {remedy}pip install {name}=={there}{remedy and INSTALL_CAVEAT}"
             elif not is_thorough or (isinstance(source, Wheel) and source.is_given):
                 continue
             elif here and here.deviation:
@@ -68,7 +76,8 @@ class Messages:
             warn(DeviceDiffers(text))
         if indirect:
             text = f"Calls may fail or give other results, because {'; '.join(indirect.values())}"
-            warn(DeviceDiffers(f"{text}. To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}"))
+            text += f". To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}{INSTALL_CAVEAT}"
+            warn(DeviceDiffers(text))
 
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
         """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""

@@ -4,34 +4,27 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from concurrent.futures import Executor
 from functools import partial
+from multiprocessing.pool import Pool
 from types import FunctionType
 from typing import Any
 
+from .._codec._format import fields_of
 from .._errors import CannotTravel
 from . import _definitions, _lookups, _names, _shared, _source
 from ._definitions import FAILURES
 from ._libraries import Mode
-from ._pickler import Pickler
+from ._pickler import attempt
 
 _MAX_DEPTH = 20
 
 
-def blamed(function: object, error: Exception, mode: Mode) -> str:
-    """Why `function` could not be pickled, which failed with `error`."""
-    way: list[str] = []
-    culprit: Any = function
-    seen = []
-    for _ in range(_MAX_DEPTH):
-        if explanation := _shared.explanation(culprit):
-            return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
-        seen.append(culprit)
-        unseen = ((how, it) for how, it in _uses(culprit) if not any(it is other for other in seen))
-        found = next(((how, it) for how, it in unseen if _failure(it, mode)), None)
-        if found is None:
-            break
-        way.append(found[0])
-        culprit = found[1]
+def blamed(function: object, error: Exception, mode: Mode, *start: str) -> str:
+    """Why `function` could not be pickled, which failed with `error`. `start` is the label of its variable."""
+    way, culprit = _search(function, list(start), mode, {}) or (list(start), function)
+    if explanation := _shared.explanation(culprit):
+        return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
     last = _failure(culprit, mode) or error
     if isinstance(last, CannotTravel):
         reason = str(last)
@@ -43,6 +36,23 @@ def blamed(function: object, error: Exception, mode: Mode) -> str:
     return f"it uses {', which uses '.join(way)}, {_described(culprit)}. {_advice(culprit)}"
 
 
+def _search(value: Any, way: list[str], mode: Mode, seen: dict[int, object]) -> tuple[list[str], Any] | None:
+    """Finds the culprit below a value that fails. None if it only leads back to the values that were `seen`."""
+    seen[id(value)] = value
+    if _shared.explanation(value) or len(way) >= _MAX_DEPTH:
+        return way, value
+    has_failing_part = False
+    # A part that is known to be unshareable saves the search through those that point back to their owner.
+    for how, part in sorted(_uses(value, mode), key=lambda it: not _shared.explanation(it[1])):
+        if id(part) in seen:
+            has_failing_part = True
+        elif _failure(part, mode):
+            has_failing_part = True
+            if found := _search(part, [*way, how], mode, seen):
+                return found
+    return None if has_failing_part else (way, value)
+
+
 def can_travel(value: object, mode: Mode) -> bool:
     """Whether a value can be pickled for devices."""
     return _failure(value, mode) is None
@@ -50,16 +60,16 @@ def can_travel(value: object, mode: Mode) -> bool:
 
 def _failure(value: object, mode: Mode) -> Exception | None:
     try:
-        Pickler(mode).dump(value)
+        attempt(value, mode=mode)
     except FAILURES as error:
         return error
     return None
 
 
-def _uses(value: Any) -> Iterator[tuple[str, Any]]:
+def _uses(value: Any, mode: Mode) -> Iterator[tuple[str, Any]]:
     """Yields the values that `value` refers to, each with a label for the error message."""
     if isinstance(value, FunctionType):
-        known = value.__globals__
+        known = value.__globals__ if mode is Mode.CLUSTER else {}  # Otherwise they are withheld.
         names = _names.globals_of(value.__code__)
         with contextlib.suppress(CannotTravel):
             names = names | _lookups.of_definition(_source.of_function(value).node).names
@@ -71,7 +81,7 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
             yield "a default value", default
     elif isinstance(value, partial):
         yield from ((f"argument {name}", it) for name, it in (*enumerate(value.args, 1), *value.keywords.items()))
-        yield from _uses(value.func)
+        yield from _uses(value.func, mode)
     elif isinstance(value, dict):
         yield from ((f"[{name!r}]", it) for name, it in value.items())
     elif isinstance(value, list | tuple | set | frozenset):
@@ -83,8 +93,11 @@ def _uses(value: Any) -> Iterator[tuple[str, Any]]:
         return  # A registry is not sent by its attributes, and `_units` gives the reason.
     elif hasattr(value, "__self__"):
         yield f"the {type(value.__self__).__name__} that it belongs to", value.__self__
-    elif isinstance(getattr(value, "__dict__", None), dict):
-        yield from ((f".{name}", it) for name, it in vars(value).items())
+    elif not isinstance(value, Executor | Pool):
+        state = None
+        with contextlib.suppress(Exception):
+            state = value.__getstate__()  # It may leave out attributes that cannot be pickled.
+        yield from ((f".{name}", it) for name, it in (state if type(state) is dict else fields_of(value)).items())
 
 
 def _described(value: object) -> str:

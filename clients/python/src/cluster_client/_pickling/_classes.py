@@ -5,6 +5,7 @@ from __future__ import annotations
 import abc
 import ast
 import builtins
+import copyreg
 import dataclasses
 import enum
 import inspect
@@ -14,7 +15,7 @@ import typing
 from collections import ChainMap, namedtuple
 from collections.abc import Callable
 from functools import cached_property, lru_cache, partial
-from types import FunctionType
+from types import FunctionType, SimpleNamespace
 from typing import Any
 
 from .._device import _remote
@@ -39,6 +40,8 @@ def has_source(kind: type) -> bool:
 
 def without_source(kind: Any) -> tuple[Any, ...]:
     """Returns `(callable, *arguments)` that recreates a class which was made by a call, such as a `namedtuple`."""
+    if (reduce := copyreg.dispatch_table.get(type(kind))) and not isinstance(reduced := reduce(kind), str):
+        return reduced[0], *reduced[1]
     if "_fields" in vars(kind) and issubclass(kind, tuple):
         make: Callable[..., Any] = partial(namedtuple, defaults=tuple(kind._field_defaults.values()), rename=True)
         return make, kind.__name__, kind._fields
@@ -58,6 +61,8 @@ def without_source(kind: Any) -> tuple[Any, ...]:
 
 def values_without_source(kind: Any) -> list[object]:
     """The values in the call of `without_source`. Names are part of the code, and so is the numbering of an enum."""
+    if type(kind) in copyreg.dispatch_table:
+        return list(without_source(kind)[2:])
     if issubclass(kind, enum.Enum):
         members = enumerate(kind.__members__.items())
         return [it.value for n, (name, it) in members if repr(it.value) not in (str(n + 1), str(1 << n), repr(name))]
@@ -103,10 +108,18 @@ def enclosed(kind: type, node: ast.AST, names: set[str], namespace: dict[str, An
                     found[name] = vars(kind)[target]
         parts = [part for it in bases for part in (typing.get_origin(it), *typing.get_args(it))]
         found |= {it.__name__: it for it in parts if isinstance(it, type | typing.TypeVar)}
-    found |= {it.__name__: it for it in (type(kind), *kind.__bases__)}
-    if len(bases) == len(node.bases):
-        found |= {it.id: base for it, base in zip(node.bases, bases) if isinstance(it, ast.Name)}
     known = ChainMap(namespace, vars(builtins))
+    found = {it.__name__: it for it in (type(kind), *kind.__bases__) if it.__name__ not in known} | found
+    written = [(it.value, type(kind)) for it in node.keywords if it.arg == "metaclass"]
+    written = [(it, meta) for it, meta in written if ast.unparse(it) == meta.__name__]
+    for expression, base in (*written, *(zip(node.bases, bases) if len(bases) == len(node.bases) else ())):
+        match expression:
+            case ast.Name(name):
+                found[name] = base
+            case ast.Subscript(ast.Name(name)) if name == getattr(typing.get_origin(base), "__name__", None):
+                found[name] = typing.get_origin(base)
+            case ast.Attribute(ast.Name(name), attribute) if not hasattr(found.get(name, known.get(name)), attribute):
+                found[name] = SimpleNamespace(**{attribute: base})  # As in `class Shape(Shape.Shape)`.
     return {name: it for name, it in found.items() if name in names and (name not in known or known[name] is not it)}
 
 

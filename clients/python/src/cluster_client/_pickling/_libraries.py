@@ -15,6 +15,8 @@ from typing import Any
 
 from .._codec import _registry, _stand_ins
 from .._device import _remote
+from .._device._sandbox import ADVICE
+from .._errors import CannotTravel
 from . import _exports, _modules, _shared
 from ._modules import Needs
 
@@ -22,6 +24,14 @@ METHODS = (types.MethodType, types.BuiltinMethodType)
 _STREAMS = ("stdout", "stderr")
 #: Modules whose functions are methods of a hidden generator, with its name.
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
+#: Members of these modules are sent under their public one. Python 3.15 has moved them, or `_facts` hooks that name.
+_EXPORTERS = {
+    "math.integer": "math",
+    "profiling.tracing": "cProfile",
+    "re": "re",
+    "multiprocessing.context": "multiprocessing",
+    "multiprocessing.process": "multiprocessing",
+}
 
 
 class Mode(enum.Enum):
@@ -51,6 +61,7 @@ class Reducer:
         if _stand_ins.class_of(value) is not kind:
             return _stand_ins.reduced(value, None)
         if isinstance(value, types.ModuleType):
+            _check_importable(value.__name__)
             needs.note(value.__name__, f"the module {value.__name__}")
             return _remote.imported, (value.__name__,)
         if isinstance(value, types.MappingProxyType):
@@ -152,7 +163,9 @@ def _typing(value: Any) -> Any:
     arguments = [getattr(value, it) for it in ("__supertype__", "__value__") if hasattr(value, it)]
     named = {it: getattr(value, f"__{it}__", None) for it in ("bound", "covariant", "contravariant", "type_params")}
     arguments = [value.__name__, *arguments, *getattr(value, "__constraints__", ())]
-    make = functools.partial(_remote.new_type, kind, module, arguments, {k: it for k, it in named.items() if it})
+    named = {name: it for name, it in named.items() if it}
+    named |= {"default": value.__default__} if getattr(value, "has_default", bool)() else {}
+    make = functools.partial(_remote.new_type, kind, module, arguments, named)
     return _remote.unique, (_number_of(value), make)
 
 
@@ -176,6 +189,13 @@ def _portable(value: Any) -> Any:
     return None
 
 
+def _check_importable(module: str) -> None:
+    if module.startswith(f"{_modules.PACKAGE}.") and module.split(".")[1] not in _modules.DEVICE_PARTS:
+        raise CannotTravel("Calls cannot use the cluster themselves. Submit the parts as calls of their own")
+    if module in ("multiprocessing.shared_memory", "multiprocessing.synchronize"):
+        raise CannotTravel(ADVICE["memory"])
+
+
 def _callable(value: Any, needs: Needs) -> Any:
     for module, name in _GENERATORS:
         generator = getattr(sys.modules.get(module), name, None)
@@ -186,5 +206,9 @@ def _callable(value: Any, needs: Needs) -> Any:
     if home is None and type(value).__name__ == "ufunc":
         home = pickle.whichmodule(value, value.__name__)  # type: ignore[attr-defined]
     if isinstance(home, str):
+        _check_importable(home)
+        name = str(getattr(value, "__name__", "")).replace("prefixmatch", "match")
+        if (public := sys.modules.get(_EXPORTERS.get(home, ""))) and getattr(public, name, None) is value:
+            return getattr, (public, name)
         needs.note(home, getattr(value, "__qualname__", None) or type(value).__qualname__)
     return NotImplemented

@@ -23,6 +23,8 @@ _ABSENT = frozenset(
 )
 # fmt: on
 PACKAGE = __name__.partition(".")[0]
+#: The modules and subpackages of this package that also run on devices.
+DEVICE_PARTS = ("_current", "_errors", "_adapters", "_codec", "_device")
 _CURRENT = f"{PACKAGE}._current"
 
 

@@ -50,13 +50,14 @@ def of_definition(text: str, free: tuple[str, ...] = ()) -> tuple[set[str], set[
 
 
 def _split(body: CodeType) -> tuple[set[str], set[str]]:
-    loaded, stored = set(), set()
+    loaded: set[str] = set()
+    stored: set[str] = set()
     for it in dis.get_instructions(body):
         if it.opname in ("LOAD_NAME", "LOAD_GLOBAL", "LOAD_FROM_DICT_OR_GLOBALS"):
-            loaded.add(str(it.argval))
+            loaded |= {str(it.argval)} - stored  # `time = time.time` in a class reads the global.
         elif it.opname == "STORE_NAME":
             stored.add(str(it.argval))
-    before, later = loaded - stored, set()
+    before, later = loaded, set()
     for inner in _inner(body):
         is_function = bool(inner.co_flags & 0x2)  # CO_NEWLOCALS, which bodies of classes lack
         if inner.co_name in _COMPREHENSIONS:
@@ -138,6 +139,34 @@ def imports_of(node: ast.AST, package: str) -> list[Import]:
             names = {alias.name: alias.asname or alias.name for alias in it.names}
             found.append(Import(module, names, it in guarded, it in conditional))
     return found
+
+
+@_cached
+def imported_at_once(node: ast.ClassDef, package: str | None) -> set[str]:
+    """The modules that the body of a class imports outside its methods."""
+    body = (it for it in node.body if not isinstance(it, ast.FunctionDef | ast.AsyncFunctionDef))
+    return {it.module for statement in body for it in imports_of(statement, package or "")}
+
+
+@_cached
+def always_loaded(node: ast.AST) -> set[str]:
+    """The names that a function reads outside its branches."""
+    if isinstance(node, ast.If | ast.IfExp | ast.Match | ast.ExceptHandler | ast.BoolOp):
+        return set()
+    if isinstance(node, ast.Name):
+        return {node.id}
+    return {name for it in ast.iter_child_nodes(node) for name in always_loaded(it)}
+
+
+@_cached
+def compares_identity(node: ast.AST) -> bool:
+    """Whether a definition has an `is` without `None`, `True` or `False`."""
+    return any(
+        isinstance(it, ast.Compare)
+        and any(isinstance(op, ast.Is | ast.IsNot) for op in it.ops)
+        and ast.unparse(it.comparators[-1]) not in ("None", "True", "False")
+        for it in ast.walk(node)
+    )
 
 
 @_cached

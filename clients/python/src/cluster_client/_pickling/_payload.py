@@ -24,8 +24,8 @@ _MAX_CACHED_BYTES = 2 << 20
 class Payload:
     """Pickles definitions with the globals that they name. Fails with one of `FAILURES`."""
 
-    def __init__(self, definitions: Sequence[object], mode: Mode) -> None:
-        self.pickler = pickler = Pickler(mode)
+    def __init__(self, definitions: Sequence[object], mode: Mode, pickler: Pickler) -> None:
+        self.pickler = pickler
         self._done: set[tuple[int, str, int]] = set()
         self._classes = 0
         self._dump(list(definitions))

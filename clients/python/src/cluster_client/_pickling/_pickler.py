@@ -4,24 +4,28 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import enum
+import functools
 import importlib
 import io
 import pickle
 import re
 import sys
+import types
 from collections import ChainMap
 from collections.abc import Iterable, Mapping, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
 from .._device import _own_packages, _remote
-from .._device._lookups import BUILTINS
+from .._device._lookups import BUILTINS, WithheldAttribute
 from .._errors import CannotTravel
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
 from ._definitions import ArgumentPickler, Call
 from ._libraries import Mode
 from ._modules import Needs
 from ._source import Definition
+from ._withheld import Withheld
 
 Namespace = dict[str, Any]
 
@@ -29,6 +33,7 @@ Namespace = dict[str, Any]
 _ASYNCHRONOUS = 0x80 | 0x200
 #: Code that may look for data files or modules in the directory of its package.
 _SEARCHES_PACKAGE = re.compile(r"\b(resources|files|get_data|import_module|iter_modules|__import__|__path__)\b")
+_searches_package = functools.lru_cache(maxsize=1024)(_SEARCHES_PACKAGE.search)
 #: Globals that the import system or the compiler maintains.
 _MAINTAINED = frozenset(
     f"__{it}__" for it in ("annotations", "builtins", "cached", "conditional_annotations", "loader", "name", "spec")
@@ -59,7 +64,7 @@ class _Optional:
 class Pickler(pickle.Pickler):
     """Pickles definitions for `_remote.Scope.load()`."""
 
-    def __init__(self, mode: Mode, parent: Pickler | None = None) -> None:
+    def __init__(self, mode: Mode, parent: Pickler | None = None, withheld: Withheld | None = None) -> None:
         """With a `parent`, this is a dry run that tests whether a value can be pickled, and collects its needs."""
         self.file = io.BytesIO()
         super().__init__(self.file, protocol=5)
@@ -78,7 +83,7 @@ class Pickler(pickle.Pickler):
         self.is_code_only: bool = parent.is_code_only if parent else False
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
-        self._mode, self._parent = mode, parent
+        self._mode, self._parent, self._withheld = mode, parent, withheld
         self._libraries = _libraries.Reducer(self.needs, mode)
         self._homes: dict[int, tuple[Namespace, Call]] = {}
         #: The optional values that are being pickled, by `id`.
@@ -127,7 +132,7 @@ class Pickler(pickle.Pickler):
     def optional_binding(self, deferred: Deferred, *, is_wanted: bool) -> Call:
         """Returns the call that binds a global on devices, or does nothing if its value cannot be sent."""
         namespace, name, node = deferred
-        value, imports = namespace[name], set()
+        value, imports = _portable(name, namespace[name]), set()
         if isinstance(value, ModuleType) and node:
             if _definitions.is_own_module(value):
                 value = self._trimmed(value, node, name, name)
@@ -151,7 +156,7 @@ class Pickler(pickle.Pickler):
                 content, *buffers = plain.pickled(value)
                 if not plain.definitions and not buffers and not isinstance(value, _remote.REGISTRIES):
                     return self._of_library(bytes(content), plain.needs, optional)
-            trial = Pickler(self._mode, self)
+            trial = Pickler(self._mode, self, self._withheld)
             trial.dump(value)
         except Exception:
             return absent
@@ -250,6 +255,9 @@ class Pickler(pickle.Pickler):
         else:
             before, make = self._with_source(kind, definition, state)
         state |= _classes.state_of(kind, definition and definition.node, self._is_picklable)
+        for name, value in state["attributes"].items():
+            if self._withholds(kind.__qualname__, name, value):
+                state["attributes"][name] = Call(WithheldAttribute, kind.__qualname__, name)
         if self.is_code_only:
             state["attributes"].pop("__doc__", None)
         # The fields of a named tuple are code, and their defaults have been checked.
@@ -262,6 +270,14 @@ class Pickler(pickle.Pickler):
         made = Call(_remote.define_class, id(kind), str(kind.__module__), *make)
         return _remote.last, (*before, made), state, None, None, _remote.complete_class
 
+    def _withholds(self, owner: str, name: str, value: object) -> bool:
+        return self._withheld is not None and self._withheld.holds(owner, name, value)
+
+    def _note(self, module: str, user: str, *, is_conditional: bool = False) -> None:
+        """Records a module that code names. An absent one becomes necessary only if a pickled value is from it."""
+        is_absent = self._withheld is not None and module.partition(".")[0] in self._withheld.absent
+        self.needs.note(module, user, is_conditional=is_conditional or is_absent)
+
     def _is_picklable(self, value: object) -> bool:
         return _definitions.is_picklable(value, self._mode)
 
@@ -271,6 +287,9 @@ class Pickler(pickle.Pickler):
         """The bindings and the call that make a class. Adds the variables that its methods use to `state`."""
         namespace, free = _classes.surroundings(kind)
         before, later = _names.of_definition(definition.text, tuple(free))
+        for method in _source.methods_of(kind) if issubclass(kind, enum.Enum) else ():
+            if method.__name__ in ("__init__", "__new__", "_generate_next_value_"):  # They run for each member.
+                before = before | (_names.globals_of(method.__code__) - {kind.__name__})
         user = f"the class {kind.__qualname__}"
         self.code.append((definition, ChainMap(_modules_in(free), namespace)))
         has_hooks = _classes.has_hooks(kind)
@@ -283,7 +302,12 @@ class Pickler(pickle.Pickler):
         self._check_code([it for it in enclosed.values() if not isinstance(it, _Optional)], definition)
         state["free"] = {name: self._trimmed(it, definition.node, name, user) for name, it in free.items()}
         enclosed = {name: it if name in before else None for name, it in state["free"].items()} | enclosed
-        uses = self._used(before - enclosed.keys(), namespace, definition, user) | previous
+        uses = self._used(before - enclosed.keys(), namespace, definition, user)
+        if not issubclass(kind, enum.Enum):  # Methods often import late to break a cycle.
+            at_once = {f"import {it}" for it in _names.imported_at_once(definition.node, namespace.get("__package__"))}
+            late = {it for it in uses if it.startswith("import ") and not it.endswith(".__init__")} - at_once
+            uses = {name: it for name, it in uses.items() if name not in late}
+        uses |= previous
         bindings = self._annotations(definition, namespace, has_hooks=has_hooks) + self._required(namespace, uses)
         state["uses"] = self._later(later - free.keys(), namespace, definition, user)
         is_registering = has_hooks or any(map(_definitions.is_definition, uses.values()))
@@ -351,9 +375,12 @@ class Pickler(pickle.Pickler):
         home = self.home(namespace)
         if self.is_code_only:
             uses = {name: it for name, it in uses.items() if name == "__file__" or _is_bare_code(it)}
+        withheld = [name for name, it in uses.items() if self._withholds(_definitions.name_of(namespace), name, it)]
+        uses = {name: it for name, it in uses.items() if name not in withheld}
         registries = {name: it for name, it in uses.items() if type(it) in _remote.REGISTRIES}
         others = {name: it for name, it in uses.items() if name not in registries}
         return [
+            *(Call(_remote.withhold, home, name) for name in withheld),
             *(Call(_remote.reserve, home, name, _emptied(it)) for name, it in registries.items()),
             *(Call(_remote.bind, home, name, it) for name, it in (others | registries).items()),
         ]
@@ -369,7 +396,7 @@ class Pickler(pickle.Pickler):
             found[name] = self._trimmed(_portable(name, namespace[name]), node, name, user)
             source = None if self.is_code_only else _libraries.exporter(name, found[name])
             if source and (reduced := self._libraries.imported(found[name], source, name)):
-                self.needs.note(source, user)
+                self._note(source, user)
                 found[name] = Call(getattr)
                 found[name].reduced = reduced
         return found
@@ -380,12 +407,7 @@ class Pickler(pickle.Pickler):
         if "__file__" in definition.text and "__file__" in namespace:
             found["__file__"] = _portable("__file__", namespace["__file__"])
         package = str(namespace.get("__package__") or "")
-        if (
-            package
-            and _SEARCHES_PACKAGE.search(definition.text)
-            and namespace.get("__file__")
-            and _modules.is_own(package)
-        ):
+        if package and _searches_package(definition.text) and namespace.get("__file__") and _modules.is_own(package):
             located = Call(_own_packages.locate, package, _portable("__file__", namespace["__file__"]))
             found[f"import {package}.__init__"] = Call(_remote.first, _remote.Absent, located)
         for module, names_there, is_optional, is_conditional in _names.imports_of(definition.node, package):
@@ -396,7 +418,7 @@ class Pickler(pickle.Pickler):
             elif is_optional:
                 self.needs.optional.add(module.partition(".")[0])
             else:
-                self.needs.note(module, user, is_conditional=is_conditional)
+                self._note(module, user, is_conditional=is_conditional)
                 # `from scipy import stats` imports a module too.
                 self.needs.imports.update(f"{module}.{name}" for name in names_there if name.islower())
         return found
@@ -417,7 +439,7 @@ class Pickler(pickle.Pickler):
             return value
         if not _definitions.is_own_module(value):
             for inner in (value.__name__, *(_submodules(value, node, name) if node else ())):
-                self.needs.note(inner, user)
+                self._note(inner, user)
             return value
         members = self._members(value, _names.attributes_of(node, name) if node else None)
         inner = node or ast.Pass()
@@ -442,6 +464,33 @@ class Pickler(pickle.Pickler):
         if names - known.keys():
             names = names | {"__getattr__"}
         return {name: _portable(name, known[name]) for name in sorted(names - _MAINTAINED) if name in known}
+
+
+class InterningPickler(Pickler):
+    """Keeps interned strings identical to the constants of the code. It is several times slower on large lists."""
+
+    def persistent_id(self, value: object) -> str | None:
+        return value if type(value) is str and _is_interned(value) else None
+
+
+_is_interned = getattr(sys, "_is_interned", lambda text: len(text) <= 4096 and sys.intern(f"{text}."[:-1]) is text)
+
+
+class _ShallowPickler(Pickler):
+    """A dry run without the variables that could be withheld."""
+
+    def _later(self, *_: Any) -> list[Call]:  # type: ignore[override, unused-ignore]
+        return []
+
+    def _withholds(self, *_: Any) -> bool:  # type: ignore[override, unused-ignore]
+        return True
+
+
+def attempt(value: object, withheld: Withheld | None = None, mode: Mode = Mode.EXECUTOR) -> Needs:
+    """Returns the needs of a value, or fails with one of `FAILURES` if it cannot be sent."""
+    pickler = Pickler(mode) if mode is Mode.CLUSTER else _ShallowPickler(mode, Pickler(mode), withheld)
+    pickler.dump(value)
+    return pickler.needs
 
 
 def _modules_in(variables: dict[str, Any]) -> dict[str, Any]:
@@ -469,5 +518,8 @@ def _emptied(registry: Any) -> object:
 
 
 def _portable(name: str, value: Any) -> Any:
-    """Converts `__file__` to forward slashes on Windows, because devices have POSIX paths."""
+    """Resolves a `lazy import`. Converts `__file__` to forward slashes on Windows, because devices have POSIX paths."""
+    if type(value) is getattr(types, "LazyImportType", None):
+        with contextlib.suppress(ImportError):
+            return value.resolve()
     return value.replace("\\", "/") if name == "__file__" and sys.platform == "win32" and value else value

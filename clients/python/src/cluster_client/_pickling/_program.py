@@ -7,26 +7,27 @@ source, which any version of Python can run, with their current state pickled.
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
+from types import FunctionType
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel
-from . import _shared
+from . import _names, _shared
 from ._blame import blamed
-from ._definitions import FAILURES
+from ._definitions import FAILURES, is_own_function
 from ._libraries import Mode
-from ._modules import PACKAGE, Needs
+from ._modules import DEVICE_PARTS, PACKAGE, Needs
 from ._payload import Payload
-from ._source import Definition
+from ._pickler import InterningPickler, Pickler, attempt
+from ._source import Definition, of_function
 from ._stamp import Stamp
+from ._withheld import Withheld
 
-#: The parts of this package that also run on devices.
-_DEVICE_MODULES = ("_current", "_errors")
-_DEVICE_PACKAGES = ("_adapters", "_codec", "_device")
 #: The name of `sources()` among the files of a job.
 SOURCES_FILE = ".cluster-client.json"
 
@@ -92,11 +93,15 @@ class Packed(NamedTuple):
     code: Sequence[tuple[Definition, Mapping[str, Any]]]
     #: All globals of which devices get a part, and whether code looks up computed names in them.
     namespaces: Sequence[tuple[dict[str, Any], bool]]
+    #: The reason for each variable that was not sent, by the text of its `global` notice.
+    withheld: Mapping[str, str] = {}
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
 _searches: dict[object, tuple[Stamp, Packed]] = {}
 _MAX_SEARCHES = 4
+#: Only pickling shows which class the code needs. The next function is usually the same as the last.
+_latest_pickler: type[Pickler] = Pickler
 
 
 def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
@@ -111,19 +116,55 @@ def packed_initializer(initializer: Callable[..., object], arguments: Iterable[A
         return packed(partial(initializer, *arguments))
 
 
-def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR) -> Packed:
-    """Packs several functions and classes, which then share their modules."""
+def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent: Mapping[str, str] = {}) -> Packed:
+    """Packs several functions and classes, which then share their modules.
+
+    `absent` has the reason for each module that devices cannot have.
+    """
     try:
-        payload = Payload(definitions, mode)
-        search = payload.search_key()
-        if (known := _searches.get(search)) and known[0].is_current():
-            return known[1]
-        content = payload.finish()
+        if mode is Mode.CLUSTER:
+            return _packed(definitions, mode, None)
+        if not absent:
+            with contextlib.suppress(*FAILURES):  # Trying each variable by itself takes twice as long.
+                return _packed(definitions, mode, None)
+        result = _packed(definitions, mode, withheld := Withheld(absent, attempt))
     except FAILURES as error:
         if len(definitions) > 1:
             for definition in definitions:
                 packed_all([definition], mode)
         raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error, mode)}") from None
+    reasons = {
+        f"{owner} {name}": absent[it] if isinstance(it, str) else blamed(value, it, mode, f"`{name}`")
+        for (owner, name), (value, it) in withheld.variables.items()
+    }
+    for function in definitions:
+        _check_certain_uses(function.func if isinstance(function, partial) else function, reasons, absent)
+    return result._replace(withheld=reasons)
+
+
+def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Mapping[str, str]) -> None:
+    """Refuses a submitted function at once if it needs a withheld variable or an absent module outside any branch."""
+    if not isinstance(function, FunctionType) or not is_own_function(function):
+        return
+    node, namespace = of_function(function).node, function.__globals__
+    for name in sorted(_names.always_loaded(node) & _names.globals_of(function.__code__)):
+        if reason := reasons.get(f"{namespace.get('__name__', '__main__')} {name}"):
+            raise CannotTravel(reason if reason in absent.values() else f"{name_of(function)} cannot travel: {reason}")
+    for it in _names.imports_of(node, namespace.get("__package__") or ""):
+        if not (it.is_optional or it.is_conditional) and (reason := absent.get(it.module.partition(".")[0])):
+            raise CannotTravel(reason)
+
+
+def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None) -> Packed:
+    global _latest_pickler
+    payload = Payload(definitions, mode, _latest_pickler(mode, None, withheld))
+    kind = InterningPickler if any(_names.compares_identity(it.node) for it, _ in payload.code) else Pickler
+    if type(payload.pickler) is not kind:
+        payload, _latest_pickler = Payload(definitions, mode, kind(mode, None, withheld)), kind
+    search = payload.search_key()
+    if (known := _searches.get(search)) and known[0].is_current():
+        return known[1]
+    content = payload.finish()
     pickler, key = payload.pickler, hashlib.sha256(content).hexdigest()
     result = Packed(
         content, key, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces
@@ -164,9 +205,10 @@ def _device_sources() -> Iterator[tuple[str, str]]:
     yield "cluster_client", "from ._current import CurrentJob, current_job"
     overlay = root.joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
     yield "cluster_client._overlay", f"SCRIPT = {overlay!r}"
-    for name in _DEVICE_MODULES:
-        yield f"cluster_client.{name}", root.joinpath(f"{name}.py").read_text("utf-8")
-    for package in _DEVICE_PACKAGES:
+    for package in DEVICE_PARTS:
+        if not root.joinpath(package).is_dir():
+            yield f"cluster_client.{package}", root.joinpath(f"{package}.py").read_text("utf-8")
+            continue
         for file in sorted(root.joinpath(package).iterdir(), key=lambda it: it.name):
             if file.name.endswith(".py"):
                 yield f"cluster_client.{package}.{file.name[:-3]}".removesuffix(".__init__"), file.read_text("utf-8")

@@ -29,15 +29,15 @@ from ._program import Packed
 #: Settings that devices get anyway (see `_state`), and statements that only concern this machine.
 _IRRELEVANT = re.compile(
     r"""(atexit|cluster_client|concurrent|contextlib|faulthandler|gc|logging|multiprocessing|signal|threading|warnings)\b
-    | decimal\.(get|set|local)context | time\.tzset | os\.(environb?|putenv|unsetenv)\b
+    | decimal\.(get|set|local)context | time\.tzset | locale\.setlocale | os\.(environb?|putenv|unsetenv)\b
     | sys\.(argv|excepthook|dont_write_bytecode|meta_path|path|std(in|out|err))\b
-    | sys\.(setrecursionlimit|set_int_max_str_digits)
+    | sys\.(setrecursionlimit|set_int_max_str_digits) | dask\.config\.set
     | numpy\.(seterr|errstate)$ | pandas\.(options|(re)?set_option|option_context)\b
     | matplotlib\.(rc|style|use|interactive|set_loglevel|pyplot\.(?!colormaps)) | joblib\.(register_)?parallel_""",
     re.VERBOSE,
 )
 # Standard modules whose settings affect other modules: the listed ones, or all code if none is listed.
-_ACTING_ON = {"builtins": (), "codecs": (), "locale": (), "copyreg": ("copy", "pickle")}
+_ACTING_ON = {"builtins": (), "codecs": (), "copyreg": ("copy", "pickle")}
 #: Functions that return an object of their library, such as `get_config`.
 _GETTER = re.compile(r"\.get\w+$")
 # Signs that code makes a library draw random numbers, and (below) that it passes its own generator.

@@ -17,6 +17,15 @@ Variables = Mapping[str, str | None]
 _MAX_NAMED = 10
 
 
+class _Flags(dict[str, str | None]):
+    """Unlike the option, a command line can mix names with and without a value."""
+
+
+def from_flags(texts: Iterable[str]) -> Variables:
+    """The value of `env` for texts of the form `NAME` or `NAME=VALUE`."""
+    return _Flags((name, value if sign else None) for name, sign, value in (it.partition("=") for it in texts))
+
+
 def variables_of(env: Env | None) -> Variables:
     """A validated copy of the option. Messages do not quote values, which may be secrets."""
     if isinstance(env, str | bytes) or not isinstance(env, Iterable | None):
@@ -30,7 +39,7 @@ def variables_of(env: Env | None) -> Variables:
                 f"env has an invalid name, beginning with {name.partition('=')[0]!r}: a name is not empty, and has no "
                 '"=" or NUL. Write env=["NAME"] or env={"NAME": "value"}'
             )
-        if isinstance(env, Mapping) and not isinstance(value, str):
+        if isinstance(env, Mapping) and not isinstance(env, _Flags) and not isinstance(value, str):
             raise TypeError(f"env[{name!r}] has the type {type(value).__name__}: convert it with str()")
         if value and "\0" in value:
             raise ValueError(f"env[{name!r}] contains a NUL character, which no variable can hold")

@@ -14,10 +14,11 @@ from typing import Any
 
 from .._codec._registry import Values
 from .._device import _floating_point, _logs
+from .._device._facts import ARGUMENTS
 from .._device._settings import SETTINGS, Pickled, imported_settings, setting_of
 from .._errors import CannotTravel
 from .._pickling._program import packed_all
-from . import _time_zone
+from . import _facts, _time_zone
 from ._environment import Environment, Variables
 from ._logs import Logs
 
@@ -27,12 +28,13 @@ _ATOMS = (str, int, float, bool, type(None))
 class Snapshot:
     """The settings of the modules that this process has imported, as the submitting thread sees them."""
 
-    def __init__(self, variables: Variables) -> None:
+    def __init__(self, variables: Variables, generation: int = 0) -> None:
         self.environment = Environment(variables)
         #: Messages about settings that will not apply, each with a module whose users it concerns.
         self.problems: list[tuple[str, str]] = []
         readers: dict[str, Callable[[Any], Values]] = {
             "os": lambda _: self.environment.sent,
+            "builtins": functools.partial(_facts.read, sends_arguments=ARGUMENTS in variables, generation=generation),
             "time": _time_zone.read,
             "logging": functools.partial(_logs.read, kind=logging.Handler),
         }

@@ -1,0 +1,161 @@
+"""`replace_pools`: makes the standard pools and joblib's default backend run on the cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import itertools
+import multiprocessing.pool
+import os
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Executor, ProcessPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from ._device._import_hooks import when_imported
+from ._executor import ClusterExecutor
+from ._files._paths import roots_of
+from ._pickling._program import Packed
+from ._pool import Pool
+
+_MAX_PACKED = 16
+
+
+class Replacement:
+    """The options of one block, and the state that its pools share."""
+
+    def __init__(self, options: dict[str, Any]) -> None:
+        # The program may change its directory before it opens a pool.
+        paths = {name: [it.given for it in roots_of(options.get(name), name)] for name in ("share", "outputs")}
+        self.options: dict[str, Any] = {"progress": False, **options, **paths}
+        #: Serves joblib, and rejects wrong options before the program starts.
+        self.executor = ClusterExecutor(**self.options)
+        self.process = os.getpid()
+        #: The sessions of pools that have shut down. Many programs open a pool for each step.
+        self.warm: list[str] = []
+        self.has_pools = False
+
+
+_active: list[Replacement] = []
+_generations = itertools.count(1)
+
+
+@contextlib.contextmanager
+def replace_pools(**options: Any) -> Iterator[None]:
+    """Runs the process pools that any thread opens during the block on the cluster, also those of libraries.
+
+    This covers `multiprocessing.Pool`, `ProcessPoolExecutor` and joblib's process backends. `options` are those of
+    `ClusterExecutor`. The size of a pool describes this machine, so only `max_workers` here limits the cluster.
+    """
+    replacement = begin(options)
+    with replacement.executor:
+        try:
+            yield
+        finally:
+            _active.remove(replacement)
+
+
+def begin(options: dict[str, Any]) -> Replacement:
+    """Replaces the pools from now on."""
+    _active.append(replacement := Replacement(options))
+    _install()
+    return replacement
+
+
+def _current() -> Replacement | None:
+    """A forked child has none of its parent's threads and connections, so it gets its own state."""
+    if _active and _active[-1].process != os.getpid():
+        Replacement.__init__(_active[-1], _active[-1].options)
+    return _active[-1] if _active else None
+
+
+class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unused-ignore]
+    def __init__(
+        self,
+        max_workers: int | None = None,
+        mp_context: object = None,  # noqa: ARG002
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
+        *,
+        max_tasks_per_child: int | None = None,
+    ) -> None:
+        if max_workers is not None and max_workers <= 0:
+            raise ValueError("max_workers must be greater than 0")
+        block = _active[-1]
+        options: dict[str, Any] = block.options | (
+            {} if initializer is None else {"initializer": initializer, "initargs": initargs}
+        )
+        options |= {} if max_tasks_per_child is None else {"max_tasks_per_child": max_tasks_per_child}
+        # An initializer may have configured libraries, which the next pool must not inherit.
+        self._warm = [] if options.get("initializer") else block.warm
+        try:
+            session = self._warm.pop()
+        except IndexError:
+            session = uuid.uuid4().hex
+        super().__init__(**options | {"session": options.get("session", session)})
+        self._generation, block.has_pools = next(_generations), True
+        first = block.executor
+        self._notices, self._warned, self._shown = first._notices, first._warned, first._shown
+        self._finder = first._finder
+        #: By the ids of the definitions, which the entry keeps alive.
+        self._packed: dict[tuple[int, ...], tuple[list[object], Packed]] = {}
+
+    def _pack(self, packages: Sequence[str | Path], definitions: Sequence[object]) -> Packed:
+        """Packs code once, since a process pool does not see later changes of globals either."""
+        key = tuple(map(id, definitions))
+        if (known := self._packed.get(key)) is None:
+            if len(self._packed) >= _MAX_PACKED:
+                self._packed.clear()
+            known = self._packed[key] = list(definitions), super()._pack(packages, definitions)
+        return known[1]
+
+    def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:
+        if "submit" in vars(self):  # tqdm wraps it to count the calls of the standard `map`.
+            options.pop("chunksize", None)
+            return Executor.map(self, fn, *iterables, **options)
+        return super().map(fn, *iterables, **options)
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        super().shutdown(wait, cancel_futures=cancel_futures)
+        if wait:
+            self._warm.append(self._options.fields["session"])
+            self._warm = []
+
+    def terminate_workers(self) -> None:
+        self._dispatcher.abandon()
+        self.shutdown()
+
+    kill_workers = terminate_workers
+
+
+class _Pool(Pool):
+    _executor_class = _Executor
+
+
+def _redirect(standard: Any, replacement: Callable[..., object]) -> None:
+    """Hooks the class itself, because programs and libraries may have imported it already. Subclasses stay local."""
+
+    @functools.wraps(standard.__init__)
+    def new(cls: type, /, *_: Any, **named: Any) -> object:
+        return replacement(**named) if cls is standard and _current() else object.__new__(cls)
+
+    standard.__new__ = staticmethod(new)
+
+
+@functools.cache
+def _install() -> None:
+    """The hooks stay, since Python cannot remove a `__new__`."""
+    _redirect(multiprocessing.pool.Pool, lambda **_: object.__new__(_Pool))
+    _redirect(ProcessPoolExecutor, lambda **_: object.__new__(_Executor))
+    when_imported("joblib", _redirect_joblib)
+
+
+def _redirect_joblib(joblib: Any) -> None:
+    def backend(**options: Any) -> object:
+        from .joblib import _DefaultBackend
+
+        return _DefaultBackend(_active[-1].executor, _Executor, options)
+
+    for name in joblib.parallel.BACKENDS.keys() & {"loky", "multiprocessing"}:
+        _redirect(joblib.parallel.BACKENDS[name], backend)

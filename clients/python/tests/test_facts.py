@@ -1,0 +1,115 @@
+"""The facts of the caller's process: sent, imitated or reported."""
+
+import csv
+import gzip
+import itertools
+import locale
+import multiprocessing
+import os
+import platform
+import sys
+import tempfile
+import time
+import warnings
+from multiprocessing import current_process
+from pathlib import Path
+
+import pytest
+
+from cluster_client import DeviceDiffers
+
+# The helpers of other tests change `sys.modules`.
+pytestmark = pytest.mark.filterwarnings("error::cluster_client.DeviceDiffers", "ignore:Your program configures sys")
+
+
+def test_process_looks_like_a_worker_of_this_one(pool, monkeypatch):
+    def facts():
+        csv.field_size_limit(sys.maxsize)
+        assert current_process().name.endswith(f"Worker-{os.getpid()}") and os.getpid() != 42
+        return os.getppid(), multiprocessing.cpu_count(), sys.maxsize, *itertools.islice([sys.argv[0]], sys.maxsize)
+
+    monkeypatch.setattr(sys, "argv", ["script.py", "secret"])
+    assert pool.submit(facts).result() == (os.getpid(), os.cpu_count(), sys.maxsize, "script.py")
+    for read in lambda: len(sys.argv), lambda: sys.argv[1:], lambda: "-v" in sys.argv, lambda: " ".join(sys.argv):
+        assert 'env=["sys.argv"]' in str(pool.submit(read).exception())
+    assert "name of the machine" in str(pool.submit(lambda: platform.node()).exception())
+    monkeypatch.setattr(sys, "argv", ["script.py"])
+    assert pool.submit(lambda: sys.argv).result() == ["script.py"]
+
+
+def test_text_files_have_the_callers_encoding(pool, monkeypatch):
+    def written():
+        with tempfile.TemporaryDirectory() as directory:
+            path = Path(directory, "a")
+            with gzip.open(path, "wt") as file:
+                file.write("é")
+            packed = gzip.decompress(path.read_bytes())
+            path.write_text("é")
+            with open(path) as file:  # noqa: PTH123
+                return packed, path.read_bytes(), file.read()
+
+    for encoding in "cp1252", "utf-8":
+        monkeypatch.setattr(locale, "getpreferredencoding", lambda _, it=encoding: it)
+        assert pool.submit(written).result() == ("é".encode(encoding), "é".encode(encoding), "é")
+
+
+def test_locale_is_sent_for_numbers_and_reported_otherwise(pool, monkeypatch):
+    german = locale.localeconv() | {"decimal_point": ",", "thousands_sep": "."}
+    monkeypatch.setattr(locale, "setlocale", lambda _: "de_DE.UTF-8")
+    monkeypatch.setattr(locale, "localeconv", lambda: german)
+    assert pool.submit(lambda: (locale.atof("1.000,5"), len(time.strftime("%Y")))).result() == (1000.5, 4)
+    for use in lambda: time.strftime("%B"), lambda: locale.strxfrm("ä"), lambda: f"{1000:n}":
+        with pytest.raises(DeviceDiffers, match="used a locale"):
+            pool.submit(use).result()
+
+
+def test_integers_arrive_with_their_local_type_and_values(science):
+    import numpy as np
+    import pandas as pd
+
+    def compute(narrow, wide, frame):
+        return [
+            *(np.arange(3), np.bincount(wide), np.argmax(wide), np.ones(2, "u1").sum(), wide.astype(int)),
+            *(narrow, narrow * 2, wide.astype("int32"), np.ones(2, np.uint32), np.int32(1), frame["a"].to_numpy()),
+            np.array(["2020"], "M8[D]").astype(int),
+            *(np.repeat([5, 6], wide), np.choose(wide, [7, 8, 9]), pd.Series(np.arange(2))),
+            *(np.random.RandomState(1).randint(it, size=3) for it in (9, 2**32 - 1, sys.maxsize)),
+            *(np.random.RandomState(1).choice(2**40, 2), np.random.SeedSequence(1).generate_state(2)),
+        ]
+
+    arguments = np.array([1, 2], np.int32), np.array([1, 2]), pd.DataFrame({"a": np.ones(2, np.int32)})
+    here, there = compute(*arguments), science.submit(compute, *arguments).result()
+    assert [(it.dtype, it.tolist()) for it in there] == [(it.dtype, it.tolist()) for it in here]
+    assert science.submit(lambda: np.ones(1, "<i4")).result().dtype == np.int32
+
+
+def test_remaining_limits_of_32_bits_are_named(science, real_pool):
+    import numpy as np
+
+    for function, remedy in [
+        (lambda: np.iinfo(int).max, "np.int64"),
+        (lambda: np.array(["2020"], "M8[ns]").astype(int), "np.int64"),
+        (lambda: np.arange(3) * 2**40, "dtype=np.int64"),
+        (lambda: np.random.poisson(1e10), "default_rng"),
+        (lambda: np.ones(2).repeat(np.ones(2, np.int64)), "np.intp"),
+        (lambda: len(range(2**40)), "Divide"),
+    ]:
+        with pytest.raises(Exception, match=remedy):
+            science.submit(function).result()
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("ignore")
+        science.submit(lambda: np.cumsum([2**30] * 2)).result()
+        warnings.simplefilter("ignore", RuntimeWarning)
+        science.submit(lambda: np.arange(100_000).sum()).result()
+    assert [(it.category, it.filename) for it in caught] == [(RuntimeWarning, __file__)]
+
+
+def test_fitted_trees_work_with_the_indices_of_devices(science):
+    import numpy as np
+    from scipy import spatial
+    from sklearn import neighbors, tree
+
+    points = np.random.default_rng(0).random((200, 2))
+    for kind in neighbors.KDTree, neighbors.BallTree, spatial.KDTree, spatial.cKDTree:
+        assert science.compare(lambda it: it.query(points[:5], 3), kind(points))
+    assert science.compare(tree.DecisionTreeRegressor().fit(points, points[:, 0]).predict, points[:5])
