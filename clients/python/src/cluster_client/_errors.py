@@ -66,7 +66,7 @@ class JobFailed(ClusterError):
     """A job ended without a result."""
 
     def __str__(self) -> str:
-        return _sanitized(super().__str__())
+        return _without_controls(super().__str__())
 
 
 class DeviceDiffers(UserWarning):
@@ -112,7 +112,7 @@ class RemoteTraceback(Exception):
 
 def raised(error: Mapping[str, Any], source_paths: Mapping[str, str]) -> Exception:
     """Rebuilds a call's exception from the description by `_runner`. See `Packed.source_paths`."""
-    type_name, message = _sanitized(error["type"]), _sanitized(error["message"])
+    type_name, message = _without_controls(error["type"]), _without_controls(error["message"])
     own = None
     if error.get("module") == "builtins":
         own = _builtin(type_name, error.get("args"))
@@ -128,7 +128,7 @@ def with_traceback(error: Exception, traceback: str, source_paths: Mapping[str, 
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
     """Builds the exception for an item, shard or run that the server reports as failed."""
-    type_name, message = _sanitized(error.get("type", "Error")), _sanitized(error.get("message", ""))
+    type_name, message = _without_controls(error.get("type", "Error")), _without_controls(error.get("message", ""))
     own: Exception | None = None
     if type_name == "Timeout":
         own = out_of_time(message)
@@ -155,7 +155,7 @@ def out_of_time(message: str) -> Exception:
     return TimeoutError(f"{message or 'The run took too long'}: raise timeout_ms, or give each run less to do")
 
 
-def _sanitized(text: object) -> str:
+def _without_controls(text: object) -> str:
     """Replaces the terminal control characters in a device's text."""
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", "\ufffd", str(text))
 
@@ -178,7 +178,7 @@ def _builtin(name: str, args: object) -> Exception | None:
     if any(isinstance(it, (list, dict)) for it in args) or (issubclass(found, SyntaxError) and len(args) > 1):
         return None
     try:
-        return found(*(_sanitized(it) if isinstance(it, str) else it for it in args))
+        return found(*(_without_controls(it) if isinstance(it, str) else it for it in args))
     except (TypeError, ValueError, OverflowError):  # The class needs other arguments than those that were sent.
         return None
 
@@ -186,5 +186,5 @@ def _builtin(name: str, args: object) -> Exception | None:
 def _with_cause(error: Exception, traceback: object) -> Exception:
     if traceback:
         # Frozen dataclasses reject assignments.
-        BaseException.__setattr__(error, "__cause__", RemoteTraceback(_sanitized(traceback)))
+        BaseException.__setattr__(error, "__cause__", RemoteTraceback(_without_controls(traceback)))
     return error

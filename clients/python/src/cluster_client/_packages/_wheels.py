@@ -77,10 +77,12 @@ def write_wheel(path: Path, files: Iterable[tuple[str, bytes]]) -> None:
             member = zipfile.ZipInfo(name)
             member.create_system = 3  # Unix; the default depends on this machine.
             is_metadata = re.fullmatch(r"[^/]+\.dist-info/METADATA", name)
-            archive.writestr(member, _relaxed(content) if is_metadata else content, zipfile.ZIP_DEFLATED)
+            archive.writestr(
+                member, _with_optional_dependencies(content) if is_metadata else content, zipfile.ZIP_DEFLATED
+            )
 
 
-def _relaxed(metadata: bytes) -> bytes:
+def _with_optional_dependencies(metadata: bytes) -> bytes:
     """Adds a marker to each dependency, so that the server tolerates its absence, and drops URLs, which may hold
     passwords.
     """
