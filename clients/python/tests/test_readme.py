@@ -1,4 +1,4 @@
-"""The examples of README.md as doctests: with the test server, and with a real one if there is one."""
+"""The examples of the manual as doctests: with the test server, and with a real one if there is one."""
 
 from __future__ import annotations
 
@@ -16,8 +16,15 @@ README = Path(__file__).parent.parent / "README.md"
 
 def check() -> None:
     flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
-    failed, tried = doctest.testfile(str(README), module_relative=False, optionflags=flags)
-    assert (failed, tried > 10) == (0, True)
+    pages = [README, *sorted(README.with_name("docs").glob("*.md"))]
+    names: dict[str, object] = {}  # The reference pages use the guide's `pool`.
+    runner = doctest.DocTestRunner(verbose=False, optionflags=flags)
+    for page in pages:
+        test = doctest.DocTestParser().get_doctest(page.read_text("utf-8"), names, page.name, str(page), 0)
+        test.globs["__name__"] = "__main__"
+        runner.run(test, clear_globs=False)
+        names = test.globs
+    assert (runner.failures, runner.tries > 25) == (0, True)
 
 
 def test_readme_examples_pass_with_the_test_server(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
