@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// The tables to copy, with the targets of foreign keys first.
-const TABLES: [Table; 21] = [
+const TABLES: [Table; 22] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -56,7 +56,12 @@ const TABLES: [Table; 21] = [
             "code",
             "phrase",
             "device_group",
+            "long_lived",
         ],
+    ),
+    table(
+        "devices",
+        &["secret_digest", "name", "shards", "compute_us"],
     ),
     table("invite_uses", &["jti", "worker"]),
     table("revoked_invites", &["jti", "until_ms"]),

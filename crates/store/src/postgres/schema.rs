@@ -27,6 +27,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/4.sql")),
     Migration::of(include_str!("schema/5.sql")),
     Migration::of(include_str!("schema/6.sql")),
+    Migration::of(include_str!("schema/7.sql")),
 ];
 
 /// The schema version that this program writes.

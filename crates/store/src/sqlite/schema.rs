@@ -327,6 +327,16 @@ const MIGRATIONS: &[&str] = &[
     ALTER TABLE jobs ADD COLUMN private INTEGER NOT NULL DEFAULT 0;
     ALTER TABLE datasets ADD COLUMN private INTEGER NOT NULL DEFAULT 0;
     ",
+    "
+    ALTER TABLE invites ADD COLUMN long_lived INTEGER NOT NULL DEFAULT 0;
+
+    CREATE TABLE devices (
+        secret_digest BLOB PRIMARY KEY NOT NULL,
+        name          TEXT,                 -- an admin's choice; the volunteer's stays in the browser
+        shards        INTEGER NOT NULL DEFAULT 0,
+        compute_us    INTEGER NOT NULL DEFAULT 0
+    ) STRICT, WITHOUT ROWID;
+    ",
 ];
 
 /// Creates the tables, or migrates them to the current version.
