@@ -8,7 +8,8 @@ pub trait InviteStore {
     /// Stores an invite as the newest, with the first candidate code and phrase that no other invite has.
     fn record_invite(&self, invite: NewInvite) -> StoreFuture<RecordedInvite>;
 
-    /// Returns the newest invite of each group and the newest without one, with their serial numbers, oldest first.
+    /// Returns the newest ordinary and long-lived invite of each group and of the public, with their serial numbers,
+    /// oldest first.
     fn newest_invites(&self) -> StoreFuture<Vec<(u64, InviteRecord)>>;
 
     /// Returns the groups that have an invite which is not revoked, sorted.
@@ -36,6 +37,8 @@ pub struct InviteRecord {
     pub max_uses: Option<u32>,
     /// The group that its devices join.
     pub group: Option<GroupName>,
+    /// Long-lived invites and ordinary ones do not replace each other.
+    pub is_long_lived: bool,
 }
 
 /// An invite with its current status and short links.

@@ -22,13 +22,14 @@ use super::run_to_completion;
 use crate::api::extract::Admin;
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
-use crate::auth::invites::{InviteTerms, Issued};
+use crate::auth::invites::{InviteTerms, Issued, series_of};
 use crate::http::problem::ApiError;
 use crate::net::proxy::{Authority, Caller};
 use crate::net::reach;
 
 /// Minimum and maximum lifetime of an invite, in seconds.
 const TTL_SEC: (u64, u64) = (60, 86_400);
+const MAX_VALID_DAYS: u64 = 365;
 /// Maximum of `maxUses`.
 const MAX_USES: u64 = 10_000;
 /// Maximum number of local networks for which an invite gets links.
@@ -48,6 +49,7 @@ pub(crate) async fn create(
     let terms = InviteTerms {
         ttl_sec,
         label: params.label,
+        is_long_lived: params.is_long_lived,
         max_uses: params.max_uses,
         group: params.group.clone(),
         omits_links: params.omits_links,
@@ -118,10 +120,10 @@ fn response_body(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
 pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<InviteList>, ApiError> {
     let listed = app.invites.list().await?;
     let now = app.clock.wall();
-    let mut groups = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let invites = listed.into_iter().map(|invite| {
         let state = app.invites.state(&invite, now);
-        let is_latest = groups.insert(invite.record.group.clone());
+        let is_latest = seen.insert(series_of(&invite.record));
         row(invite, is_latest, state)
     });
     Ok(Json(InviteList {
@@ -177,6 +179,7 @@ pub(crate) async fn revoke(
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct InviteParams {
     ttl_sec: Option<u64>,
+    is_long_lived: bool,
     label: Option<String>,
     max_uses: Option<u32>,
     /// Create no invite if a usable one exists.
@@ -198,6 +201,15 @@ impl InviteParams {
             })
             .transpose()?
             .map(|ttl| ttl.clamp(TTL_SEC.0, TTL_SEC.1));
+        let valid_days = given("validDays")
+            .map(|value| {
+                let days = positive_integer(value).filter(|it| *it <= MAX_VALID_DAYS);
+                days.ok_or_else(|| bad("validDays must be an integer from 1 to 365."))
+            })
+            .transpose()?;
+        if ttl_sec.is_some() && valid_days.is_some() {
+            return Err(bad("Give either validDays or ttlSec, not both."));
+        }
         let label = given("workerLabel")
             .map(|value| {
                 label(value)
@@ -234,7 +246,8 @@ impl InviteParams {
             )));
         }
         Ok(Self {
-            ttl_sec,
+            ttl_sec: valid_days.map(|days| days * 86_400).or(ttl_sec),
+            is_long_lived: valid_days.is_some(),
             label,
             max_uses,
             is_only_if_none: flag("onlyIfNone")?.unwrap_or_default(),

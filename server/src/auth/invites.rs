@@ -33,6 +33,7 @@ const MAX_LISTED: usize = 1_000;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct InviteTerms {
     pub ttl_sec: u64,
+    pub is_long_lived: bool,
     pub label: Option<String>,
     /// Maximum workers that may join; `None` if unlimited.
     pub max_uses: Option<u32>,
@@ -44,7 +45,7 @@ pub(crate) struct InviteTerms {
 /// The operator's invite policy.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InviteRules {
-    /// Only the newest invite of each group, and the newest without one, admit workers.
+    /// Only the [`Newest`] invites admit workers.
     pub require_latest: bool,
     /// Length of a short code, in characters.
     pub code_length: usize,
@@ -61,12 +62,27 @@ pub(crate) enum Destination {
     Unknown,
 }
 
-/// The newest invite of each group and the newest without one, with their serial numbers.
-type Newest = BTreeMap<Option<GroupName>, (u64, InviteRecord)>;
+/// The newest invite of each series, with its serial number.
+type Newest = BTreeMap<Series, (u64, InviteRecord)>;
+
+/// The invites that replace each other: their group, and whether they are long-lived.
+type Series = (Option<GroupName>, bool);
+
+pub(crate) fn series_of(invite: &InviteRecord) -> Series {
+    (invite.group.clone(), invite.is_long_lived)
+}
+
+fn newest_of<'n>(
+    newest: &'n Newest,
+    group: &Option<GroupName>,
+) -> impl Iterator<Item = &'n InviteRecord> {
+    let both = newest.range((group.clone(), false)..=(group.clone(), true));
+    both.map(|(_, (_, invite))| invite)
+}
 
 async fn load_newest(store: &dyn Store) -> Result<Newest, StoreError> {
     let invites = store.newest_invites().await?.into_iter();
-    Ok(invites.map(|it| (it.1.group.clone(), it)).collect())
+    Ok(invites.map(|it| (series_of(&it.1), it)).collect())
 }
 
 /// Issues and validates invites.
@@ -129,7 +145,7 @@ impl Invites {
         self.make(now, terms).await
     }
 
-    /// Like [`Self::issue`], unless a usable invite of the same group exists, which the new one might replace.
+    /// Like [`Self::issue`], unless a usable invite of the same series exists, which the new one might replace.
     pub(crate) async fn issue_if_none(
         &self,
         now: UnixMillis,
@@ -138,7 +154,9 @@ impl Invites {
         let _making = self.making.lock().await;
         let known = self.list().await?;
         let is_open = |it: &ListedInvite| {
-            it.record.group == terms.group && self.state(it, now) == InviteState::Open
+            it.record.group == terms.group
+                && it.record.is_long_lived == terms.is_long_lived
+                && self.state(it, now) == InviteState::Open
         };
         if known.iter().any(is_open) {
             return Ok(None);
@@ -157,6 +175,7 @@ impl Invites {
             label: terms.label,
             max_uses: terms.max_uses,
             group: terms.group,
+            is_long_lived: terms.is_long_lived,
         };
         let token = self.key.token(&record, &self.kid);
         let expires_at = UnixMillis(record.expires_at_sec * 1000);
@@ -179,10 +198,10 @@ impl Invites {
             .await?;
         let mut newest = self.newest();
         if newest
-            .get(&record.group)
+            .get(&series_of(&record))
             .is_none_or(|(known, _)| *known < recorded.serial)
         {
-            newest.insert(record.group.clone(), (recorded.serial, record));
+            newest.insert(series_of(&record), (recorded.serial, record));
         }
         Ok(Issued {
             token,
@@ -204,12 +223,10 @@ impl Invites {
         }
     }
 
-    /// Whether anyone may join: the newest invite without a group has no use limit.
+    /// Whether anyone may join: a newest invite without a group has no use limit.
     pub(crate) fn are_unlimited(&self) -> bool {
         let newest = self.newest();
-        newest
-            .get(&None)
-            .is_some_and(|(_, it)| it.max_uses.is_none())
+        newest_of(&newest, &None).any(|it| it.max_uses.is_none())
     }
 
     /// Whether anyone may join, and some workers have come over the internet.
@@ -295,12 +312,13 @@ impl Invites {
         if !self.rules.require_latest {
             return Rank::Counts;
         }
-        match self.newest().get(group) {
-            None => Rank::NoneMade,
-            Some((_, newest)) if newest.jti != jti || newest.issued_at_sec > issued_at_sec => {
-                Rank::Replaced
-            }
-            Some(_) => Rank::Counts,
+        let newest = self.newest();
+        if newest_of(&newest, group).any(|it| it.jti == jti && it.issued_at_sec <= issued_at_sec) {
+            Rank::Counts
+        } else if newest_of(&newest, group).count() > 0 {
+            Rank::Replaced
+        } else {
+            Rank::NoneMade
         }
     }
 

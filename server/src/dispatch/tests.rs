@@ -237,6 +237,7 @@ fn invite(jti: &str) -> NewInvite {
     NewInvite {
         record: InviteRecord {
             group: None,
+            is_long_lived: false,
             jti: jti.into(),
             issued_at_sec: 0,
             expires_at_sec: 1,

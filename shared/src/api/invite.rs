@@ -14,6 +14,9 @@ pub struct InviteRequest {
     /// Lifetime in seconds, 60 to 86,400.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl_sec: Option<u64>,
+    /// Instead of `ttlSec`: 1 to 365 days. Only the next such invite of its group replaces this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub valid_days: Option<u16>,
     /// A label, up to 64 characters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worker_label: Option<String>,

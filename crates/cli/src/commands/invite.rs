@@ -22,6 +22,9 @@ pub(crate) struct InviteArgs {
     /// How long the invite is valid, 60 to 86400 seconds
     #[arg(long, value_name = "SECONDS")]
     ttl_sec: Option<String>,
+    /// Make a long-lived invite, as for a poster: 1 to 365 days. Only the next long-lived one replaces it
+    #[arg(long, value_name = "N", conflicts_with = "ttl_sec")]
+    days: Option<String>,
     /// A label of up to 64 characters
     #[arg(long)]
     label: Option<String>,
@@ -47,6 +50,8 @@ pub(crate) struct InviteArgs {
 struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl_sec: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    valid_days: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     max_uses: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,8 +82,13 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
             output::out(&format!("{label}: {}", output::one_line(&text)));
         }
     }
-    if let Some(note) = ttl_note(body.ttl_sec, invite.ttl_sec) {
-        output::note(&note);
+    // An earlier server ignores `validDays`.
+    let requested_sec = body.valid_days.map(|days| days.saturating_mul(86_400));
+    if let Some(mut note) = ttl_note(requested_sec.or(body.ttl_sec), invite.ttl_sec) {
+        if body.ttl_sec > Some(86_400) {
+            note += ". Use --days for a longer one";
+        }
+        output::err(&format!("Note: {note}"));
     }
     // The response has `network` if the request went to localhost, whose links no other device can open.
     let network = invite.network.as_ref();
@@ -124,6 +134,7 @@ fn request(args: &InviteArgs) -> Result<Request<'_>, Failure> {
         |flag: &str, typed: Option<&str>| typed.map(|_| flags::integer(flag, typed)).transpose();
     Ok(Request {
         ttl_sec: integer("ttl-sec", args.ttl_sec.as_deref())?,
+        valid_days: integer("days", args.days.as_deref())?,
         max_uses: integer("max-uses", args.max_uses.as_deref())?,
         worker_label: args.label.as_deref(),
         group: args.group.as_ref(),

@@ -156,6 +156,7 @@ pub(crate) fn invite(jti: &str, codes: &[&str], phrases: &[&str]) -> NewInvite {
             label: None,
             max_uses: None,
             group: None,
+            is_long_lived: false,
         },
         token: InviteToken(format!("token of {jti}")),
         codes: texts(codes),

@@ -23,8 +23,8 @@ impl<S: SqlStore> InviteStore for S {
 
     fn newest_invites(&self) -> StoreFuture<Vec<(u64, InviteRecord)>> {
         self.query(|db| {
-            let sql = "SELECT serial, jti, issued_sec, expires_sec, label, max_uses, device_group FROM invites \
-                       WHERE serial IN (SELECT max(serial) FROM invites GROUP BY device_group) ORDER BY serial";
+            let sql = "SELECT serial, jti, issued_sec, expires_sec, label, max_uses, device_group, long_lived FROM invites \
+                       WHERE serial IN (SELECT max(serial) FROM invites GROUP BY device_group, long_lived) ORDER BY serial";
             db.all(sql, &[], |row| {
                 Ok((row.get("serial")?, invite_record(row)?))
             })
@@ -46,12 +46,12 @@ impl<S: SqlStore> InviteStore for S {
 
     fn invites(&self, limit: usize) -> StoreFuture<Vec<ListedInvite>> {
         self.query(move |db| {
-            let sql = format!("SELECT jti, issued_sec, expires_sec, label, max_uses, device_group, code, phrase, \
+            let sql = format!("SELECT jti, issued_sec, expires_sec, label, max_uses, device_group, long_lived, code, phrase, \
                        (SELECT count(*) FROM invite_uses u WHERE u.jti = i.jti) AS uses, \
                        EXISTS (SELECT 1 FROM revoked_invites r WHERE r.jti = i.jti) AS revoked \
                        FROM invites i WHERE serial IN (SELECT serial FROM invites ORDER BY serial DESC LIMIT $1) \
-                       OR serial IN (SELECT max(serial) FROM invites GROUP BY device_group) \
-                       OR ({GRANTS_GROUP}) ORDER BY serial DESC");
+                       OR serial IN (SELECT max(serial) FROM invites GROUP BY device_group, long_lived) \
+                       OR ({GRANTS_GROUP}) OR long_lived = 1 ORDER BY serial DESC");
             db.all(&sql, &[&limit], |row| {
                 Ok(ListedInvite {
                     record: invite_record(row)?,
@@ -65,9 +65,9 @@ impl<S: SqlStore> InviteStore for S {
     }
 }
 
-/// Above the limit, invites that expired before this one was issued are deleted first, then the oldest. The clock
-/// alone never deletes one, because it may be wrong. Invites that keep devices in a group go last, as an operator needs
-/// them to end that.
+/// Above the limit, invites that expired before this one was issued are deleted first, then the oldest ordinary
+/// ones. The clock alone never deletes one, because it may be wrong. Invites that keep devices in a group go last, as an
+/// operator needs them to end that.
 fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
     let record = &invite.record;
     tx.announce(INVITES)?;
@@ -81,14 +81,14 @@ fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
         let sql = format!(
             "DELETE FROM invites WHERE serial IN (SELECT serial FROM invites i ORDER BY \
              ({GRANTS_GROUP} AND EXISTS (SELECT 1 FROM invite_uses u WHERE u.jti = i.jti)), \
-             expires_sec >= $2, serial LIMIT $1)"
+             expires_sec >= $2, long_lived, serial LIMIT $1)"
         );
         tx.db.execute(&sql, &[&excess, &record.issued_at_sec])?;
     }
     let code = first_free(tx.db, &invite.codes, InviteLink::Code)?;
     let phrase = first_free(tx.db, &invite.phrases, InviteLink::Phrase)?;
-    let sql = "INSERT INTO invites (jti, issued_sec, expires_sec, label, token, code, phrase, max_uses, device_group) \
-               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) RETURNING serial";
+    let sql = "INSERT INTO invites (jti, issued_sec, expires_sec, label, token, code, phrase, max_uses, device_group, long_lived) \
+               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) RETURNING serial";
     let values: Params<'_> = &[
         &record.jti,
         &record.issued_at_sec,
@@ -99,6 +99,7 @@ fn record(tx: &mut Tx<'_>, invite: &NewInvite) -> SqlResult<RecordedInvite> {
         &phrase,
         &record.max_uses,
         &record.group.as_ref().map(GroupName::as_str),
+        &i64::from(record.is_long_lived),
     ];
     let serial = tx.db.first(sql, values, |row| row.get("serial"))?;
     Ok(RecordedInvite {
@@ -128,6 +129,7 @@ fn invite_record(row: &Row<'_>) -> SqlResult<InviteRecord> {
         expires_at_sec: row.get("expires_sec")?,
         label: row.text("label")?,
         max_uses: row.get("max_uses")?,
+        is_long_lived: row.get("long_lived")?,
         group: row
             .get::<Option<String>>("device_group")?
             .map(GroupName::try_from)

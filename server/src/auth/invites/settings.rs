@@ -9,7 +9,7 @@ settings! {
 
     /// Default lifetime of an invite, in seconds.
     WORKER_INVITE_TTL_SEC = "3600", int(60, 86_400) => ttl_sec: u64;
-    /// Accept only the newest invite.
+    /// Accept only the newest invite of each group, and its newest long-lived one.
     WORKER_INVITE_REQUIRE_LATEST = "true", flag() => require_latest: bool;
     /// Number of words in an invite phrase.
     WORKER_INVITE_PHRASE_WORDS = "8", int(3, 8) => phrase_words: usize;
