@@ -9,6 +9,12 @@ const KEY: &str = "cluster_client_token";
 /// The latest invite, which `pages/invite.js` stores.
 const INVITE: &str = "cluster_client_invite";
 const DRAFT: &str = "cluster_client_draft";
+/// The session token that the volunteer's page stores.
+const WORKER_TOKEN: &str = "cluster_session_token";
+
+pub(crate) fn has_volunteered() -> bool {
+    device_storage().is_some_and(|it| matches!(it.get_item(WORKER_TOKEN), Ok(Some(_))))
+}
 
 /// Loads the tab's key, or else the one remembered on this device.
 pub(crate) fn load_key() -> Option<Key> {

@@ -26,7 +26,7 @@ pub const MAX_FRAME_BYTES: usize = 1_114_112;
 const MAX_RESULT_BYTES: usize = 1024 * 1024;
 
 const SECRET: &str = "a secret that no stranger knows";
-static SESSIONS: LazyLock<SessionTokens> = LazyLock::new(|| SessionTokens::new(SECRET, None));
+static SESSIONS: LazyLock<SessionTokens> = LazyLock::new(|| SessionTokens::new(SECRET, None, 1));
 static INVITES: LazyLock<InviteKey> = LazyLock::new(|| InviteKey::new(SECRET, None));
 static TRUSTS: LazyLock<Vec<ProxyTrust>> = LazyLock::new(|| {
     let networks = ProxyTrust::parse("127.0.0.0/8 10.0.0.0/8");

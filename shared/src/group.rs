@@ -67,9 +67,14 @@ pub fn of_token(token: &str) -> Option<&str> {
 /// which a `Hello` has in a field of its own.
 pub fn with_proof(token: &str, secret: &WorkerSecret) -> String {
     match of_token(token) {
-        Some(_) => format!("{token}{PROOF_SEPARATOR}{}", secret.digest()),
+        Some(_) => append_proof(token, secret),
         None => token.to_owned(),
     }
+}
+
+/// Appends the proof to any token, also an invite.
+pub fn append_proof(token: &str, secret: &WorkerSecret) -> String {
+    format!("{token}{PROOF_SEPARATOR}{}", secret.digest())
 }
 
 /// Reverses [`with_proof`].

@@ -73,9 +73,6 @@ pub const LEASE_MS: u64 = 90_000;
 /// How long a worker that lost its socket keeps its attempts, in milliseconds.
 pub const RESUME_GRACE_MS: u64 = 30_000;
 
-/// Lifetime of a session token, in seconds.
-pub const SESSION_TOKEN_TTL_SEC: u64 = 24 * 3600;
-
 /// How long an assignment should keep a worker busy, in milliseconds.
 pub const BATCH_TARGET_MS: u64 = 300;
 

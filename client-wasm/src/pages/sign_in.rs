@@ -11,10 +11,39 @@ use crate::form::typed_key;
 use crate::inputs::Inputs;
 use crate::navigation;
 use crate::state::{Access, Key};
+use crate::storage;
 use crate::store::Store;
 
 const WHICH_KEY: &str = "Enter the API key of this server, or the words that encode it. \
     The server showed both when it was set up, and keeps them in data/secrets.env.";
+
+/// The server's bare address leads to this page, also for visitors who have no key.
+#[component]
+fn ForVolunteers() -> impl IntoView {
+    let (title, about, action, class) = match storage::has_volunteered() {
+        true => (
+            "Welcome back",
+            "This device has lent computing time here before.",
+            "Continue as a volunteer",
+            "button primary",
+        ),
+        false => (
+            "Here to help?",
+            "This server runs computing jobs in the browsers of volunteers. They need an invite, but no key.",
+            "Learn more and join",
+            "button",
+        ),
+    };
+    view! {
+        <section class="narrow" aria-labelledby="volunteer-title">
+            <h2 id="volunteer-title" prop:textContent=title></h2>
+            <p class="hint" prop:textContent=about></p>
+            <div class="actions">
+                <a id="volunteer" class=class href="worker" prop:textContent=action></a>
+            </div>
+        </section>
+    }
+}
 
 #[component]
 pub(crate) fn SignIn() -> impl IntoView {
@@ -53,6 +82,7 @@ pub(crate) fn SignIn() -> impl IntoView {
     Effect::new(move |_| browser::focus("key"));
     view! {
         <main>
+            <ForVolunteers/>
             <section class="narrow" aria-labelledby="sign-in-title">
                 <h2 id="sign-in-title" prop:textContent="Sign in"></h2>
                 <p class="hint" prop:textContent=WHICH_KEY></p>

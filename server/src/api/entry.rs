@@ -14,7 +14,7 @@ use store::{Admission, Entry, EntryInvite};
 
 use crate::api::extract::worker_token;
 use crate::app::App;
-use crate::auth::invites::{InviteClaims, InviteError, is_invite};
+use crate::auth::invites::{InviteError, is_invite};
 use crate::net::proxy::Caller;
 
 /// The reason given for an invalid session token.
@@ -30,54 +30,61 @@ pub(crate) async fn show(
 ) -> Json<WorkerEntry> {
     let name = query.iter().find(|(name, _)| name == "worker");
     let worker = name.and_then(|(_, worker)| worker.parse().ok());
-    let granted = match (worker_token(&headers), worker) {
-        (None, _) => Ok(None),
-        (Some(token), Some(worker)) if !is_invite(token) => {
-            let claims = app.gateway.reopened_claims(token, &worker);
-            claims.map(|it| it.group).ok_or(SESSION_OVER)
-        }
-        (Some(invite), worker) => {
-            let group = check_invite(&app, invite, worker).await;
-            group.map_err(InviteError::reason)
-        }
-    };
-    Json(WorkerEntry {
-        refusal: granted.as_ref().err().map(|reason| (*reason).to_owned()),
-        group: granted.unwrap_or_default(),
+    let mut entry = WorkerEntry {
         is_full: !app.gateway.has_capacity(caller),
-    })
+        ..WorkerEntry::default()
+    };
+    match (worker_token(&headers), worker) {
+        (None, _) => {}
+        (Some(token), Some(worker)) if !is_invite(token) => {
+            match app.gateway.reopened_claims(token, &worker) {
+                Some(claims) => {
+                    entry.group = claims.group;
+                }
+                None => {
+                    entry.refusal = Some(SESSION_OVER.into());
+                    entry.cause = app
+                        .gateway
+                        .end_of_membership(token, &worker)
+                        .map(Into::into);
+                }
+            }
+        }
+        (Some(invite), worker) => match check_invite(&app, invite, worker).await {
+            Ok(group) => entry.group = group,
+            Err(reason) => entry.refusal = Some(reason.into()),
+        },
+    }
+    Json(entry)
 }
 
-/// Returns the group that an invite grants.
+/// Returns the group that an invite grants. Membership of another group is found only if the header also has the proof
+/// of the device's secret.
 async fn check_invite(
     app: &App,
-    invite: &str,
+    header: &str,
     worker: Option<WorkerId>,
-) -> Result<Option<GroupName>, InviteError> {
-    let claims = app.invites.check_anywhere(invite, app.clock.wall()).await?;
-    let group = claims.group.clone();
-    match is_used_up(app, claims, worker).await {
-        true => Err(InviteError::Closed(Closed::UsedUp)),
-        false => Ok(group),
-    }
-}
-
-/// Returns whether a use-limited invite has no use left for this worker, or its use count is no longer stored. A worker
-/// that already joined with the invite passes, and its secret is not checked here.
-async fn is_used_up(app: &App, claims: InviteClaims, worker: Option<WorkerId>) -> bool {
-    let Some(worker) = worker.filter(|_| claims.max_uses.is_some()) else {
-        return false;
+) -> Result<Option<GroupName>, &'static str> {
+    let (invite, secret) = shared::group::split_proof(header);
+    let claims = app.invites.check_anywhere(invite, app.clock.wall()).await;
+    let claims = claims.map_err(InviteError::reason)?;
+    let is_limited = claims.max_uses.is_some();
+    let Some(worker) = worker.filter(|_| is_limited || secret.is_some()) else {
+        return Ok(claims.group);
     };
     let entry = Entry {
         worker,
-        secret: Digest32::of(&[]),
+        secret: secret.unwrap_or_else(|| Digest32::of(&[])),
         invite: Some(EntryInvite {
             jti: claims.jti,
-            is_limited: true,
-            group: None,
+            is_limited,
+            group: claims.group.clone(),
         }),
     };
-    // A database error is ignored here, because joining repeats the check.
-    let outlook = app.store.check_entry(entry).await;
-    matches!(outlook, Ok(Admission::UsedUp | Admission::Unknown))
+    match app.store.check_entry(entry).await {
+        Ok(Admission::UsedUp | Admission::Unknown) => Err(Closed::UsedUp.reason()),
+        Ok(Admission::OtherGroup) => Err("other_group"),
+        // Joining repeats the check, also after a database error.
+        Ok(Admission::Noted | Admission::Open | Admission::Foreign) | Err(_) => Ok(claims.group),
+    }
 }

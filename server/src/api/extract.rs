@@ -164,7 +164,7 @@ impl FromRequestParts<App> for Admin {
     }
 }
 
-/// A worker that has a session, or had one within a day.
+/// A worker that has a session, or had one within `DEVICE_ABSENCE_DAYS`.
 #[derive(Debug, Clone)]
 pub(crate) struct SessionWorker {
     pub worker: WorkerId,

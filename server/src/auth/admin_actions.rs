@@ -10,16 +10,15 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use shared::ids::{Digest32, SessionId, WorkerId};
-use shared::limits::SESSION_TOKEN_TTL_SEC;
 use shared::time::UnixMillis;
 use store::clock::Clock;
 use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, StoredAdminActions};
 
-use crate::auth::session_token::SessionClaims;
+use crate::auth::session_token::{MAX_ABSENCE_DAYS, SessionClaims};
 
 /// Time for which an action must be kept: no affected session token is issued after it, and none lives longer. Includes
 /// an hour of margin.
-const KEPT_MS: u64 = (SESSION_TOKEN_TTL_SEC + 3600) * 1000;
+const KEPT_MS: u64 = (MAX_ABSENCE_DAYS * 86_400 + 3600) * 1000;
 
 /// The admin actions in effect.
 #[derive(Debug)]
@@ -98,6 +97,10 @@ impl AdminActions {
 
     pub(crate) fn is_banned(&self, secret: Digest32) -> bool {
         self.known().banned_secrets.contains(&secret)
+    }
+
+    pub(crate) fn is_worker_banned(&self, worker: &WorkerId) -> bool {
+        self.known().banned_workers.contains(worker)
     }
 
     pub(crate) fn has_bans(&self) -> bool {

@@ -14,10 +14,12 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use shared::group::GroupName;
 use shared::ids::{Digest32, SessionId, WorkerId};
-use shared::limits::SESSION_TOKEN_TTL_SEC;
 use shared::time::UnixMillis;
 
 use crate::limits::input::MAX_SESSION_TOKEN_BYTES;
+
+/// The maximum of `DEVICE_ABSENCE_DAYS`.
+pub(crate) const MAX_ABSENCE_DAYS: u64 = 365;
 
 const VERSION: &str = "s1";
 const PURPOSE: &[u8] = b"cluster session token v1";
@@ -45,6 +47,7 @@ pub(crate) struct SessionTokens {
     mac: Hmac<Sha256>,
     /// The key derived from the previous secret, whose tokens stay valid.
     previous: Option<Hmac<Sha256>>,
+    lifetime_days: u64,
 }
 
 impl std::fmt::Debug for SessionTokens {
@@ -54,18 +57,18 @@ impl std::fmt::Debug for SessionTokens {
 }
 
 impl SessionTokens {
-    pub(crate) fn new(invite_secret: &str, previous: Option<&str>) -> Self {
+    pub(crate) fn new(invite_secret: &str, previous: Option<&str>, lifetime_days: u64) -> Self {
         Self {
             mac: derived(invite_secret),
             previous: previous.map(derived),
+            lifetime_days,
         }
     }
 
-    /// Issues a token that is valid for a day of running time.
     pub(crate) fn issue(&self, claims: SessionClaims, secret: Digest32, now: UnixMillis) -> String {
         let stamped = Stamped {
             claims,
-            expires_at_sec: now.0 / 1000 + SESSION_TOKEN_TTL_SEC,
+            expires_at_sec: now.0 / 1000 + self.lifetime_days * 86_400,
         };
         let payload = postcard::to_stdvec(&stamped).expect("claims have no unserialisable part");
         let payload = BASE64URL.encode(payload);
@@ -144,18 +147,18 @@ mod tests {
     }
 
     #[test]
-    fn session_token_expires_after_a_day() {
-        let tokens = SessionTokens::new("secret", None);
+    fn session_token_expires_after_its_lifetime() {
+        let tokens = SessionTokens::new("secret", None, 30);
         let token = tokens.issue(claims(), SECRET, NOW);
-        let day = SESSION_TOKEN_TTL_SEC * 1000;
+        let month = 30 * 86_400_000;
         assert_eq!(tokens.check(&token, None, NOW), Some(claims()));
-        assert_eq!(tokens.check(&token, None, NOW.plus(day)), Some(claims()));
-        assert_eq!(tokens.check(&token, None, NOW.plus(day + 1000)), None);
+        assert_eq!(tokens.check(&token, None, NOW.plus(month)), Some(claims()));
+        assert_eq!(tokens.check(&token, None, NOW.plus(month + 1000)), None);
     }
 
     #[test]
     fn token_of_a_group_is_bound_to_its_group_and_device() {
-        let tokens = SessionTokens::new("secret", None);
+        let tokens = SessionTokens::new("secret", None, 30);
         let member = SessionClaims {
             group: "lab.1".parse().ok(),
             ..claims()
@@ -179,13 +182,13 @@ mod tests {
 
     #[test]
     fn foreign_or_tampered_tokens_are_rejected() {
-        let tokens = SessionTokens::new("secret", None);
+        let tokens = SessionTokens::new("secret", None, 30);
         let token = tokens.issue(claims(), SECRET, NOW);
         assert_eq!(
-            SessionTokens::new("other", None).check(&token, None, NOW),
+            SessionTokens::new("other", None, 30).check(&token, None, NOW),
             None
         );
-        let rotated = SessionTokens::new("other", Some("secret"));
+        let rotated = SessionTokens::new("other", Some("secret"), 30);
         assert_eq!(rotated.check(&token, None, NOW), Some(claims()));
         let fresh = rotated.issue(claims(), SECRET, NOW);
         assert_eq!(

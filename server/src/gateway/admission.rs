@@ -6,6 +6,7 @@
 //! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::time::UnixMillis;
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
 use store::invite_state::Closed;
 use store::{Admission, Entry, EntryInvite, SessionAction, StoreError, random};
@@ -238,6 +239,26 @@ impl Gateway {
         let (token, secret) = shared::group::split_proof(header);
         let claims = self.session_of(token, secret, worker);
         claims.filter(|claims| self.admin_actions.about(claims.session).is_none())
+    }
+
+    /// Explains why [`Self::reopened_claims`] rejects a token; `None` unless this server issued it to the worker.
+    pub(crate) fn end_of_membership(
+        &self,
+        header: &str,
+        worker: &WorkerId,
+    ) -> Option<&'static str> {
+        let (token, secret) = shared::group::split_proof(header);
+        let claims = self.tokens.check(token, secret, UnixMillis(0));
+        let claims = claims.filter(|it| it.worker == *worker)?;
+        Some(if self.admin_actions.is_worker_banned(worker) {
+            "banned"
+        } else if self.admin_actions.is_revoked(&claims.invite) {
+            Closed::Revoked.reason()
+        } else if self.admin_actions.about(claims.session).is_some() {
+            "ended_session"
+        } else {
+            "expired_session"
+        })
     }
 
     /// Claims a worker id that is not in use. The id is stored only after the admission check and the claim have

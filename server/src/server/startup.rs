@@ -178,6 +178,7 @@ impl Server {
         let tokens = Arc::new(SessionTokens::new(
             &secrets.worker_invite_secret,
             previous_secret,
+            config.invites.absence_days,
         ));
         let parts = GatewayParts {
             clock,

@@ -1,5 +1,6 @@
 //! Invite settings.
 
+use crate::auth::session_token::MAX_ABSENCE_DAYS;
 use crate::settings::{flag, int, settings};
 
 settings! {
@@ -11,6 +12,8 @@ settings! {
     WORKER_INVITE_TTL_SEC = "3600", int(60, 86_400) => ttl_sec: u64;
     /// Accept only the newest invite of each group, and its newest long-lived one.
     WORKER_INVITE_REQUIRE_LATEST = "true", flag() => require_latest: bool;
+    /// Days for which a device may stay away, and return with its group and totals without a new invite.
+    DEVICE_ABSENCE_DAYS = "30", int(1, MAX_ABSENCE_DAYS) => absence_days: u64;
     /// Number of words in an invite phrase.
     WORKER_INVITE_PHRASE_WORDS = "8", int(3, 8) => phrase_words: usize;
     /// Number of characters in an invite's short code.
