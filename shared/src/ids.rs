@@ -95,6 +95,38 @@ impl JobId {
                 .into_bytes(),
         )
     }
+
+    pub fn script(self) -> ScriptId {
+        ScriptId(*self.0.last_chunk().expect("a UUID has 16 bytes"))
+    }
+
+    /// Replaces the last group of the UUID, which leaves 74 random bits.
+    pub fn in_script(mut self, script: ScriptId) -> Self {
+        self.0[10..].copy_from_slice(&script.0);
+        self
+    }
+}
+
+/// The end of a job's id, which all jobs of a session share. Assignments sign the id, so a device can list and refuse a
+/// client's script as a whole without a further message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ScriptId([u8; 6]);
+
+impl ScriptId {
+    /// Ignores a final `-NUMBER`, with which a client asks for fresh executors in the middle of a script.
+    pub fn of_session(owner: &str, session: &str) -> Self {
+        let numbered = session
+            .rsplit_once('-')
+            .filter(|(_, it)| it.parse::<u64>().is_ok());
+        let stem = numbered.map_or(session, |(stem, _)| stem);
+        let digest = Digest32::of([owner, stem].join("\0").as_bytes());
+        Self(
+            *digest
+                .as_bytes()
+                .first_chunk()
+                .expect("a SHA-256 has 32 bytes"),
+        )
+    }
 }
 
 impl fmt::Display for JobId {

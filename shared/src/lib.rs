@@ -5,6 +5,7 @@
 //! everything runs identically natively and as wasm32, and can be replayed.
 
 pub mod api;
+pub mod caption;
 pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;

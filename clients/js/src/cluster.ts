@@ -45,7 +45,7 @@ export interface RunOptions extends CallOptions {
 }
 
 /** The options of the `Cluster` constructor. */
-export interface ClusterOptions extends Abortable, AccessOptions {
+export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOptions, 'purpose'> {
   /** The client key; by default `CLIENT_API_KEY`, or the one that the `cluster` command saved for the server. */
   readonly key?: string;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
@@ -94,11 +94,11 @@ export class Cluster {
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
     const given = isAddress ? options : { ...options, ...from };
-    const { key, signal, session } = given;
+    const { key, signal, session, purpose } = given;
     const found = account(isAddress ? String(from) : undefined, key);
     this.#http = new Http(found.host, found.key);
     this.#session = new Session(this.#http);
-    this.#options = { signal, session: session ?? this.#session.id, ...restrictions({}, given) };
+    this.#options = { signal, session: session ?? this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();
   }
 

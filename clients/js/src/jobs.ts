@@ -26,6 +26,8 @@ export interface AccessOptions {
 export interface JobOptions extends AccessOptions {
   /** The job's name in the dashboard and in job lists. */
   readonly name?: string;
+  /** Tells volunteers what the job is for, in up to 200 characters. They never see `name`. */
+  readonly purpose?: string;
   /** The time limit of one run; 0 for none. */
   readonly timeoutMs?: number;
   /** The job's scheduling weight relative to other jobs, 1 to 100. */

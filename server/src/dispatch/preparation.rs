@@ -91,7 +91,7 @@ impl SessionProgram {
     /// Returns the assignment's only job, and all texts that it refers to.
     pub(super) fn assignment(&self, job: JobId) -> (LeafJob, Vec<String>) {
         let leaf_job = LeafJob {
-            job,
+            job: job.in_script(self.job.script()),
             task: self.task,
             shards: vec![(ShardIndex(0), 1)],
         };

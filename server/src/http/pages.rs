@@ -26,8 +26,6 @@ use settings::PageSettings;
 
 /// Placeholder for the base path.
 const BASE_MARK: &str = "/__BASE__/";
-/// Placeholder for the server's name, before its address on the worker page.
-const SERVER_NAME_MARK: &str = "__ASKER__";
 /// Placeholder for the reason why an invite link is invalid.
 const REFUSAL_MARK: &str = "data-refusal=\"\"";
 /// Placeholder for server-generated content.
@@ -43,8 +41,8 @@ pub(crate) struct Pages {
     runtimes: Runtimes,
     /// Prefix of every path; empty or `/…`.
     base_path: String,
-    /// The server's display name.
-    server_name: String,
+    /// The worker page's placeholders for the operator's texts, and their HTML.
+    project: [(&'static str, String); 3],
 }
 
 /// `/client`
@@ -160,7 +158,11 @@ impl Pages {
             runtimes: bundles::runtimes(&files),
             files,
             base_path,
-            server_name: settings.server_name,
+            project: [
+                ("__ASKER__", escaped(&settings.server_name)),
+                ("__DESCRIPTION__", escaped(settings.description.as_str())),
+                ("__LINK__", escaped(&settings.link)),
+            ],
         }
     }
 
@@ -185,12 +187,14 @@ impl Pages {
         Response::from_parts(head, html.replace(REFUSAL_MARK, &refusal).into())
     }
 
-    /// Loads a page, and fills in the base path and the server's name.
+    /// Loads a page, and fills in the base path and the operator's texts.
     fn html(&self, name: &str) -> Option<File> {
         self.files.adapted(name, |bytes| {
             let base = format!("{}/", self.base_path);
             let html = String::from_utf8_lossy(&bytes).replace(BASE_MARK, &base);
-            html.replace(SERVER_NAME_MARK, &name_prefix(&self.server_name))
+            let texts = self.project.iter();
+            texts
+                .fold(html, |html, (mark, text)| html.replace(mark, text))
                 .into()
         })
     }
@@ -232,12 +236,12 @@ impl Pages {
     }
 }
 
-/// Returns the HTML-escaped "NAME at " that precedes the server's address, or nothing without a name.
-fn name_prefix(name: &str) -> String {
-    if name.is_empty() {
-        return String::new();
-    }
-    format!("{} at ", name.replace('&', "&amp;").replace('<', "&lt;"))
+/// Escapes text for an element or a quoted attribute, so that it cannot form a placeholder either.
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('"', "&quot;")
+        .replace("__", "&#95;&#95;")
 }
 
 /// Responds with a file and its ETag, or with 304 if the client has it.

@@ -411,7 +411,7 @@ async fn expired_invite_link_gets_410_even_after_newer_invite() {
 #[tokio::test]
 async fn unknown_invite_link_shows_html_error_to_browsers() {
     let directory = tempfile::tempdir().unwrap();
-    let page = "<base href=\"/__BASE__/\"><body data-refusal=\"\">__ASKER__this server";
+    let page = "<base href=\"/__BASE__/\"><body data-refusal=\"\">__ASKER__ at this server";
     std::fs::write(directory.path().join("worker.html"), page).unwrap();
     let server = TestServer::with(&[
         ("ASSETS_DIR", directory.path().to_str().unwrap()),

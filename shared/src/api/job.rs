@@ -9,6 +9,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::submit::ExecutionModel;
 use super::{Checked, IsoTime, ReducedResult, ReducerView, RunEnvelope};
+use crate::caption::JobPurpose;
 use crate::group::GroupName;
 use crate::ids::JobId;
 use crate::plan::{Plan, RandomMode, Sharding};
@@ -337,6 +338,9 @@ pub struct RunJsTask {
     /// Whether only its own key and admin keys can see the job; omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub private: bool,
+    /// A description for the volunteers whose devices run the job, up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<JobPurpose>,
 }
 
 /// The division of a job into shards.
@@ -438,6 +442,7 @@ impl RunJsTask {
             group: run.access.group.clone(),
             verify_on: run.access.verify_on.clone(),
             private: run.access.is_private,
+            purpose: run.purpose.clone(),
         }
     }
 }

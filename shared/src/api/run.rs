@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::ReducerView;
 use super::command::CommandFields;
 use super::submit::Args;
+use crate::caption::JobPurpose;
 use crate::features::Feature;
 use crate::group::GroupName;
 use crate::plan::RandomMode;
@@ -194,6 +195,9 @@ pub struct RunRequest {
     /// Only this key and admin keys can see the job.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub private: Option<bool>,
+    /// A description for the volunteers whose devices run the job, up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<JobPurpose>,
     /// Display name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

@@ -11,6 +11,7 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::ReducerView;
+use crate::caption::JobPurpose;
 use crate::group::GroupName;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::spec::access::Access;
@@ -68,6 +69,9 @@ pub struct RunJsRequest<R = ReducerView> {
     /// Whether a shard that takes far longer than the others gets a second worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
+    /// A description for the volunteers whose devices run the job, up to 200 characters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub purpose: Option<JobPurpose>,
     /// The fields `requires.group` and `private`.
     #[serde(flatten, serialize_with = "access_fields")]
     #[cfg_attr(feature = "schema", schemars(with = "AccessFields"))]
@@ -90,6 +94,7 @@ impl RunJsRequest {
             on_shard_error: None,
             speculation: None,
             access: Access::default(),
+            purpose: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Validation errors of job requests.
 
 use super::access::AccessError;
+use crate::caption::InvalidCaption;
 use crate::limits::MAX_ADD_OPERAND;
 use crate::reduce::ReducerRequestError;
 use crate::spec::policy::Priority;
@@ -47,6 +48,8 @@ pub enum JobRequestError {
     Speculation,
     #[error("allowDowngrade must be true or false.")]
     AllowDowngrade,
+    #[error("purpose {0}.")]
+    Purpose(#[from] InvalidCaption),
     #[error("{0} is not supported by this server.")]
     NotSupported(&'static str),
     #[error(transparent)]

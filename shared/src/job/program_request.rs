@@ -26,7 +26,7 @@ use crate::spec::program::{
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 38] = [
+const FIELDS: [&str; 39] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -48,6 +48,7 @@ const FIELDS: [&str; 38] = [
     "priority",
     "private",
     "program",
+    "purpose",
     "quorum",
     "random",
     "redundancy",

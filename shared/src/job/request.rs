@@ -11,6 +11,7 @@ use super::access::{self, AccessError};
 use super::error::JobRequestError;
 use super::number;
 use crate::api::submit::{Args, ExecutionModel, RunJsRequest};
+use crate::caption::JobPurpose;
 use crate::limits::MAX_ADD_OPERAND;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
@@ -110,6 +111,7 @@ pub(super) fn read_with(
         on_shard_error: choice(fields, "onShardError", JobRequestError::OnShardError)?,
         speculation: flag(fields, "speculation", JobRequestError::Speculation)?,
         access: access::read(fields)?,
+        purpose: given(fields, "purpose").map_or(Ok(None), JobPurpose::from_json)?,
     })
 }
 
@@ -132,6 +134,7 @@ pub(super) fn with_defaults(
         on_shard_error,
         speculation,
         access,
+        purpose,
     } = parsed;
     let defaults = Policy::default();
     let plan = plan.unwrap_or(Plan::Single);
@@ -150,6 +153,7 @@ pub(super) fn with_defaults(
             speculation: speculation.unwrap_or(defaults.speculation),
         },
         access,
+        purpose,
     }
 }
 

@@ -104,6 +104,7 @@ fn code_alone_is_a_single_run_with_the_defaults() {
             allow_downgrade: true,
             policy: Policy::default(),
             access: Access::default(),
+            purpose: None,
         }
     );
 }
@@ -114,6 +115,7 @@ fn full_request() -> RunJsRequest {
         code: "return 1".into(),
         args: Some(json!({"x": [1, null]}).into()),
         access: Access::default(),
+        purpose: None,
         timeout_ms: Some(500),
         plan: Some(Plan::Sharded(Sharding::new(95, 10).unwrap())),
         reducer: Some(ReducerView::new("collect")),
@@ -152,6 +154,7 @@ fn every_request_field_is_serialised_and_parsed() {
             random: RandomMode::System,
             allow_downgrade: false,
             access: Access::default(),
+            purpose: None,
             policy: Policy {
                 priority: Priority::new(7).unwrap(),
                 on_shard_error: OnShardError::Skip,

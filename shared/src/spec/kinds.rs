@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::access::Access;
 use super::policy::Policy;
 use super::text::SharedText;
+use crate::caption::JobPurpose;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
 
@@ -40,6 +41,7 @@ pub struct RunJs {
     pub allow_downgrade: bool,
     pub policy: Policy,
     pub access: Access,
+    pub purpose: Option<JobPurpose>,
 }
 
 impl RunJs {

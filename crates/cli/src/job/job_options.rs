@@ -2,6 +2,7 @@
 
 use serde::de::DeserializeOwned;
 use shared::api::{Feature, Requires, RunRequest};
+use shared::caption::JobPurpose;
 use shared::group::GroupName;
 use shared::job::{Access, JobRequestError, Priority};
 
@@ -46,6 +47,9 @@ pub(crate) struct JobOptions {
     /// Hide the job from other keys, except admin keys
     #[arg(long)]
     private: bool,
+    /// Tell volunteers what the job is for, in up to 200 characters
+    #[arg(long, value_name = "TEXT")]
+    purpose: Option<JobPurpose>,
 }
 
 impl JobOptions {
@@ -65,6 +69,7 @@ impl JobOptions {
         request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
         request.speculation = self.no_speculation.then_some(false);
         request.session.clone_from(&self.session);
+        request.purpose.clone_from(&self.purpose);
         request.verify_on.clone_from(&self.verify_on);
         request.private = self.private.then_some(true);
         let requires = Requires {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shared::caption::JobPurpose;
 use shared::group::GroupName;
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{self, JobSpec};
@@ -35,6 +36,8 @@ pub(super) struct Run {
     verify_on: Option<GroupName>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     private: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    purpose: Option<JobPurpose>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -168,6 +171,7 @@ impl From<&job::RunJs> for Run {
             group: run.access.group.clone(),
             verify_on: run.access.verify_on.clone(),
             private: run.access.is_private,
+            purpose: run.purpose.clone(),
         }
     }
 }
@@ -201,6 +205,7 @@ impl TryFrom<Run> for job::RunJs {
             random: run.random.into(),
             allow_downgrade: run.allow_downgrade,
             policy,
+            purpose: run.purpose,
             access: job::Access {
                 group: run.group,
                 verify_on: run.verify_on,

@@ -44,6 +44,7 @@ fn script() -> RunJs {
         allow_downgrade: true,
         policy: Policy::default(),
         access: Access::default(),
+        purpose: None,
     }
 }
 

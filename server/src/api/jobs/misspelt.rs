@@ -23,6 +23,7 @@ const OF_JOB: &[&str] = &[
     "tolerance",
     "requires",
     "private",
+    "purpose",
 ];
 /// Fields of `shardConfig`.
 const OF_SHARDS: &[&str] = &["totalUnits", "unitsPerShard"];

@@ -56,6 +56,7 @@ fn of_script(run: &RunJs) -> RunRequest {
         }),
         verify_on: run.access.verify_on.clone(),
         private: run.access.is_private.then_some(true),
+        purpose: run.purpose.clone(),
         ..RunRequest::default()
     }
 }

@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Serialize;
 use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
-use shared::ids::JobId;
+use shared::ids::{JobId, ScriptId};
 use shared::job::{JobSpec, Program, advice, downgrade, parse_add, parse_run_js};
 use shared::plan::Plan;
 use store::blobs::ReadableFiles;
@@ -87,7 +87,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     run_to_completion(async move {
-        let (id, plan) = (JobId::from_random(random::bytes()), spec.plan());
+        let (id, plan) = (new_id(&origin.client.owner(), &spec), spec.plan());
         let stored_status = JobStatus::unfinished(plan, false);
         let idempotency = origin.record(StatusCode::CREATED, &respond(id, stored_status));
         // A retry replays the stored response, so this one must report the same status rather than a later one.
@@ -120,6 +120,12 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         Ok((StatusCode::CREATED, Json(response)))
     })
     .await
+}
+
+fn new_id(owner: &str, spec: &JobSpec) -> JobId {
+    let id = JobId::from_random(random::bytes());
+    let session = spec.program().and_then(|it| it.session.as_ref());
+    session.map_or(id, |it| id.in_script(ScriptId::of_session(owner, it)))
 }
 
 /// Stores a job. Returns `None` if it has ended already, because all its results were reused.

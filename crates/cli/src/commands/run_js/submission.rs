@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
+use shared::caption::JobPurpose;
 use shared::group::GroupName;
 use shared::job::{Access, JobRequestError};
 use shared::plan::{Plan, PlanError, Sharding};
@@ -69,6 +70,9 @@ pub(super) struct ScriptArgs {
     /// Hide the job from other keys, except admin keys
     #[arg(long, value_parser = flags::truthy)]
     private: Option<bool>,
+    /// Tell volunteers what the job is for, in up to 200 characters
+    #[arg(long, value_name = "TEXT")]
+    purpose: Option<JobPurpose>,
 }
 
 fn reducer_help() -> String {
@@ -140,6 +144,7 @@ pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
             false => None,
         },
         speculation: (is_sharded && args.no_speculation == Some(true)).then_some(false),
+        purpose: args.purpose.clone(),
         access: Access {
             group: args.group.clone(),
             verify_on: None,
