@@ -28,6 +28,7 @@ use crate::auth::client_keys::ClientKeys;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
 use crate::cluster::rpc::NodeClient;
+use crate::devices::Devices;
 use crate::dispatch::Dispatch;
 use crate::gateway::Gateway;
 use crate::http::pages::Pages;
@@ -81,6 +82,7 @@ pub(crate) struct AppParts {
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
+    pub devices: Arc<Devices>,
     pub tokens: Arc<SessionTokens>,
     pub store: Arc<dyn Store>,
     /// Files and datasets.

@@ -42,6 +42,7 @@ use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
+use shared::wire::DeviceRecord;
 use store::nodes::{ChangeFeed, SharedJobEnd};
 use store::{EndedJobs, StoredJob, UnfinishedJob, random};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
@@ -425,6 +426,11 @@ impl Dispatch {
             ms,
         };
         let _ = self.mailbox.try_send(message);
+    }
+
+    /// Sends a worker its briefing, unless the mailbox is full. A busy worker asks again.
+    pub(crate) fn brief(&self, session: SessionId, device: DeviceRecord, jobs: Vec<JobId>) {
+        let _ = self.mailbox.try_send(Message::Brief(session, device, jobs));
     }
 
     /// Forwards a worker's report, whose frame had `bytes`. Waits up to 10 s for mailbox capacity. Results also wait

@@ -9,6 +9,7 @@ mod app;
 mod auth;
 mod cluster;
 pub mod config;
+mod devices;
 mod dispatch;
 pub mod fuzzing;
 mod gateway;

@@ -127,6 +127,12 @@ impl Server {
         let jumps = tokio::spawn(app.clock.log_jumps());
         let last_results = CancellationToken::new();
         let reputation = tokio::spawn(reputation.run(last_results.clone()));
+        let is_here = app.gateway.presence.is_here();
+        let totals = tokio::spawn(Arc::clone(&app.devices).maintain(
+            app.clock,
+            is_here,
+            last_results.clone(),
+        ));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
         let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
@@ -203,7 +209,8 @@ impl Server {
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), app.gateway.closed()).await;
         last_results.cancel();
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), logs::store_pending(&app)).await;
-        let _ = tokio::time::timeout(grace(SOCKETS_GRACE), reputation).await;
+        let saved = async { tokio::join!(reputation, totals) };
+        let _ = tokio::time::timeout(grace(SOCKETS_GRACE), saved).await;
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;
         heartbeats.abort();

@@ -9,6 +9,7 @@ mod checked;
 mod choice;
 mod command;
 mod datasets;
+mod device;
 mod envelope;
 mod files;
 mod groups;
@@ -44,6 +45,7 @@ pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView,
     FilePieces, PIECES_CONTENT_TYPE,
 };
+pub use device::{DeviceContribution, DeviceNaming, DeviceSummary, UnusedCores};
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
 pub use files::{FileList, FileRow, FileStored, MissingFiles};
 pub use groups::{GroupList, GroupRow, unknown_group};

@@ -6,6 +6,7 @@
 
 pub mod api;
 pub mod caption;
+pub mod cores;
 pub mod ellipsis;
 pub mod env_file;
 pub mod envelope;

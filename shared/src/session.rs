@@ -148,6 +148,7 @@ impl Session {
             Input::RunOverLimit(attempts) => self.give_back(&attempts, RejectionReason::DataLimit),
             Input::Status(status) => self.worker_status = Some(status),
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
+            Input::Brief(request) => self.send_joined(&ToServer::Brief(request)),
             Input::SandboxAlive => self.alive_at = now.mono,
             Input::Slots(slots) => self.config.slots = slots.max(1),
             Input::Device(device) => self.config.device = device,
@@ -321,6 +322,7 @@ impl Session {
             Ok(ToWorker::Revoke(ranges)) => self.revoked(&ranges),
             // The error is ignored: a worker that already has the new key cannot verify the announcement.
             Ok(ToWorker::Key(announcement)) => drop(self.keys.accept(&announcement)),
+            Ok(ToWorker::Briefing(briefing)) => self.notice(Notice::Briefing(briefing)),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
                 self.notice(Notice::Renewed);
@@ -344,6 +346,7 @@ impl Session {
             ToWorker::Welcome(_) | ToWorker::Key(_) => !self.link.is_joined(),
             ToWorker::Bye { .. } => true,
             ToWorker::Time(_)
+            | ToWorker::Briefing(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)

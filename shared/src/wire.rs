@@ -3,6 +3,7 @@
 //! Frames are binary WebSocket messages encoded with postcard. Message order is enforced by `session` in the
 //! worker and by the gateway in the server. Add new variants at the end: postcard numbers them by position.
 
+mod briefing;
 pub mod buffers;
 mod to_server;
 mod to_worker;
@@ -10,6 +11,7 @@ mod to_worker;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub use briefing::{Briefing, BriefingRequest, DeviceRecord, JobNote, MAX_BRIEFED_JOBS, Totals};
 pub use to_server::{
     Credential, DeviceFacts, ErrorText, FULL_PROGRESS, Hello, Rejected, RejectionReason,
     ResultBatch, ResultDetails, ResultRow, ResultStatus, SelfTest, ShardResult, ShardUpdate,

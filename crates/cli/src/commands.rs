@@ -124,6 +124,9 @@ pub(crate) enum Command {
     /// Allow a banned device to join again
     #[command(after_help = "Example: cluster unban worker-ab12cd")]
     Unban(workers::WorkerArgs),
+    /// Name a worker's device, overriding the volunteer's choice
+    #[command(after_help = "Example: cluster name worker-ab12cd 'Lab PC 7'")]
+    Name(workers::NameArgs),
     /// Diagnose connection and configuration problems, and suggest fixes
     #[command(after_help = "Example: cluster doctor --host https://cluster.example.org")]
     Doctor(doctor::DoctorArgs),
@@ -177,6 +180,7 @@ impl Command {
             Self::Disconnect(args) => workers::control(&args, WorkerAction::Disconnect),
             Self::Ban(args) => workers::control(&args, WorkerAction::Ban),
             Self::Unban(args) => workers::control(&args, WorkerAction::Unban),
+            Self::Name(args) => workers::name(&args),
             Self::Doctor(args) => doctor::run(&args),
             Self::Bench(args) => bench::run(&args),
             Self::GenSecrets => {

@@ -8,9 +8,9 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use shared::api::{
-    AuthCheck, ClusterMetrics, Controlled, GroupList, InviteCreated, InviteList, InviteRequest,
-    InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole, MissingFiles,
-    PackageList, RunJsRequest, RunRequest, Stopped, WorkerControlled,
+    AuthCheck, ClusterMetrics, Controlled, DeviceNaming, GroupList, InviteCreated, InviteList,
+    InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole,
+    MissingFiles, PackageList, RunJsRequest, RunRequest, Stopped, WorkerControlled,
 };
 use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;
@@ -308,6 +308,14 @@ impl Client {
         action: WorkerAction,
     ) -> Result<WorkerControlled, CallError> {
         self.post(&format!("/api/workers/{worker}/{action}"), &json!({}))
+    }
+
+    pub fn name_device(
+        &self,
+        worker: &str,
+        naming: &DeviceNaming,
+    ) -> Result<DeviceNaming, CallError> {
+        self.post(&format!("/api/workers/{worker}/name"), naming)
     }
 
     /// Returns the statistics of jobs and workers.

@@ -9,8 +9,8 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use shared::api::{
-    BannedWorker, ControlState, ExecutionModel, IsoTime, JobStatus, NetworkLinks, RunStats,
-    ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
+    BannedWorker, ControlState, DeviceContribution, ExecutionModel, IsoTime, JobStatus,
+    NetworkLinks, RunStats, ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
 };
 use shared::group::GroupName;
 use shared::ids::WorkerId;
@@ -167,6 +167,15 @@ pub struct WorkerView {
     pub features: Vec<String>,
     #[serde(default)]
     pub data_limit_reached: bool,
+    pub device_name: Option<String>,
+    pub contribution: Option<DeviceContribution>,
+    pub unused_cores: Option<UnusedCoresView>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub struct UnusedCoresView {
+    pub count: u64,
+    pub advice: String,
 }
 
 /// A view of `InviteCreated`.

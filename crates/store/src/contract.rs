@@ -43,6 +43,7 @@ macro_rules! with_contract {
                 unfinished_job_cannot_be_reused;
             workers:
                 a_worker_id_belongs_to_its_first_secret,
+                device_record_sums_its_workers_until_it_expires,
                 invite_admits_up_to_max_uses_distinct_workers,
                 rejected_admission_stores_no_worker_id;
             invites:

@@ -14,6 +14,7 @@ mod clock_state;
 #[cfg(test)]
 mod contract;
 pub mod data_dir;
+mod devices;
 mod error;
 pub mod idempotency;
 pub mod invite_state;
@@ -71,6 +72,7 @@ use crate::error::StoreFuture;
 use admin_actions::AdminActionStore;
 use archive::ArchiveStore;
 use checkpoints::CheckpointStore;
+use devices::DeviceStore;
 use idempotency::IdempotencyStore;
 use invites::InviteStore;
 use jobs::JobStore;
@@ -89,6 +91,7 @@ pub trait Store:
     + ReceiptStore
     + ReuseStore
     + WorkerStore
+    + DeviceStore
     + InviteStore
     + AdminActionStore
     + ReputationStore

@@ -9,6 +9,7 @@ pub(crate) mod blob_refs;
 mod checkpoints;
 mod datasets;
 pub(crate) mod deletion;
+mod devices;
 mod files;
 pub(crate) mod idempotency;
 mod invites;

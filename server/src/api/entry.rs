@@ -40,6 +40,7 @@ pub(crate) async fn show(
             match app.gateway.reopened_claims(token, &worker) {
                 Some(claims) => {
                     entry.group = claims.group;
+                    entry.device = app.devices.load(&worker).await.ok();
                 }
                 None => {
                     entry.refusal = Some(SESSION_OVER.into());

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use shared::api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
-    Controlled, DatasetItems, DatasetList, DatasetView, FileList, FileStored, GroupList, Health,
-    InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobList, JobShards,
-    JobState, KeyCreated, KeyList, KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
-    RunJsRequest, RunRequest, Stopped, WorkerControlled, WorkerList,
+    Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, FileList, FileStored,
+    GroupList, Health, InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated,
+    JobList, JobShards, JobState, KeyCreated, KeyList, KeyRequest, NodeList, PackageList,
+    PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest, Stopped, WorkerControlled, WorkerList,
 };
 use shared::job::Operands;
 
@@ -428,6 +428,14 @@ fn devices() -> Vec<Route> {
         at("/api/workers/{worker}/unban").post(
             workers::unban,
             worker_action("Lets a banned worker join again"),
+        ),
+        at("/api/workers/{worker}/name").post(
+            workers::name,
+            Operation::admin("Names a worker's device, overriding the volunteer's choice")
+                .takes::<DeviceNaming>(json!({"deviceName": "Lab PC 7"}))
+                .gives::<DeviceNaming>(200)
+                .error(400, "the name is missing or too long")
+                .error(404, unknown),
         ),
         at("/api/metrics/cluster").get(
             metrics::cluster,

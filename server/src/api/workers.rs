@@ -4,10 +4,14 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
-use shared::api::{BannedWorker, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState};
+use shared::api::{
+    BannedWorker, DeviceNaming, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState,
+};
+use shared::caption::DeviceName;
 use shared::ids::{SessionId, WorkerId};
 use store::{SessionAction, Viewer};
 
+use super::body::JsonBody;
 use super::run_to_completion;
 use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
@@ -49,7 +53,7 @@ pub(crate) async fn list(
 /// Lists the workers connected to this node.
 pub(crate) async fn here(app: &App, viewer: &Viewer) -> Result<Vec<WorkerRow>, ApiError> {
     let workers = app.dispatch.workers().await?;
-    Ok(workers.into_iter().map(|it| row(it, viewer)).collect())
+    Ok(workers.into_iter().map(|it| row(app, it, viewer)).collect())
 }
 
 type WorkerPath = Result<Path<String>, PathRejection>;
@@ -122,6 +126,47 @@ pub(crate) async fn unban(
     .await
 }
 
+/// `POST /api/workers/:id/name`
+pub(crate) async fn name(
+    State(app): State<App>,
+    _: Admin,
+    worker: WorkerPath,
+    JsonBody(body): JsonBody,
+) -> Result<Json<DeviceNaming>, ApiError> {
+    let worker = named(worker)?;
+    let given = body.get("deviceName").ok_or_else(|| {
+        ApiError::BadRequest("Body must have deviceName: a name, or null to remove it.".into())
+    })?;
+    let device_name = DeviceName::from_json(given)
+        .map_err(|error| ApiError::BadRequest(format!("deviceName {error}.")))?;
+    run_to_completion(async move {
+        if !app
+            .store
+            .name_device(worker.clone(), device_name.clone())
+            .await?
+        {
+            return Err(ApiError::UnknownWorker);
+        }
+        show_new_name(&app, &worker).await?;
+        app.node_client
+            .ask::<()>(&RpcRequest::Renamed(worker))
+            .await;
+        Ok(Json(DeviceNaming { device_name }))
+    })
+    .await
+}
+
+/// Updates this node's copy of a device's name, and the worker's page if it is connected here.
+pub(crate) async fn show_new_name(app: &App, worker: &WorkerId) -> Result<(), ApiError> {
+    let device = app.devices.load(worker).await?;
+    if app.devices.takes_briefings(worker)
+        && let Some(session) = app.dispatch.session_of(worker.clone()).await?
+    {
+        app.dispatch.brief(session, device, Vec::new());
+    }
+    Ok(())
+}
+
 fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
     let Path(worker) = worker.map_err(|_| ApiError::UnknownWorker)?;
     worker.parse().map_err(|_| ApiError::UnknownWorker)
@@ -176,7 +221,7 @@ fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerControll
 }
 
 /// Builds a worker's list entry. Its score is its slot count, because work is distributed by slots.
-fn row(mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
+fn row(app: &App, mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
     if !viewer.sees(worker.job_private_to.as_deref()) {
         worker.condition.current_job_id = None;
     }
@@ -196,6 +241,7 @@ fn row(mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
         gpu: features.has_gpu(),
         features: features.wasm().collect(),
         data_limit_reached: worker.is_out_of_data,
+        device: app.devices.summary(&row.worker_id).unwrap_or_default(),
         ..row
     }
 }

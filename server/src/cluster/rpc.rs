@@ -45,6 +45,8 @@ pub(crate) enum RpcRequest {
     Session(WorkerId),
     /// Response: `bool`, whether a worker is connected under this id.
     IsTaken(WorkerId),
+    /// Response: none, once the node has reloaded the name of this worker's device.
+    Renamed(WorkerId),
     /// Response: `Content`, if this session may fetch it.
     Content(SessionId, Digest32),
     /// Response: `bool`, whether this session may upload result files of the job.

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use scheduler::{Command, Effect, Event, Scheduler};
 use shared::ids::{JobId, SessionId};
 use shared::time::Millis;
+use shared::wire::{Briefing, JobNote, ToWorker};
 use store::Sharing;
 use store::clock::Clock;
 use store::nodes::{ChangeFeed, SharedJobEnd};
@@ -188,6 +189,15 @@ impl Dispatcher {
             Message::Holds(session, job, reply) => {
                 let _ = reply.send(self.scheduler.holds(session, job));
             }
+            Message::Brief(session, device, jobs) => {
+                let given = jobs
+                    .into_iter()
+                    .filter(|it| self.scheduler.was_given(session, *it));
+                let jobs = given.filter_map(|it| self.job_note(it)).collect();
+                if let Some(outbox) = self.effects.sessions().outbox(session) {
+                    outbox.send(&ToWorker::Briefing(Box::new(Briefing { device, jobs })));
+                }
+            }
             Message::CheckpointAccess(request, reply) => {
                 let _ = reply.send(self.effects.checkpoint_access(request, &self.scheduler));
             }
@@ -343,6 +353,17 @@ impl Dispatcher {
             has_workers: self.effects.has_workers(),
             workers: self.effects.contributors(job),
             done_shards: self.effects.done_shards(job),
+        })
+    }
+
+    fn job_note(&self, job: JobId) -> Option<JobNote> {
+        let live = self.live_job(job)?;
+        let shards = &live.view.progress;
+        let counted = (shards.total > 1).then(|| shards.completed as f64 / shards.total as f64);
+        Some(JobNote {
+            job,
+            purpose: live.spec.script()?.purpose.clone(),
+            percent: live.progress().or(counted).map(|it| (it * 100.0) as u8),
         })
     }
 

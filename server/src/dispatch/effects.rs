@@ -18,7 +18,7 @@ use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
 use shared::job::{JobSpec, Runtimes, SharedText};
 use shared::limits::INLINE_CONTENT_BYTES;
-use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker};
+use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker, Totals};
 use store::blobs::BlobStore;
 use store::blobs::items::Items;
 use store::clock::Clock;
@@ -35,6 +35,7 @@ use super::stats::{ClusterSnapshot, Live, Stats};
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, session_ended};
 use crate::auth::admin_actions::{AdminActions, Dismissed};
+use crate::devices::Devices;
 use crate::dispatch::disk_usage;
 use crate::dispatch::running::Brief;
 use crate::dispatch::settings::EventSettings;
@@ -53,6 +54,7 @@ pub(crate) struct DispatchParts {
     pub signer: Signer,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
+    pub devices: Arc<Devices>,
     /// Limits of the event log.
     pub events: EventSettings,
     /// Retention of finished jobs; `None` keeps them forever.
@@ -460,6 +462,15 @@ impl EffectRunner {
                 .contributed(task, plan, contribution, now);
             self.stats.activity.add(contribution.completed, now.mono);
             job.contributed(&contribution.worker);
+            let shards = contribution.completed;
+            if shards > 0 {
+                // Whatever a device claims, no shard has run for longer than its job exists.
+                let age_us = (now.wall.since(job.created_at) + 1000).saturating_mul(1000);
+                let compute_us = contribution.run_us.min(age_us.saturating_mul(shards));
+                self.parts
+                    .devices
+                    .credit(&contribution.worker, Totals { shards, compute_us });
+            }
         }
         if let Some(shard_stats) = &mut job.shard_stats {
             let slots = |worker: &WorkerId| self.stats.workers.slots(worker);

@@ -14,6 +14,7 @@ use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
+use shared::wire::DeviceRecord;
 use store::StoredJob;
 use store::nodes::{ChangeFeed, SharedJobEnd};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
@@ -45,6 +46,7 @@ pub(super) enum Message {
     WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
     PreparesWith(SessionId, Digest32, oneshot::Sender<bool>),
     Holds(SessionId, JobId, oneshot::Sender<bool>),
+    Brief(SessionId, DeviceRecord, Vec<JobId>),
     CheckpointAccess(CheckpointRequest, oneshot::Sender<Option<CheckpointAccess>>),
     RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),

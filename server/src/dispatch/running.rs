@@ -44,7 +44,7 @@ pub(super) struct RunningJob {
     pub(super) task: Task,
     /// The job's input items, if it has any.
     items: Option<Arc<Items>>,
-    created_at: UnixMillis,
+    pub(super) created_at: UnixMillis,
     /// Time of the last stored change.
     updated_at: UnixMillis,
     /// The worker whose result was stored last.

@@ -212,6 +212,7 @@ async fn fixture() -> Fixture {
         storage: Arc::new(storage.unwrap()),
         signer: Signer::start(Arc::new(key.unwrap()), Arc::default()),
         admin_actions: Arc::clone(&admin_actions),
+        devices: Arc::new(crate::devices::Devices::new(Arc::clone(&store), 30)),
         events: EventSettings {
             max_count: 100,
             max_bytes: 1 << 20,

@@ -91,6 +91,8 @@ impl Gateway {
         let allowed = self.check_credential(hello).await?;
         let named = self.take_name(hello, &allowed, connection).await?;
         self.prolong_drain(named.session).await?;
+        let loaded = self.devices.load(&named.worker).await;
+        loaded.map_err(|error| store_failed(&error))?;
         let resumes = allowed.resume() == Some(named.session);
         let claims = SessionClaims {
             worker: named.worker,

@@ -4,7 +4,7 @@ use shared::limits::{
     MAX_ATTEMPTS_PER_LEAF, MAX_ATTEMPTS_PER_MESSAGE, MAX_LOG_LINE_CHARS, MAX_LOG_LINES,
     MAX_RANGES_PER_MESSAGE, MAX_SLOTS, MAX_STATUS_ENTRIES, MAX_TICKETS_PER_FRAME,
 };
-use shared::wire::{AttemptRange, Hello, ResultBatch, ToServer};
+use shared::wire::{AttemptRange, Hello, MAX_BRIEFED_JOBS, ResultBatch, ToServer};
 
 use super::results::sanitise;
 use crate::gateway::missing_features;
@@ -52,6 +52,9 @@ pub(super) fn message(
             let is_short = lists.iter().all(|length| *length <= MAX_STATUS_ENTRIES);
             is_short.then_some(()).ok_or(Violation)
         }
+        ToServer::Brief(request) => (request.jobs.len() <= MAX_BRIEFED_JOBS)
+            .then_some(())
+            .ok_or(Violation),
         ToServer::Update(update) => {
             for line in &mut update.lines {
                 shared::ellipsis::truncate(line, MAX_LOG_LINE_CHARS);

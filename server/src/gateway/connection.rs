@@ -12,7 +12,8 @@ use shared::envelope::{Leaf, TimeLeaf};
 use shared::ids::{Nonce, SessionId};
 use shared::limits::MAX_TICKETS_PER_FRAME;
 use shared::wire::{
-    self, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf, ToServer, ToWorker,
+    self, BriefingRequest, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf,
+    ToServer, ToWorker,
 };
 use tokio::time::{Instant, timeout};
 
@@ -130,6 +131,7 @@ impl Connection {
             | ToServer::Device(_)
             | ToServer::Arithmetic(_)
             | ToServer::Update(_)
+            | ToServer::Brief(_)
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
@@ -282,6 +284,10 @@ impl Connection {
                 }
                 Report::Rejected(rejected)
             }
+            ToServer::Brief(request) => {
+                self.brief(me, *request);
+                return Ok(());
+            }
             ToServer::Leave => Report::Leave,
             ToServer::Slots { slots } => {
                 Report::Slots(slots.min(self.gateway.settings.limits.max_slots))
@@ -295,6 +301,17 @@ impl Connection {
             }
         };
         self.report(me.claims.session, report, bytes).await
+    }
+
+    fn brief(&self, me: &Admitted, request: BriefingRequest) {
+        let BriefingRequest { name, cores, jobs } = request;
+        if let Some(device) = self
+            .gateway
+            .devices
+            .introduce(&me.claims.worker, name, cores)
+        {
+            self.gateway.dispatch.brief(me.claims.session, device, jobs);
+        }
     }
 
     fn note_round_trip(&mut self, me: &Admitted) {

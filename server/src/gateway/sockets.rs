@@ -17,6 +17,7 @@ use crate::auth::admin_actions::AdminActions;
 use crate::auth::invites::Invites;
 use crate::auth::session_token::SessionTokens;
 use crate::cluster::rpc::NodeClient;
+use crate::devices::Devices;
 use crate::dispatch::Dispatch;
 use crate::dispatch::signer::Signer;
 use crate::gateway::frame_stream::Streams;
@@ -77,6 +78,7 @@ pub(crate) struct GatewayParts {
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
+    pub devices: Arc<Devices>,
     pub tokens: Arc<SessionTokens>,
     pub dispatch: Dispatch,
     /// Signs time leaves.

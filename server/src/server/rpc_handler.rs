@@ -72,6 +72,7 @@ async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>,
         }
         RpcRequest::Shards(job) => to_json(&jobs::shards::here(app, job).await?),
         RpcRequest::Session(worker) => to_json(&workers::locate_worker(app, &worker).await?),
+        RpcRequest::Renamed(worker) => to_json(&workers::show_new_name(app, &worker).await?),
         RpcRequest::IsTaken(worker) => to_json(&app.gateway.presence.is_taken(&worker).await),
         RpcRequest::MayUpload(session, job) => {
             to_json(&result_files::may_upload(app, session, job).await?)

@@ -28,6 +28,7 @@ use crate::cluster::reputation::ReputationKeeper;
 use crate::cluster::rpc::NodeClient;
 use crate::config::Config;
 use crate::config::store::StoreSettings;
+use crate::devices::Devices;
 use crate::dispatch::signer::Signer;
 use crate::dispatch::{Dispatch, DispatchParts, MAX_LISTED};
 use crate::gateway::{Gateway, GatewayParts, GatewaySettings, Presence};
@@ -136,6 +137,10 @@ impl Server {
         let slices = Arc::<Slices>::default();
         let signer = Signer::start(Arc::clone(&key), Arc::clone(&slices));
         let admin_actions = Arc::new(AdminActions::load(Arc::clone(&store), clock).await?);
+        let devices = Arc::new(Devices::new(
+            Arc::clone(&store),
+            config.invites.absence_days,
+        ));
         let struck = Arc::<Notify>::default();
         let pages = Pages::new(config.pages.clone(), config.edge.base_path.clone());
         let (dispatch, dispatch_task) = Dispatch::start(
@@ -147,6 +152,7 @@ impl Server {
                 storage: Arc::clone(&storage),
                 signer: signer.clone(),
                 admin_actions: Arc::clone(&admin_actions),
+                devices: Arc::clone(&devices),
                 events: config.events,
                 retention: config.store.retention,
                 metrics: Arc::clone(&metrics),
@@ -185,6 +191,7 @@ impl Server {
             store: Arc::clone(&store),
             invites: Arc::clone(&invites),
             admin_actions: Arc::clone(&admin_actions),
+            devices: Arc::clone(&devices),
             tokens: Arc::clone(&tokens),
             dispatch: dispatch.clone(),
             signer,
@@ -239,6 +246,7 @@ impl Server {
                 port: address.port(),
             }),
             admin_actions,
+            devices,
             tokens,
             store,
             storage,

@@ -155,6 +155,7 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         | "POST /workers/{worker}/disconnect"
         | "POST /workers/{worker}/ban"
         | "POST /workers/{worker}/unban"
+        | "POST /workers/{worker}/name"
         | "GET /keys"
         | "POST /keys"
         | "DELETE /keys/{name}" => vec![bare(403)],

@@ -47,6 +47,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Key(_)
+            | ToWorker::Briefing(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => {}
         }

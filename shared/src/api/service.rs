@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{IsoTime, KeyRole};
 use crate::group::GroupName;
 use crate::ids::Digest32;
+use crate::wire::DeviceRecord;
 
 /// `GET /health`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +71,9 @@ pub struct WorkerEntry {
     /// Why a genuine session token is rejected: `banned`, `revoked_token`, `ended_session` or `expired_session`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// The record of the device that has this session token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device: Option<DeviceRecord>,
     /// This client has reached the connection limit.
     pub is_full: bool,
     /// The group that a valid invite or session token grants.

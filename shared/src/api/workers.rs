@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{IsoTime, JsNumber};
+use super::{DeviceSummary, IsoTime, JsNumber};
 use crate::features::Feature;
 use crate::group::GroupName;
 use crate::ids::{JobId, WorkerId};
@@ -137,6 +137,9 @@ pub struct WorkerRow {
     /// Whether the device has used up its daily data limit.
     #[serde(default)]
     pub data_limit_reached: bool,
+    /// Name, totals and unused cores.
+    #[serde(flatten)]
+    pub device: DeviceSummary,
 }
 
 impl WorkerRow {
@@ -172,6 +175,7 @@ impl WorkerRow {
             gpu: false,
             features: Vec::new(),
             data_limit_reached: false,
+            device: DeviceSummary::default(),
         }
     }
 }

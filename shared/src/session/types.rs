@@ -4,8 +4,8 @@ use crate::envelope::TimeError;
 use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
-    ByeReason, Credential, DeviceFacts, RejectionReason, SelfTest, ShardResult, ShardUpdate,
-    WireError, WorkerStatus,
+    Briefing, BriefingRequest, ByeReason, Credential, DeviceFacts, RejectionReason, SelfTest,
+    ShardResult, ShardUpdate, WireError, WorkerStatus,
 };
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
@@ -74,6 +74,8 @@ pub enum Input {
     Status(WorkerStatus),
     /// Progress and output of a running attempt. The update is dropped while there is no connection.
     Update(ShardUpdate),
+    /// Dropped unless the worker has joined.
+    Brief(Box<BriefingRequest>),
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.
@@ -123,6 +125,7 @@ pub enum Notice {
     Joined,
     /// The server replaced the session token.
     Renewed,
+    Briefing(Box<Briefing>),
     /// An envelope was rejected, or fetched content did not match its signed hash.
     Rejected {
         reason: RejectionReason,

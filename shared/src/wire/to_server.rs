@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
+use super::briefing::BriefingRequest;
 use super::{AttemptRange, Held, ProtocolVersion};
 use crate::features::FeatureSet;
 use crate::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret};
@@ -50,6 +51,8 @@ pub enum ToServer {
     Status(Box<WorkerStatus>),
     /// Progress and output of a running attempt, at most once a second.
     Update(ShardUpdate),
+    /// Sent after the welcome, after a change, and every few seconds while jobs run.
+    Brief(Box<BriefingRequest>),
 }
 
 /// The value of [`ShardUpdate::progress`] for a shard that is done.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::AttemptRange;
+use super::briefing::Briefing;
 use crate::ids::{Nonce, SessionId, WorkerId};
 use crate::merkle;
 
@@ -29,6 +30,8 @@ pub enum ToWorker {
     Renewed(Renewed),
     /// Precedes the welcome during key rotation: the old key's endorsement of the key that signs here.
     Key(String),
+    /// The response to `Brief`. It is not signed, and only displayed.
+    Briefing(Box<Briefing>),
 }
 
 /// A replacement session token.

@@ -1,8 +1,12 @@
-//! `cluster workers`, `drain`, `disconnect`, `ban` and `unban`: lists and controls workers.
+//! `cluster workers`, `drain`, `disconnect`, `ban`, `unban` and `name`: lists and controls workers.
 
+use std::time::Duration;
+
+use indicatif::HumanDuration;
 use sdk::views::WorkerView;
 use sdk::{CallError, WorkerAction};
-use shared::api::WorkerActivity;
+use shared::api::{DeviceNaming, WorkerActivity};
+use shared::caption::DeviceName;
 use shared::ids::WorkerId;
 
 use crate::connection::settings::ServerArgs;
@@ -16,6 +20,29 @@ pub(crate) struct WorkerArgs {
     worker: Option<String>,
     #[command(flatten)]
     server: ServerArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct NameArgs {
+    /// Worker id, as listed by `cluster workers`
+    worker: WorkerId,
+    /// Up to 40 characters; '' leaves the choice to the volunteer again
+    name: DeviceName,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+pub(super) fn name(args: &NameArgs) -> Result<(), Failure> {
+    let (worker, device_name) = (args.worker.as_str(), Some(args.name.clone()));
+    let named = args
+        .server
+        .client()?
+        .name_device(worker, &DeviceNaming { device_name });
+    output::out(&match named.map_err(explained)?.device_name {
+        Some(name) => format!("Worker {worker}: named {}", name.as_str()),
+        None => format!("Worker {worker}: name removed"),
+    });
+    Ok(())
 }
 
 pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
@@ -44,6 +71,17 @@ fn columns(row: &WorkerView) -> Vec<String> {
         row.memory_mb.map(|mb| format!("{mb} MB")),
         row.gpu.then(|| "GPU".to_owned()),
         is_limited.then(|| "daily data limit reached".to_owned()),
+        row.device_name
+            .as_ref()
+            .map(|it| format!("\"{}\"", output::one_line(it))),
+        row.contribution.filter(|it| it.shards > 0).map(|it| {
+            let time = HumanDuration(Duration::from_secs(it.compute_seconds.0 as u64));
+            format!("{} in {time}", output::counted(it.shards, "shard"))
+        }),
+        row.unused_cores.as_ref().map(|it| {
+            let advice = output::one_line(&it.advice);
+            format!("{} unused: {advice}", output::counted(it.count, "core"))
+        }),
     ];
     vec![
         row.worker_id.to_string(),

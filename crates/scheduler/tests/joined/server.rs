@@ -238,7 +238,7 @@ impl Server {
         }
         let event = match message {
             ToServer::Hello(_) => unreachable!("handled above"),
-            ToServer::Status(_) | ToServer::Update(_) => {
+            ToServer::Status(_) | ToServer::Update(_) | ToServer::Brief(_) => {
                 unreachable!("these workers have no executors")
             }
             ToServer::Sync { challenge } => {

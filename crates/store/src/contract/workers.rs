@@ -1,3 +1,6 @@
+use shared::time::UnixMillis;
+use shared::wire::{DeviceRecord, Totals};
+
 use super::samples::{StoreLocation, entry, invite, named};
 use crate::Admission;
 
@@ -74,4 +77,34 @@ pub(crate) async fn rejected_admission_stores_no_worker_id(location: &dyn StoreL
     assert_eq!(store.admit_worker(lost).await, Ok(Admission::Unknown));
     let third = store.admit_worker(entry(named(2), b"third", None)).await;
     assert_eq!(third, Ok(Admission::Noted), "the name is nobody's");
+}
+
+pub(crate) async fn device_record_sums_its_workers_until_it_expires(location: &dyn StoreLocation) {
+    let store = location.open();
+    for (number, secret) in [(1, b"same"), (2, b"same"), (3, b"liar")] {
+        store
+            .admit_worker(entry(named(number), secret, None))
+            .await
+            .unwrap();
+    }
+    let totals = |shards, compute_us| Totals { shards, compute_us };
+    for _ in 0..5 {
+        let added =
+            [(1, 10), (2, 20), (3, u64::MAX), (4, 1)].map(|(it, us)| (named(it), totals(1, us)));
+        store.add_totals(added.into()).await.unwrap();
+    }
+    let name = "Büro".parse().ok();
+    assert_eq!(store.name_device(named(2), name.clone()).await, Ok(true));
+    assert_eq!(store.name_device(named(4), None).await, Ok(false));
+    let record = async || store.device(named(1)).await.unwrap().unwrap().1;
+    store.expire_devices(UnixMillis(0)).await.unwrap();
+    assert_eq!(
+        record().await,
+        DeviceRecord {
+            name,
+            totals: totals(10, 150)
+        }
+    );
+    store.expire_devices(UnixMillis(u64::MAX)).await.unwrap();
+    assert_eq!(record().await, DeviceRecord::default());
 }

@@ -87,6 +87,7 @@ impl Worker {
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)
             | ToWorker::Key(_)
+            | ToWorker::Briefing(_)
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
         let (commands, received) = mpsc::channel(4);

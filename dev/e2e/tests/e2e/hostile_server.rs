@@ -381,6 +381,7 @@ impl Tab<'_> {
                 | ToServer::Device(_)
                 | ToServer::Arithmetic(_)
                 | ToServer::Update(_)
+                | ToServer::Brief(_)
                 | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)

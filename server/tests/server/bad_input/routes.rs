@@ -190,6 +190,10 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         order("/api/workers/{worker}/disconnect", 404),
         order("/api/workers/{worker}/ban", 404),
         order("/api/workers/{worker}/unban", 404),
+        Route {
+            good: 404,
+            ..submit("/api/workers/{worker}/name", "{\"deviceName\":\"a\"}", 400)
+        },
         get("/api/metrics/cluster", 200),
         route("/api/worker/metrics", "GET", Auth::Invite, 200),
         page("/api/worker/entry"),

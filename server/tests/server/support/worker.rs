@@ -240,6 +240,7 @@ impl Worker {
                 | ToWorker::Disposed(_)
                 | ToWorker::Revoke(_)
                 | ToWorker::Key(_)
+                | ToWorker::Briefing(_)
                 | ToWorker::Renewed(_)
                 | ToWorker::Bye { .. } => None,
             })
@@ -263,6 +264,7 @@ impl Worker {
             ToWorker::Renewed(renewed) => Some(renewed.token.clone()),
             ToWorker::Welcome(_)
             | ToWorker::Key(_)
+            | ToWorker::Briefing(_)
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
@@ -286,6 +288,7 @@ impl Worker {
             | ToWorker::Assign(_)
             | ToWorker::Revoke(_)
             | ToWorker::Key(_)
+            | ToWorker::Briefing(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => None,
         })
