@@ -3,4 +3,5 @@
 mod children;
 pub(crate) mod engine;
 pub(crate) mod local_cluster;
+mod memory;
 pub(crate) mod worker_page;

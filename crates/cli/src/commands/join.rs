@@ -2,6 +2,8 @@
 
 use std::io;
 
+use shared::caption::DeviceName;
+
 use crate::local::engine::is_root;
 use crate::local::worker_page::{WorkerOptions, WorkerPage, keep_working};
 use crate::terminal::failure::Failure;
@@ -15,6 +17,9 @@ pub(crate) struct JoinArgs {
     /// Number of shards to run in parallel [default: chosen for this machine]
     #[arg(long, value_name = "N", value_parser = flags::count)]
     threads: Option<u64>,
+    /// Name of this device in lists, up to 40 characters [default: the previous one]
+    #[arg(long)]
+    name: Option<DeviceName>,
 }
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
@@ -49,6 +54,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         profile: &profile,
         link,
         threads: args.threads,
+        name: args.name.as_ref(),
         report: output::err,
     });
     let started = started.and_then(|mut page| page.start().map(|()| page));

@@ -157,6 +157,7 @@ fn run_worker(
         profile: &data.browser_profile(),
         link,
         threads,
+        name: None,
         report: |_| {},
     };
     // The receiver waits for the first message.

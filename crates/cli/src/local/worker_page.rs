@@ -7,8 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
+use serde_json::json;
+use shared::caption::DeviceName;
 
 use crate::local::engine::{Engine, InspectorError};
+use crate::local::memory;
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 pub(crate) use restart::keep_working;
@@ -28,14 +31,35 @@ const MAX_TIMEOUTS: u32 = 4;
 /// Time for the page to return its shards before the browser is closed.
 const LEAVE_GRACE: Duration = Duration::from_millis(500);
 
-/// A JavaScript expression that reads the page's status.
+/// A JavaScript expression that reads the page's status, in English like the rest of the output.
 const READ_STATUS: &str = "(() => {
+    const language = document.getElementById('language');
+    if (language && document.documentElement.lang !== 'en') {
+        language.value = 'en';
+        language.dispatchEvent(new Event('change'));
+    }
     const text = (id) => document.getElementById(id)?.textContent ?? '';
     const can = (id) => document.getElementById(id)?.hidden === false;
     return { state: document.body?.dataset.state ?? '', cause: document.body?.dataset.cause ?? '',
         headline: text('headline'), explanation: text('explanation'), done: text('done-count'),
         canTryAgain: can('again') };
 })()";
+
+/// A JavaScript function that fills in the page and presses Start. Pages of earlier releases have no name. An unattended
+/// worker has no user who could raise the default data limit.
+const START: &str = "({ threads, name, memoryGb }) => {
+    const set = (id, value) => {
+        const input = document.getElementById(id);
+        if (!input || value === null) return;
+        input.value = value;
+        input.dispatchEvent(new Event('change', { bubbles: true }));
+    };
+    if (memoryGb) Object.defineProperty(navigator, 'deviceMemory', { value: memoryGb, configurable: true });
+    set('threads', threads ?? navigator.hardwareConcurrency);
+    set('device-name', name);
+    document.body.toggleAttribute('data-unattended', true);
+    document.getElementById('start').click();
+}";
 
 /// The value of [`READ_STATUS`].
 #[derive(Default, Deserialize)]
@@ -55,6 +79,8 @@ pub(crate) struct WorkerOptions<'o> {
     pub(crate) profile: &'o Path,
     pub(crate) link: &'o str,
     pub(crate) threads: Option<u64>,
+    /// `None` keeps the profile's name.
+    pub(crate) name: Option<&'o DeviceName>,
     /// Receives the page's status whenever it changes.
     pub(crate) report: fn(&str),
 }
@@ -118,17 +144,9 @@ impl<'o> WorkerPage<'o> {
             PageError::Transient(Failure::message(text))
         })?;
         self.wait_for(&["ready"], &["blocked"], "load from this link")?;
-        let set_threads = self.options.threads.map_or_else(String::new, |threads| {
-            format!(
-                "const threads = document.getElementById('threads'); threads.value = {threads};
-                 threads.dispatchEvent(new Event('change', {{ bubbles: true }}));"
-            )
-        });
-        // An unattended worker has no user who could raise the default data limit.
-        let start = format!(
-            "(() => {{ {set_threads} document.body.toggleAttribute('data-unattended', true);
-               document.getElementById('start').click(); }})()"
-        );
+        let WorkerOptions { threads, name, .. } = self.options;
+        let choices = json!({"threads": threads, "name": name, "memoryGb": memory::total_gib()});
+        let start = format!("({START})({choices})");
         Ok(self.engine.evaluate(&start).map(drop)?)
     }
 

@@ -17,6 +17,7 @@ use crate::terminal::failure::Failure;
 
 const PROGRAM: &str = "cluster-server";
 const RECLAIM: &str = "RECLAIM_SEC";
+const MAX_SLOTS: &str = "WORKER_MAX_CONCURRENT_JOBS";
 /// Lines of the log that are shown when the server has failed.
 const LOG_LINES: usize = 10;
 
@@ -170,6 +171,12 @@ fn configure(
     if env::var_os(RECLAIM).is_none() {
         // The local worker is a new page after each start, so waiting long for its old shards only idles it.
         command.env(RECLAIM, "3");
+    }
+    let own_settings = fs::read_to_string(data.path().join(".env")).unwrap_or_default();
+    let sets_slots = |line: &str| !line.trim_start().starts_with('#') && line.contains(MAX_SLOTS);
+    if env::var_os(MAX_SLOTS).is_none() && !own_settings.lines().any(sets_slots) {
+        // A server's default would leave most of a workstation idle.
+        command.env(MAX_SLOTS, shared::limits::MAX_SLOTS.to_string());
     }
     // In the data directory, the server reads the .env there and not that of the user's project.
     command.current_dir(data.path()).args(options.flags);
