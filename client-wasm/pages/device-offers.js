@@ -1,32 +1,48 @@
 // @ts-check
-// The group, memory, GPU and data limit of connected devices.
+// The names, totals, groups and limits of connected devices.
 
 import { call, watch } from '{{sibling:calls.js}}';
 import { make } from '{{sibling:dom.js}}';
-import { count } from '{{sibling:words.js}}';
+import { count, counted } from '{{sibling:words.js}}';
 
-const EVERY_MS = 5000;
+const EVERY_MS = 3000;
 
-/** @param {{ group?: string, memoryMb?: number, gpu?: boolean, dataLimitReached?: boolean }} worker */
-const offerOf = ({ group, memoryMb, gpu, dataLimitReached }) =>
+/**
+ * @typedef {object} Offer a row of `/api/workers`
+ * @property {string} workerId
+ * @property {string} [deviceId]
+ * @property {string} [deviceName]
+ * @property {{ shards: number, computeSeconds: number }} [contribution]
+ * @property {{ count: number, advice: string }} [unusedCores]
+ * @property {string} [group]
+ * @property {number} [memoryMb]
+ * @property {boolean} [gpu]
+ * @property {boolean} [dataLimitReached]
+ */
+
+/** @param {Partial<Offer>} offer */
+export const unusedText = ({ unusedCores: it }) => (it ? `${counted(it.count, 'core')} unused: ${it.advice}` : '');
+
+/** @param {Partial<Offer>} offer */
+export const offerText = ({ group, memoryMb, gpu, dataLimitReached }) =>
   [group && `group ${group}`, memoryMb && `${count(memoryMb)} MB for a job`, gpu && 'GPU', dataLimitReached && 'daily data limit reached']
     .filter(Boolean).join(' · ');
 
 /**
- * Returns a function that describes a worker by its id.
+ * Returns a function that finds a worker by its id.
  * @param {import('{{sibling:parts.js}}').Host} host
  * @param {() => void} changed called after each response
- * @returns {(workerId: string) => string | undefined}
+ * @returns {(workerId: string) => Partial<Offer>}
  */
 export const deviceOffers = (host, changed) => {
-  /** @type {Map<string, string>} */
+  /** @type {Map<string, Offer>} */
   let offers = new Map();
   // The rest of the page says when the server is unreachable.
   watch(host, make('div'), async () => {
     const { workers } = await call(host, 'workers');
-    offers = new Map(workers.map((/** @type {any} */ it) => [it.workerId, offerOf(it)]));
+    offers = new Map(workers.map((/** @type {Offer} */ it) => [it.workerId, it]));
     changed();
     return EVERY_MS;
   });
-  return (workerId) => offers.get(workerId);
+  return (workerId) => offers.get(workerId) ?? {};
 };

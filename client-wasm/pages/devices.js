@@ -1,7 +1,7 @@
 // The "Devices" view: the workers, their statistics, and admin actions.
 
 import { call, explain, follow } from '{{sibling:calls.js}}';
-import { deviceOffers } from '{{sibling:device-offers.js}}';
+import { deviceOffers, offerText, unusedText } from '{{sibling:device-offers.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
 import { servers } from '{{sibling:servers.js}}';
 import { ago, brief, count, counted, duration, nameOf } from '{{sibling:words.js}}';
@@ -88,7 +88,7 @@ export default (root, host) => {
     cells[3].append(shards, each);
     // The elements for the columns from "Slots" on, in the order in which `update` fills them.
     const figures = [cells[2], shards, each, ...cells.slice(4)];
-    const device = make('span.hint');
+    const [name, device, unused] = [make('bdi.device-name'), make('span.hint'), make('span.hint.unused-cores')];
     const menu = make('details.menu', {},
       make('summary', { 'aria-label': `Actions for ${workerId}` }, '⋯'),
       make('div', {}, ...ACTIONS.map((it) => make('button', { type: 'button', onclick: () => { menu.open = false; act(it, workerId); } }, it.name))));
@@ -97,9 +97,12 @@ export default (root, host) => {
       if (!menu.contains(/** @type {Node | null} */ (event.relatedTarget))) menu.open = false;
     });
     return {
-      element: make('tr', {}, make('td', {}, make('span.mono', {}, workerId), device), ...cells, make('td', {}, menu)),
+      element: make('tr', {}, make('td', {}, name, make('span.mono', {}, workerId), device, unused), ...cells, make('td', {}, menu)),
       update: (/** @type {any} */ it) => {
-        put(device, [facts(it), offerOf(workerId)].filter(Boolean).join(' · '));
+        const offer = offerOf(workerId);
+        put(name, offer.deviceName ?? '');
+        put(unused, unusedText(offer));
+        put(device, [facts(it), offerText(offer)].filter(Boolean).join(' · '));
         put(state, it.draining ? 'draining' : it.state);
         dot.classList.toggle('on', it.state === 'busy');
         dot.classList.toggle('off', !it.connected);

@@ -1,9 +1,10 @@
 // The "Show to a room" view: an invite's QR code and phrase in large type, and a live list of the devices that join.
 
 import { follow } from '{{sibling:calls.js}}';
+import { deviceOffers } from '{{sibling:device-offers.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
 import { latest, openFor } from '{{sibling:invite.js}}';
-import { counted } from '{{sibling:words.js}}';
+import { counted, duration } from '{{sibling:words.js}}';
 
 const MAX_SHOWN = 60;
 
@@ -12,6 +13,7 @@ export default (root, host) => {
   const invite = latest();
   if (!invite) return location.replace(to('invites'));
   const number = make('p.joined', { id: 'joined-count', role: 'status' });
+  const together = make('p', { id: 'together' });
   const list = make('ul', { id: 'joined' });
   const left = make('p.hint');
   const whole = make('button', { type: 'button', id: 'whole-screen', onclick: () => root.requestFullscreen?.() }, 'Full screen');
@@ -25,7 +27,7 @@ export default (root, host) => {
       make('p.address', { id: 'room-address' }, address),
       invite.words && make('p', {}, 'and type'),
       invite.words && make('p.phrase', { id: 'room-words' }, ...invite.words.split(' ').map((word) => make('span', {}, word))),
-      number, list, left,
+      number, together, list, left,
       make('div.actions', {}, whole, make('a.button', { href: to('invites'), id: 'leave-room' }, 'Back'))),
   );
 
@@ -34,14 +36,32 @@ export default (root, host) => {
    * @type {Set<string> | undefined}
    */
   let before;
-  const fill = keyed(list, (/** @type {string} */ it) => it, (name) => ({ element: make('li', {}, name), update: () => {} }));
+  /** @type {string[]} */
+  let ids = [];
+  /**
+   * The totals of each device that this view has seen, so that the sum stays when one leaves.
+   * @type {Map<string | undefined, { shards: number, computeSeconds: number }>}
+   */
+  const totals = new Map();
+  const fill = keyed(list, (/** @type {string} */ it) => it, (id) => {
+    const element = make('li', { dir: 'auto' });
+    return { element, update: () => put(element, offerOf(id).deviceName ?? id) };
+  });
+  const show = () => {
+    fill(ids.slice(0, MAX_SHOWN));
+    for (const { deviceId, contribution } of ids.map(offerOf)) if (contribution) totals.set(deviceId, contribution);
+    const sum = (/** @type {'shards' | 'computeSeconds'} */ field) => [...totals.values()].reduce((all, it) => all + it[field], 0);
+    put(together, sum('shards') === 0 ? '' : `Together: ${duration(1000 * sum('computeSeconds'))} of computing, ${counted(sum('shards'), 'piece')} done`);
+  };
+  const offerOf = deviceOffers(host, show);
   follow(host, root, 'metrics/cluster?limit=500', ({ workers }) => {
     /** @type {any[]} */
     const rows = workers.workers;
     const names = rows.filter((it) => it.connected).map((it) => it.workerId);
     before ??= new Set(names);
     const isNew = (/** @type {string} */ name) => !before?.has(name);
-    fill([...names.filter(isNew), ...names.filter((name) => !isNew(name))].slice(0, MAX_SHOWN));
+    ids = [...names.filter(isNew), ...names.filter((name) => !isNew(name))];
+    show();
     const joined = workers.totals.workersConnected;
     put(number, joined === 0 ? 'Nobody has joined yet' : `${counted(joined, 'device')} joined`);
     put(left, openFor(invite.endsAt));
