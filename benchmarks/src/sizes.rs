@@ -16,7 +16,7 @@ const PAGES: [(&str, &[&str], f64); 2] = [
     (
         "worker page, compressed",
         &["worker.html", "sandbox.html"],
-        250.0,
+        280.0,
     ),
     (
         "dashboard with editor and examples",

@@ -3,6 +3,7 @@
 //
 // The page's program receives the events `offer` and `withdraw` from the switch.
 
+import { tr } from '{{sibling:language.js}}';
 import { watchGpu } from '{{sibling:worker-gpu-watchdog.js}}';
 
 const SWITCH_KEY = 'cluster_worker_gpu';
@@ -79,9 +80,9 @@ function offerUntil(signal) {
 }
 
 function statusText() {
-  if (hasOverrun) return 'Switched off after a program held the graphics card too long. Reload the page to switch it on again.';
-  if (claim === null) return problem;
-  return isOffered ? 'Offered to jobs that ask for it.' : 'Another tab of this browser offers it.';
+  if (hasOverrun) return tr('Switched off after a program held the graphics card too long. Reload the page to switch it on again.');
+  if (claim === null) return tr(problem);
+  return isOffered ? tr('Offered to jobs that ask for it.') : tr('Another tab of this browser offers it.');
 }
 
 function refresh() {
@@ -128,6 +129,7 @@ box.addEventListener('change', () => {
   remember();
   refresh();
 });
+document.getElementById('language')?.addEventListener('translated', refresh);
 addEventListener('storage', ({ key }) => {
   if (key !== SWITCH_KEY) return;
   box.checked = isSet(SWITCH_KEY);

@@ -1,6 +1,7 @@
 // Entry point of the volunteer's page.
 
 import init, { start_page } from '{{sibling:worker.js}}';
+import { chooseLanguage } from '{{sibling:language.js}}';
 
 // The page's only Trusted Types policy, which allows these URLs.
 const scripts = { runtime: '{{sibling:worker-runtime.js}}', unpacker: '{{later:unpack.js}}' };
@@ -17,9 +18,23 @@ function unpackForRuntime({ data, ports: [port] }) {
   unpacker.postMessage(data);
 }
 
+let sourceRequests = 0;
+async function showFunctions({ data: { pythonInput } }) {
+  if (!pythonInput) return;
+  const request = ++sourceRequests;
+  const box = document.getElementById('functions');
+  box.hidden = true;
+  if (pythonInput.length === 0) return;
+  const text = await (await import('{{later:python-source.js}}')).functionsIn(...pythonInput);
+  if (request !== sourceRequests) return;
+  document.getElementById('source-functions').textContent = text;
+  box.hidden = text === '';
+}
+
 self.startWorker = () => {
   const runtime = start('runtime');
   runtime.addEventListener('message', unpackForRuntime);
+  runtime.addEventListener('message', showFunctions);
   return runtime;
 };
 
@@ -41,8 +56,9 @@ self.setGpuState = (isWorking, hasOverrun) => {
   updateGpuSwitch();
 };
 
+const translated = chooseLanguage();
 // `floor.js` has already explained why an unsupported browser is blocked.
 if (document.body.dataset.state !== 'blocked') {
-  await init();
+  await Promise.all([init(), translated]);
   start_page();
 }

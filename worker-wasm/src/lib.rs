@@ -9,6 +9,7 @@
 
 #[cfg(target_family = "wasm")]
 mod bearer;
+mod memory;
 mod messages;
 mod page;
 mod rules;

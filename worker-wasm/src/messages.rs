@@ -3,9 +3,12 @@
 //! They are posted as JavaScript values. A port that belongs to a message is transferred beside it.
 
 use serde::{Deserialize, Serialize};
+use shared::caption::{DeviceName, JobPurpose};
+use shared::cores::CoreUse;
 use shared::ids::{JobId, WorkerId, WorkerSecret};
-use shared::wire::{ByeReason, Credential, DeviceFacts, RejectionReason};
+use shared::wire::{ByeReason, Credential, DeviceFacts, DeviceRecord, RejectionReason};
 
+use crate::memory::MemoryBudget;
 use crate::rules::PauseCause;
 use crate::settings::Settings;
 
@@ -23,6 +26,9 @@ pub(crate) enum ToRuntime {
     /// Hand back all shards and disconnect.
     Leave,
     Settings(Settings),
+    Memory(MemoryBudget),
+    /// The volunteer's name for the device.
+    Name(Option<DeviceName>),
     /// The bytes that all tabs of this device have transferred on a day.
     Traffic {
         /// Days since 1970, in local time.
@@ -44,7 +50,7 @@ pub(crate) enum ToRuntime {
     ShowJob(JobId),
     /// Offer the GPU to jobs, or withdraw it and stop the jobs that use it.
     Gpu(bool),
-    /// Run no shards of this job.
+    /// Run no shards of this job's script.
     RefuseJob(JobId),
 }
 
@@ -92,6 +98,8 @@ pub(crate) enum FromRuntime {
         detail: String,
     },
     Status(RuntimeStatus),
+    /// The server's record, without the work of this visit.
+    Record(DeviceRecord),
     /// The verified source of a job, in response to [`ToRuntime::ShowJob`].
     Source {
         job: JobId,
@@ -125,15 +133,15 @@ pub(crate) struct RuntimeStatus {
     pub(crate) done: u64,
     /// The total run time of all results.
     pub(crate) run_ms: u64,
-    /// The total units of the shards that returned a value.
-    pub(crate) units: u64,
     /// Time since the runtime was told to join.
     pub(crate) uptime_s: u32,
     pub(crate) pause: Option<PauseView>,
     /// The worker leaves as soon as all results are confirmed.
     pub(crate) is_finishing: bool,
-    /// Fewer slots are in use because of CPU contention.
-    pub(crate) is_slowed: bool,
+    /// `None` if all cores can be used.
+    pub(crate) cores: Option<CoreUse>,
+    /// The memory that the executors take, in MB.
+    pub(crate) memory_mb: u32,
     /// Terminated programs still use CPU cores (WebKit only).
     pub(crate) has_runaway_code: bool,
     /// A job has kept the GPU busy for too long, so the GPU is no longer offered.
@@ -146,7 +154,7 @@ pub(crate) struct RuntimeStatus {
     pub(crate) day: u32,
     /// Bytes transferred on that day.
     pub(crate) day_bytes: u64,
-    /// The jobs that are running, or ran a moment ago.
+    /// The scripts that are running, or ran a moment ago.
     pub(crate) jobs: Vec<JobView>,
 }
 
@@ -159,10 +167,12 @@ pub(crate) struct PauseView {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JobView {
+    /// The first job of its script that ran here.
     pub(crate) job: JobId,
-    /// The indices of the running shards.
-    pub(crate) shards: Vec<u64>,
-    /// The mean of the progress that they have reported, in percent.
+    pub(crate) purpose: Option<JobPurpose>,
+    /// The script has had further jobs, and `progress` is that of a recent one.
+    pub(crate) has_steps: bool,
+    /// The progress on all devices, in percent.
     pub(crate) progress: Option<u8>,
 }
 

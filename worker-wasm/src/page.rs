@@ -8,6 +8,7 @@ mod chart;
 mod format;
 mod invite;
 mod invite_input;
+mod language;
 mod leaks;
 mod persisted;
 mod source;

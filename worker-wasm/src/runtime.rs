@@ -2,6 +2,7 @@
 //!
 //! Submodules without browser APIs are pure and tested natively; the others are compiled for WASM only.
 
+mod briefings;
 mod contention;
 mod governor;
 mod gpu;
@@ -34,4 +35,7 @@ mod socket;
 mod uploads;
 
 #[cfg(target_family = "wasm")]
-pub(crate) use {driver::start, traffic::is_local_host};
+pub(crate) use {
+    driver::start,
+    traffic::{daily_limit_mb, is_local_host},
+};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The number of settings in the stored line.
-pub(crate) const COUNT: usize = 9;
+pub(crate) const COUNT: usize = 10;
 
 const LAST_MINUTE: u32 = 24 * 60 - 1;
 
@@ -27,11 +27,13 @@ pub(crate) struct Settings {
     pub(crate) data_cap_mb: u32,
     /// Keep the screen on while the page is visible.
     pub(crate) is_kept_awake: bool,
+    /// The memory for all executors, in MB; 0 if the volunteer has set none.
+    pub(crate) memory_mb: u32,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self::of([0, 100, 0, 20, 0, 0, 0, 0, 0])
+        Self::of([0, 100, 0, 20, 0, 0, 0, 0, 0, 0])
     }
 }
 
@@ -60,6 +62,7 @@ impl Settings {
             to,
             cap,
             awake,
+            memory,
         ] = numbers;
         let narrow = |number: u32, most: u32| number.min(most) as u16;
         Self {
@@ -72,6 +75,11 @@ impl Settings {
             to: narrow(to, LAST_MINUTE),
             data_cap_mb: cap,
             is_kept_awake: awake > 0,
+            memory_mb: if memory == 0 {
+                0
+            } else {
+                memory.max(crate::memory::MIN_MB)
+            },
         }
     }
 
@@ -87,6 +95,7 @@ impl Settings {
             self.to.into(),
             self.data_cap_mb,
             self.is_kept_awake.into(),
+            self.memory_mb,
         ]
     }
 
@@ -117,7 +126,7 @@ mod tests {
 
     #[test]
     fn settings_round_trip_through_their_stored_line() {
-        let settings = Settings::of([3, 50, 1, 30, 1, 1_320, 360, 250, 1]);
+        let settings = Settings::of([3, 50, 1, 30, 1, 1_320, 360, 250, 1, 900]);
         assert_eq!(Settings::parse(&settings.line()), settings);
     }
 
@@ -149,10 +158,10 @@ mod tests {
 
     #[test]
     fn settings_are_clamped_to_their_ranges() {
-        let settings = Settings::of([70_000, 0, 9, 400, 0, 9_999, 9_999, 1, 0]);
+        let settings = Settings::of([70_000, 0, 9, 400, 0, 9_999, 9_999, 1, 0, 0]);
         assert_eq!(settings.threads, shared::limits::MAX_SLOTS);
         assert_eq!((settings.duty, settings.least_battery), (10, 95));
         assert_eq!(settings.from, 1_439);
-        assert_eq!(Settings::of([0, 101, 0, 0, 0, 0, 0, 0, 0]).duty, 100);
+        assert_eq!(Settings::of([0, 101, 0, 0, 0, 0, 0, 0, 0, 0]).duty, 100);
     }
 }

@@ -1,40 +1,43 @@
 //! The number of slots of a device, from its cores, memory, network and battery. The caller applies the server's cap.
 
+use shared::cores::{CoreLimit, CoreUse};
 use shared::limits::MAX_SLOTS;
 use shared::wire::DeviceFacts;
 
 /// Pairs of GiB and slots: a device with less memory than the first gets at most the second.
-const MEMORY_CAPS: [(f64, u16); 5] = [(2.0, 2), (4.0, 4), (8.0, 8), (16.0, 16), (32.0, 32)];
+const MEMORY_CAPS: [(f64, u16); 3] = [(1.5, 2), (3.0, 4), (6.0, 8)];
 /// A battery that is not charging allows two slots below the first level and one below the second.
 const LOW_BATTERY: (f64, f64) = (0.3, 0.15);
 
 /// Returns a device's slots, 1 to [`MAX_SLOTS`]: its CPU cores, one fewer on a phone, capped by memory, network speed,
 /// Save-Data and a low battery. An unknown number of cores gives 1.
 pub(crate) fn slots_of(device: &DeviceFacts) -> u16 {
-    let cores = device.hardware_concurrency.map_or(1, |count| {
-        let usable = count.saturating_sub(u32::from(device.mobile));
-        u16::try_from(usable).unwrap_or(MAX_SLOTS)
-    });
-    [by_memory(device), by_network(device), by_battery(device)]
-        .into_iter()
-        .flatten()
-        .fold(cores, u16::min)
-        .clamp(1, MAX_SLOTS)
+    core_use(device, &[]).used
 }
 
-/// The assumed memory in GiB of a phone and of any other device, if the browser does not report it.
-const USUAL_MEMORY: (f64, f64) = (2.0, 4.0);
-
-/// The memory for all executors, in MB: a quarter of the device's.
-pub(crate) fn executor_memory_mb(device: &DeviceFacts) -> u32 {
-    let (phone, other) = USUAL_MEMORY;
-    let usual = if device.mobile { phone } else { other };
-    (device.device_memory_gb.unwrap_or(usual) * 256.0) as u32
-}
-
-/// The most that a job may require, in MB: half of the device's memory. Such a job gets one slot.
-pub(crate) fn max_required_memory_mb(device: &DeviceFacts) -> u32 {
-    executor_memory_mb(device).saturating_mul(2)
+/// Finds the tightest of the device's own limits and `others`. Of equal ones, the first is named.
+pub(crate) fn core_use(device: &DeviceFacts, others: &[(CoreLimit, Option<u16>)]) -> CoreUse {
+    let total = device
+        .hardware_concurrency
+        .unwrap_or(1)
+        .clamp(1, MAX_SLOTS.into()) as u16;
+    let own = [
+        (CoreLimit::SmallDevice, device.mobile.then_some(total - 1)),
+        (CoreLimit::SmallDevice, by_memory(device)),
+        (CoreLimit::Network, by_network(device)),
+        (CoreLimit::Battery, by_battery(device)),
+    ];
+    let mut cores = CoreUse {
+        used: total,
+        total,
+        limit: CoreLimit::SmallDevice,
+    };
+    for &(limit, most) in own.iter().chain(others) {
+        if let Some(most) = most.map(|it| it.max(1)).filter(|it| *it < cores.used) {
+            (cores.used, cores.limit) = (most, limit);
+        }
+    }
+    cores
 }
 
 fn by_memory(device: &DeviceFacts) -> Option<u16> {
@@ -110,22 +113,17 @@ mod tests {
     }
 
     #[test]
-    fn executors_get_a_quarter_of_the_memory() {
-        for (memory, mobile, megabytes) in [
-            (Some(0.5), true, 128),
-            (Some(2.0), true, 512),
-            (Some(8.0), false, 2048),
-            (None, true, 512),
-            (None, false, 1024),
-        ] {
-            let device = DeviceFacts {
-                device_memory_gb: memory,
-                mobile,
-                ..DeviceFacts::default()
-            };
-            assert_eq!(executor_memory_mb(&device), megabytes, "{memory:?}");
-            assert_eq!(max_required_memory_mb(&device), 2 * megabytes);
-        }
+    fn tightest_limit_is_named() {
+        let of = |fitting| {
+            let cores = core_use(
+                &desktop(),
+                &[(CoreLimit::Server, Some(8)), (CoreLimit::Memory, fitting)],
+            );
+            (cores.used, cores.limit)
+        };
+        assert_eq!(of(None), (8, CoreLimit::Server));
+        assert_eq!(of(Some(8)), (8, CoreLimit::Server));
+        assert_eq!(of(Some(0)), (1, CoreLimit::Memory));
     }
 
     #[test]

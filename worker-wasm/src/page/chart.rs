@@ -1,6 +1,7 @@
 //! The chart of shards completed per interval, and its text alternative.
 
 use crate::page::format::grouped;
+use crate::page::language::{fill, tr};
 
 const INTERVAL_S: u32 = 5;
 /// The number of intervals shown: five minutes.
@@ -16,6 +17,8 @@ pub(super) struct Chart {
     counts: Vec<u64>,
     interval: u32,
     done: u64,
+    /// Shards have finished in the interval that has not ended yet.
+    has_more: bool,
 }
 
 impl Chart {
@@ -28,6 +31,7 @@ impl Chart {
             self.done = done;
         }
         self.interval = interval;
+        self.has_more = done > self.done;
         let surplus = self.counts.len().saturating_sub(SHOWN);
         self.counts.drain(..surplus);
     }
@@ -51,14 +55,12 @@ impl Chart {
     pub(super) fn words(&self) -> String {
         match self.counts.last() {
             None => String::new(),
-            Some(_) if self.most() == 0 => "Nothing finished recently".into(),
-            Some(last) => [
-                &grouped(*last),
-                " done in the last 5 seconds (peak: ",
-                &grouped(self.most()),
-                ")",
-            ]
-            .concat(),
+            Some(_) if self.most() == 0 && self.has_more => String::new(),
+            Some(_) if self.most() == 0 => tr("Nothing finished recently").into(),
+            Some(last) => fill(
+                tr("{} done in the last 5 seconds (peak: {})"),
+                &[&grouped(*last), &grouped(self.most())],
+            ),
         }
     }
 
@@ -90,5 +92,7 @@ mod tests {
         chart.observe(1_000_000, 7);
         assert_eq!(chart.counts.len(), SHOWN);
         assert_eq!(chart.words(), "Nothing finished recently");
+        chart.observe(1_000_001, 28);
+        assert_eq!(chart.words(), "", "the counter has just risen");
     }
 }

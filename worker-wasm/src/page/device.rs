@@ -74,6 +74,14 @@ fn is_mobile(navigator: &JsValue) -> bool {
         .unwrap_or_else(|| is_one_of(navigator, &["Mobi", "Android", "iPhone", "iPad"]))
 }
 
+/// Whether the device is a tablet or a Chromebook. Tablets often claim to run a desktop system, but have a touch screen.
+pub(super) fn is_light(window: &Window) -> bool {
+    let navigator = window.navigator();
+    let has_touch = number(&navigator, "maxTouchPoints") > Some(1.0);
+    is_one_of(&navigator, &["CrOS", "Android"])
+        || (has_touch && !is_one_of(&navigator, &["Windows"]))
+}
+
 /// Whether the page may be in an in-app browser. Android's identify themselves; on iOS many do not, so all count.
 pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])

@@ -3,13 +3,13 @@
 use wasm_bindgen::JsCast;
 use web_sys::{Document, Element, HtmlButtonElement, HtmlElement};
 
+use super::language::tr;
 use super::source::SourceView;
 use super::state::view::{JobLine, View};
 
 /// The `name` attributes of a job's buttons.
 pub(super) const SHOW: &str = "show";
 pub(super) const REFUSE: &str = "refuse";
-const JOB_BUTTONS: [(&str, &str); 2] = [(SHOW, "View program"), (REFUSE, "Refuse this job")];
 
 /// The document, and the view that was last rendered into it.
 pub(super) struct Dom {
@@ -50,10 +50,8 @@ impl Dom {
                 }
             }
         }
-        if old.headline != new.headline {
-            // The title shows the state while the tab is in the background.
-            let title = format!("{} \u{b7} Lend computing time", new.headline);
-            self.document.set_title(&title);
+        if old.title != new.title {
+            self.document.set_title(&new.title);
         }
         if old.chart != new.chart
             && let Some(chart) = self.element("chart")
@@ -73,7 +71,9 @@ impl Dom {
             ("waiting-count", &old.waiting, &new.waiting),
             ("unconfirmed", &old.unconfirmed, &new.unconfirmed),
             ("slots", &old.slots, &new.slots),
-            ("units", &old.units, &new.units),
+            ("cores", &old.cores, &new.cores),
+            ("thanks", &old.thanks, &new.thanks),
+            ("given-name", &old.given_name, &new.given_name),
             ("uptime", &old.uptime, &new.uptime),
             ("traffic", &old.traffic, &new.traffic),
             ("chart-text", &old.chart_text, &new.chart_text),
@@ -95,7 +95,7 @@ impl Dom {
         self.set_hidden("pause", !new.can_pause);
         self.set_hidden("resume", new.resume_label.is_empty());
         self.set_hidden("stop", !new.can_stop);
-        self.set_hidden("slowed", !new.is_slowed);
+        self.set_hidden("name-choice", !new.given_name.is_empty());
         self.set_hidden("data-limit", new.data_limit.is_empty());
         self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
@@ -118,6 +118,20 @@ impl Dom {
         }
     }
 
+    /// Makes the next view build the job list again.
+    pub(super) fn clear_jobs(&mut self) {
+        self.shown.jobs.clear();
+        self.set_text("jobs", "");
+    }
+
+    /// Makes an element the first child of another.
+    pub(super) fn move_into(&self, id: &str, parent: &str) {
+        if let Some((element, parent)) = self.element(id).zip(self.element(parent)) {
+            // If this fails, the element works where it is.
+            let _ = parent.prepend_with_node_1(&element);
+        }
+    }
+
     /// Updates the job list in place, so that no button is replaced while it is being pressed or has the focus.
     fn show_jobs(&self, old: &[JobLine], new: &[JobLine]) {
         let is_gone = |line: &&JobLine| new.iter().all(|it| it.job != line.job);
@@ -130,11 +144,12 @@ impl Dom {
             }
         }
         for line in new {
-            if old.iter().any(|it| it.job == line.job) {
-                self.set_text(&text_of(line), &line.text);
-            } else {
-                self.add_job(line);
+            match old.iter().find(|it| it.job == line.job) {
+                None => self.add_job(line),
+                Some(old) if old.text != line.text => self.set_text(&text_of(line), &line.text),
+                Some(_) => {}
             }
+            self.set_text(&progress_of(line), &line.progress);
         }
     }
 
@@ -146,8 +161,12 @@ impl Dom {
         let text_id = text_of(line);
         if let Some(text) = self.add(&item, "span", &line.text) {
             set_attribute(&text, "id", &text_id);
+            set_attribute(&text, "dir", "auto");
         }
-        for (name, label) in JOB_BUTTONS {
+        if let Some(progress) = self.add(&item, "span", "") {
+            set_attribute(&progress, "id", &progress_of(line));
+        }
+        for (name, label) in [(SHOW, tr("View program")), (REFUSE, tr("Refuse this job"))] {
             if let Some(button) = self.add(&item, "button", label) {
                 set_attribute(&button, "type", "button");
                 set_attribute(&button, "name", name);
@@ -204,6 +223,10 @@ impl Dom {
 /// Returns the id of the element with a job's text.
 fn text_of(line: &JobLine) -> String {
     format!("job-{}", line.job)
+}
+
+fn progress_of(line: &JobLine) -> String {
+    format!("progress-{}", line.job)
 }
 
 fn set_attribute(element: &Element, name: &str, value: &str) {

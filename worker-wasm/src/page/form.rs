@@ -19,9 +19,11 @@ const FIELDS: [&str; COUNT] = [
     "to",
     "data-cap",
     "awake",
+    "memory",
 ];
 const THREADS: usize = 0;
-const DATA_CAP: usize = 7;
+/// The inputs that are empty for 0.
+const OPTIONAL: [&str; 2] = ["data-cap", "memory"];
 /// The id of each slider, and of the element that shows its value.
 const SLIDER_OUTPUTS: [(&str, &str); 2] = [("threads", "threads-now"), ("duty", "duty-now")];
 const VALUE: &str = "value";
@@ -41,7 +43,7 @@ pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
         match kind(&field) {
             Kind::Check => put(&field, "checked", number > 0),
             Kind::Time => put(&field, VALUE_AS_NUMBER, f64::from(number) * MINUTE_MS),
-            Kind::Number if index == DATA_CAP && number == 0 => put(&field, VALUE, ""),
+            Kind::Number if OPTIONAL.contains(&id) && number == 0 => put(&field, VALUE, ""),
             Kind::Number if index == THREADS && number == 0 => put(&field, VALUE, slots),
             Kind::Number => put(&field, VALUE, number),
         }
@@ -92,7 +94,7 @@ fn number_in(field: &Element) -> u32 {
     }
 }
 
-fn put(field: &Element, name: &str, value: impl Into<JsValue>) {
+pub(super) fn put(field: &Element, name: &str, value: impl Into<JsValue>) {
     // If this fails, the input keeps its value.
     let _ = Reflect::set(field, &name.into(), &value.into());
 }

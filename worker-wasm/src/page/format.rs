@@ -1,14 +1,19 @@
 //! Formatting of numbers, durations and sizes.
 
+use crate::page::language::{fill, tr};
+
 /// `1 h 05 min`, `5 min 07 s`, `7 s`.
 pub(super) fn duration(seconds: u64) -> String {
     let (hours, minutes, rest) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
     if hours > 0 {
-        format!("{hours} h {minutes:02} min")
+        fill(
+            tr("{} h {} min"),
+            &[&grouped(hours), &format!("{minutes:02}")],
+        )
     } else if minutes > 0 {
-        format!("{minutes} min {rest:02} s")
+        fill(tr("{} min {} s"), &[&minutes, &format!("{rest:02}")])
     } else {
-        format!("{rest} s")
+        fill(tr("{} s"), &[&rest])
     }
 }
 
@@ -31,7 +36,7 @@ pub(super) fn bytes(bytes: u64) -> String {
         return format!("{} kB", bytes.div_ceil(1_000));
     }
     let tenths = bytes / 100_000;
-    format!("{}.{} MB", grouped(tenths / 10), tenths % 10)
+    fill(tr("{}.{} MB"), &[&grouped(tenths / 10), &(tenths % 10)])
 }
 
 /// Hex in groups of four, so that people can compare it.

@@ -4,6 +4,7 @@
 
 mod controls;
 mod entry;
+mod offer;
 mod runtime;
 
 use std::cell::RefCell;
@@ -19,6 +20,7 @@ use super::dom::{self, Dom};
 use super::frame::SandboxFrame;
 use super::state::{Event, State};
 use super::{address, device, form};
+use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, ToRuntime};
 use crate::page::blocked::BlockedReason;
 use crate::page::persisted::PersistedState;
@@ -52,6 +54,8 @@ enum HostEvent {
     SourceClosed,
     SettingsMoved,
     SettingsChanged,
+    NameChanged,
+    LanguageChanged,
     /// Whether this tab offers the GPU.
     GpuOffered(bool),
     InviteTyped,
@@ -104,6 +108,7 @@ struct Host {
     dead_link: Option<String>,
     battery: Option<JsValue>,
     settings: Settings,
+    memory: MemoryBudget,
     /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,
     screen_lock: ScreenLock,
@@ -127,6 +132,7 @@ impl Host {
             frame: SandboxFrame::new(document.clone()),
             persisted: PersistedState::new(tab, device),
             settings: Settings::default(),
+            memory: MemoryBudget::default(),
             slots: 1,
             screen_lock: ScreenLock::default(),
             web_lock: WebLock::default(),
@@ -163,6 +169,8 @@ impl Host {
         });
         self.show_origin();
         self.show_settings();
+        self.show_name();
+        self.learn_from_crash();
         self.listen_to_buttons();
         self.listen_to_lifecycle();
         self.fetch_config();
@@ -188,6 +196,7 @@ impl Host {
                 self.watch_device();
             }
             HostEvent::DeviceChanged => {
+                self.state.apply(Event::Hidden(self.facts().is_hidden()));
                 self.notify(&ToRuntime::Device(self.facts()));
                 self.keep_awake();
             }
@@ -210,11 +219,21 @@ impl Host {
             }
             HostEvent::SettingsMoved => form::show_slider_values(&self.dom),
             HostEvent::SettingsChanged => self.settings_changed(),
+            HostEvent::NameChanged => self.name_changed(),
+            HostEvent::LanguageChanged => {
+                self.dom.clear_jobs();
+                self.update_offer();
+            }
             HostEvent::GpuOffered(is_offered) => self.notify(&ToRuntime::Gpu(is_offered)),
             HostEvent::InviteTyped => self.follow_typed(),
             HostEvent::Entry(body) => self.on_entry_response(body.as_deref()),
-            HostEvent::Closing => self.notify(&ToRuntime::Leave),
+            HostEvent::Closing => {
+                self.is_working = false;
+                self.persisted.prepare_for_crash(None);
+                self.notify(&ToRuntime::Leave);
+            }
             HostEvent::Frozen(is_frozen) => {
+                self.persisted.prepare_for_crash(None);
                 self.notify(&ToRuntime::Frozen(is_frozen));
                 self.state.apply(Event::Frozen(is_frozen));
             }

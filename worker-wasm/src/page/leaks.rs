@@ -1,17 +1,6 @@
 //! The explanation of a failed self-test, grouped by what the probes could reach.
 
-/// The kinds of leak, each with the probes of `sandbox/broker.js` and `sandbox/trampoline/` that detect it.
-const REACHES: [(&str, &str); 4] = [
-    ("the network", " fetch xhr webSocket eventSource "),
-    (
-        "stored data and files",
-        " indexedDB caches files storage cookie ",
-    ),
-    ("this page and other tabs", " origin parent "),
-    ("other programs", " import importScripts blobWorker "),
-];
-/// The kind of leak for all other probes, which are those of `self-check.js`.
-const REST: &str = "parts of the browser that should be closed";
+use crate::page::language::{fill, tr};
 
 /// Whether any probe got through. If none did, the test itself failed.
 pub(super) fn are_found(open: &[String]) -> bool {
@@ -26,16 +15,17 @@ pub(super) fn explain(open: &[String]) -> String {
             reached.push(what);
         }
     }
-    let meaning = if reached.is_empty() {
-        "The sandbox could not be tested in this browser".to_owned()
-    } else {
-        format!(
-            "In this browser a program could reach {}",
-            reached.join(", ")
-        )
+    let meaning = match reached.is_empty() {
+        true => tr("The sandbox could not be tested in this browser").to_owned(),
+        false => fill(
+            tr("In this browser a program could reach {}"),
+            &[&reached.join(", ")],
+        ),
     };
-    let report = open.join(", ");
-    format!("{meaning}, so nothing will run here. Try another browser. For a report: {report}.")
+    fill(
+        tr("{}, so nothing will run here. Try another browser. For a report: {}."),
+        &[&meaning, &open.join(", ")],
+    )
 }
 
 /// Returns the kind of leak that a probe found; `None` if the entry is an error of the test itself.
@@ -45,14 +35,21 @@ fn reach(probe: &str) -> Option<&'static str> {
     if name.contains(' ') {
         return None;
     }
-    let padded = format!(" {name} ");
-    let known = REACHES.iter().find(|(_, probes)| probes.contains(&padded));
-    Some(known.map_or(REST, |(what, _)| what))
+    // The probes of `sandbox/broker.js` and `sandbox/trampoline/`. All others are those of `self-check.js`.
+    Some(match name {
+        "fetch" | "xhr" | "webSocket" | "eventSource" => tr("the network"),
+        "indexedDB" | "caches" | "files" | "storage" | "cookie" => tr("stored data and files"),
+        "origin" | "parent" => tr("this page and other tabs"),
+        "import" | "importScripts" | "blobWorker" => tr("other programs"),
+        _ => tr("parts of the browser that should be closed"),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const REST: &str = "parts of the browser that should be closed";
 
     fn of(open: &[&str]) -> String {
         let open: Vec<String> = open.iter().map(|&it| it.to_owned()).collect();

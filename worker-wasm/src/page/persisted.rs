@@ -4,6 +4,7 @@
 //! There are two stores, the tab's and the device's. A second tab is a separate worker, so it must not overwrite the
 //! session that the first tab will resume.
 
+use shared::caption::DeviceName;
 use shared::ids::{Nonce, WorkerId, WorkerSecret};
 use shared::wire::Credential;
 
@@ -18,6 +19,12 @@ const INVITE: &str = "cluster_worker_invite";
 const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
 const PAUSE: &str = "cluster_worker_pause";
+const DEVICE_NAME: &str = "cluster_device_name";
+const MEMORY_CEILING: &str = "cluster_memory_ceiling";
+const CRASH_CEILING: &str = "cluster_crash_ceiling";
+
+/// Days for which a crash lowers the memory. Its cause may have been one job, or another program.
+const CEILING_DAYS: u32 = 7;
 
 /// The number of random characters after `worker-` in a new worker id.
 const NAME_LENGTH: usize = 6;
@@ -69,6 +76,45 @@ impl<S: KeyValueStore> PersistedState<S> {
 
     pub(super) fn save_settings(&self, settings: &Settings) {
         self.device.set(SETTINGS, &settings.line());
+    }
+
+    pub(super) fn device_name(&self) -> Option<DeviceName> {
+        self.device
+            .get(DEVICE_NAME)?
+            .parse()
+            .ok()
+            .and_then(DeviceName::unless_blank)
+    }
+
+    pub(super) fn save_device_name(&self, name: &DeviceName) {
+        self.device.set(DEVICE_NAME, name.as_str());
+    }
+
+    /// Stores the memory ceiling in MB that applies if this tab crashes, since it cannot do so afterwards.
+    pub(super) fn prepare_for_crash(&self, ceiling_mb: Option<u32>) {
+        let text = ceiling_mb.map_or_else(String::new, |it| it.to_string());
+        if self.tab.get(CRASH_CEILING).unwrap_or_default() != text {
+            self.tab.set(CRASH_CEILING, &text);
+        }
+    }
+
+    /// Makes the prepared ceiling, if any, that of the device.
+    pub(super) fn note_crash(&self, day: u32) {
+        if let Some(ceiling_mb) = self.tab.get(CRASH_CEILING).filter(|it| !it.is_empty()) {
+            self.device
+                .set(MEMORY_CEILING, &format!("{day} {ceiling_mb}"));
+            self.prepare_for_crash(None);
+        }
+    }
+
+    pub(super) fn memory_ceiling(&self, day: u32) -> Option<u32> {
+        let kept = self.device.get(MEMORY_CEILING)?;
+        let (since, ceiling_mb) = kept.split_once(' ')?;
+        (day.abs_diff(since.parse().ok()?) <= CEILING_DAYS).then_some(ceiling_mb.parse().ok()?)
+    }
+
+    pub(super) fn lift_memory_ceiling(&self) {
+        self.device.set(MEMORY_CEILING, "");
     }
 
     /// Returns this tab's manual pause: its end in milliseconds since 1970, or `Some(None)` if it is indefinite.
@@ -240,6 +286,18 @@ mod tests {
         tab_of(&device).save_signing_key("one");
         assert!(!tab_of(&device).has_other_key("one"));
         assert!(tab_of(&device).has_other_key("two"));
+    }
+
+    #[test]
+    fn crash_lowers_the_memory_of_all_tabs_for_a_week() {
+        let device = Memory::default();
+        let tab = tab_of(&device);
+        tab.prepare_for_crash(Some(900));
+        assert_eq!(tab.memory_ceiling(10), None);
+        tab.note_crash(10);
+        tab.note_crash(15);
+        assert_eq!(tab_of(&device).memory_ceiling(17), Some(900));
+        assert_eq!(tab_of(&device).memory_ceiling(18), None);
     }
 
     #[test]

@@ -4,6 +4,8 @@ use std::rc::Rc;
 
 use shared::ids::JobId;
 
+use crate::page::language::{fill, tr};
+
 /// The number of characters shown until the volunteer asks for the whole text.
 const SHOWN: usize = 10_000;
 
@@ -39,11 +41,11 @@ impl Source {
     }
 
     pub(super) fn view(&self) -> SourceView {
-        let title = format!("Job {}", self.job);
+        let title = fill(tr("Job {}"), &[&self.job]);
         let Some((code, args)) = &self.texts else {
             return SourceView {
                 title,
-                note: "Nothing of this job runs here any more.",
+                note: tr("Nothing of this job runs here any more."),
                 ..SourceView::default()
             };
         };
@@ -54,7 +56,7 @@ impl Source {
         };
         SourceView {
             title,
-            note: "Exactly as it was checked against the signature, and as it runs.",
+            note: tr("Exactly as it was checked against the signature, and as it runs."),
             code: shown(code),
             args: shown(args),
             has_more,

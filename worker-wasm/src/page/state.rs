@@ -6,7 +6,7 @@ mod tests;
 pub(super) mod view;
 
 use shared::ids::WorkerId;
-use shared::wire::{ByeReason, RejectionReason};
+use shared::wire::{ByeReason, DeviceRecord, RejectionReason};
 
 use super::chart::Chart;
 use super::source::Source;
@@ -51,6 +51,8 @@ pub(super) enum Event {
     },
     /// The browser is freezing the page (`true`), or has resumed it.
     Frozen(bool),
+    /// Whether the tab is in the background.
+    Hidden(bool),
     /// The volunteer asked for the untruncated source.
     SourceWanted,
     SourceClosed,
@@ -83,6 +85,9 @@ pub(super) struct State {
     checks_without_connection: u32,
     is_frozen: bool,
     was_asleep: bool,
+    is_hidden: bool,
+    /// The server's record, without the work of this visit.
+    record: DeviceRecord,
     status: Option<RuntimeStatus>,
     chart: Chart,
     source: Option<Source>,
@@ -133,6 +138,7 @@ impl State {
                 self.was_asleep |= self.is_frozen;
                 self.is_frozen = is_frozen;
             }
+            Event::Hidden(is_hidden) => self.is_hidden = is_hidden,
             Event::SourceWanted => {
                 if let Some(source) = &mut self.source {
                     source.show_all();
@@ -179,6 +185,10 @@ impl State {
                     (self.is_full, self.checks_without_connection) = (false, 0);
                 }
                 self.status = Some(status);
+            }
+            FromRuntime::Record(record) => {
+                self.record.name = record.name;
+                self.record.totals.catch_up(record.totals);
             }
             FromRuntime::Source { job, texts } => self.source = Some(Source::new(job, texts)),
         }

@@ -1,22 +1,29 @@
 //! Messages that depend on state. Static text is in `pages/worker.html`.
 
+use shared::cores::{CoreLimit, CoreUse};
 use shared::wire::{ByeReason, RejectionReason};
 
 use super::leaks;
 use crate::page::blocked::BlockedReason;
+use crate::page::language::{fill, tr};
 use crate::rules::PauseCause;
 
 pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
     match blocked_reason {
-        BlockedReason::NoInvite => "An invite is needed",
-        BlockedReason::DeadInvite(why) if why == SESSION_OVER => "A new invite is needed",
-        BlockedReason::DeadInvite(_) => DEAD_INVITE,
-        BlockedReason::OldBrowser(_) => "This browser is too old",
-        BlockedReason::BadKey | BlockedReason::OtherKey => "Do not continue here",
-        BlockedReason::KeyChanged => "Stopped: the key has changed",
-        BlockedReason::OpenSandbox(open) if !leaks::are_found(open) => "The test did not finish",
-        BlockedReason::OpenSandbox(_) => "This browser cannot take part",
-        BlockedReason::RuntimeBroke => "Something broke",
+        BlockedReason::NoInvite => tr("An invite is needed"),
+        BlockedReason::DeadInvite(why) if [SESSION_OVER, ENDED, ABSENT].contains(&why.as_str()) => {
+            tr("A new invite is needed")
+        }
+        BlockedReason::DeadInvite(why) if why == BANNED => dismissal_headline(&ByeReason::Banned),
+        BlockedReason::DeadInvite(_) => dead_invite(),
+        BlockedReason::OldBrowser(_) => tr("This browser is too old"),
+        BlockedReason::BadKey | BlockedReason::OtherKey => tr("Do not continue here"),
+        BlockedReason::KeyChanged => tr("Stopped: the key has changed"),
+        BlockedReason::OpenSandbox(open) if !leaks::are_found(open) => {
+            tr("The test did not finish")
+        }
+        BlockedReason::OpenSandbox(_) => tr("This browser cannot take part"),
+        BlockedReason::RuntimeBroke => tr("Something broke"),
     }
 }
 
@@ -24,81 +31,90 @@ pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
 pub(super) fn blocked_reason(blocked_reason: &BlockedReason) -> String {
     match blocked_reason {
         BlockedReason::NoInvite => {
-            "This page needs an invite. Open the link, or scan the code, that you were given, \
-             or type its words here."
+            tr("This page needs an invite. Open the link, or scan the code, that you were given, \
+             or type its words here.")
                 .into()
         }
         BlockedReason::DeadInvite(why) => unauthorized(why).into(),
-        BlockedReason::OldBrowser(missing) => [
-            "It lacks ",
-            missing,
-            ". A current version of Chrome, Edge, Firefox or Safari will work.",
-        ]
-        .concat(),
+BlockedReason::OldBrowser(missing) => fill(tr("It lacks {}. A current version of Chrome, Edge, Firefox or Safari will work."), &[missing]),
         BlockedReason::BadKey => {
-            "The server's signing key cannot be used, so nothing it sends could be checked. Please \
-             tell whoever sent you here."
+            tr("The server's signing key cannot be used, so nothing it sends could be checked. Please \
+             tell whoever sent you here.")
                 .into()
         }
         BlockedReason::OtherKey => {
-            "The server signs with a different key from the one in your invite. Do not continue; ask \
-             whoever sent you here for a new link."
+            tr("The server signs with a different key from the one in your invite. Do not continue; ask \
+             whoever sent you here for a new link.")
                 .into()
         }
         BlockedReason::KeyChanged => {
-            "The server signs with a different key than before, so nothing it sends can be checked, and \
-             nothing of it runs. Ask whoever sent you here whether that is intended, and for a new link."
+            tr("The server signs with a different key than before, so nothing it sends can be checked, and \
+             nothing of it runs. Ask whoever sent you here whether that is intended, and for a new link.")
                 .into()
         }
         BlockedReason::OpenSandbox(open) => leaks::explain(open),
         BlockedReason::RuntimeBroke => {
-            "Reload this page to try again. What is finished is kept by the server.".into()
+            tr("Reload this page to try again. What is finished is kept by the server.").into()
         }
     }
 }
 
-const DEAD_INVITE: &str = "This invite does not work";
-pub(super) const FULL: &str = "This cluster is full";
-pub(super) const FULL_MEANS: &str = "Your device will try again by itself.";
+fn dead_invite() -> &'static str {
+    tr("This invite does not work")
+}
 
-pub(super) const FILTERED: &str = "The server responds, but a filter or proxy blocks the connection for work \
-                                   (WebSocket). Try another network or browser. The page keeps trying.";
-pub(super) const WAS_ASLEEP: &str =
-    "The browser had put this page to sleep. In a window of its own it stays awake.";
+pub(super) fn full() -> &'static str {
+    tr("This cluster is full")
+}
+
+pub(super) fn full_means() -> &'static str {
+    tr("Your device will try again by itself.")
+}
+
+pub(super) fn filtered() -> &'static str {
+    tr(
+        "The server responds, but a filter or proxy blocks the connection for work \
+                                   (WebSocket). Try another network or browser. The page keeps trying.",
+    )
+}
+
+pub(super) fn was_asleep() -> &'static str {
+    tr("The browser had put this page to sleep. In a window of its own it stays awake.")
+}
 
 /// Explains why an assignment was rejected.
-pub(super) const fn rejection(reason: RejectionReason) -> &'static str {
+pub(super) fn rejection(reason: RejectionReason) -> &'static str {
     match reason {
-        RejectionReason::Malformed => "not a valid signed message",
-        RejectionReason::WrongAlgorithm => "signed in a way that is not accepted",
-        RejectionReason::WrongType => "signed for another purpose",
-        RejectionReason::UnknownKey => "signed with an unknown key",
-        RejectionReason::BadSignature => "bad signature",
-        RejectionReason::NotInTree => "not covered by the signature",
-        RejectionReason::WrongVersion => "another version of the protocol",
-        RejectionReason::ForeignWorker => "meant for another device",
-        RejectionReason::ForeignSession => "meant for another session",
-        RejectionReason::Replayed => "sent before (replayed)",
-        RejectionReason::NonceCacheFull => "too many to remember",
-        RejectionReason::FromTheFuture => "signed in the future",
-        RejectionReason::LifetimeTooLong => "valid for longer than allowed",
-        RejectionReason::Expired => "expired",
-        RejectionReason::WrongContent => "code or data differ from what was signed",
-        RejectionReason::ContentUnavailable => "code or data could not be downloaded",
-        RejectionReason::ExpiredInQueue => "expired while it waited",
-        RejectionReason::Stopped => "stopped here",
-        RejectionReason::TimeUnknown => "the time was not known",
-        RejectionReason::Interrupted => "interrupted by another piece",
-        RejectionReason::JobRefused => "refused on this device",
-        RejectionReason::DataLimit => "the daily data limit is reached",
+        RejectionReason::Malformed => tr("not a valid signed message"),
+        RejectionReason::WrongAlgorithm => tr("signed in a way that is not accepted"),
+        RejectionReason::WrongType => tr("signed for another purpose"),
+        RejectionReason::UnknownKey => tr("signed with an unknown key"),
+        RejectionReason::BadSignature => tr("bad signature"),
+        RejectionReason::NotInTree => tr("not covered by the signature"),
+        RejectionReason::WrongVersion => tr("another version of the protocol"),
+        RejectionReason::ForeignWorker => tr("meant for another device"),
+        RejectionReason::ForeignSession => tr("meant for another session"),
+        RejectionReason::Replayed => tr("sent before (replayed)"),
+        RejectionReason::NonceCacheFull => tr("too many to remember"),
+        RejectionReason::FromTheFuture => tr("signed in the future"),
+        RejectionReason::LifetimeTooLong => tr("valid for longer than allowed"),
+        RejectionReason::Expired => tr("expired"),
+        RejectionReason::WrongContent => tr("code or data differ from what was signed"),
+        RejectionReason::ContentUnavailable => tr("code or data could not be downloaded"),
+        RejectionReason::ExpiredInQueue => tr("expired while it waited"),
+        RejectionReason::Stopped => tr("stopped here"),
+        RejectionReason::TimeUnknown => tr("the time was not known"),
+        RejectionReason::Interrupted => tr("interrupted by another piece"),
+        RejectionReason::JobRefused => tr("refused on this device"),
+        RejectionReason::DataLimit => tr("the daily data limit is reached"),
     }
 }
 
 pub(super) fn dismissal_headline(reason: &ByeReason) -> &'static str {
     match reason {
-        ByeReason::Unauthorized(why) if why != ENDED => DEAD_INVITE,
-        ByeReason::Banned => "This device is banned",
-        ByeReason::Full => FULL,
+        ByeReason::Unauthorized(why) if why != ENDED => dead_invite(),
+        ByeReason::Banned => tr("This device is banned"),
+        ByeReason::Full => full(),
         ByeReason::Unauthorized(_)
         | ByeReason::SessionUnknown
         | ByeReason::ForeignWorkerId
@@ -106,7 +122,7 @@ pub(super) fn dismissal_headline(reason: &ByeReason) -> &'static str {
         | ByeReason::UnsupportedVersion
         | ByeReason::Replaced
         | ByeReason::TooSlow
-        | ByeReason::ShuttingDown => "Disconnected",
+        | ByeReason::ShuttingDown => tr("Disconnected"),
     }
 }
 
@@ -116,30 +132,71 @@ pub(super) fn dismissal(reason: &ByeReason) -> &'static str {
         ByeReason::Unauthorized(why) => unauthorized(why),
         ByeReason::SessionUnknown => unauthorized(SESSION_OVER),
         ByeReason::ForeignWorkerId => {
-            "Another device uses this device's name. Try again under a new one."
+            tr("Another device uses this device's name. Try again under a new one.")
         }
-        ByeReason::ProtocolViolation | ByeReason::UnsupportedVersion => {
-            "This page and the server do not understand each other. Try again with a fresh page."
-        }
-        ByeReason::Replaced => "This device joined again elsewhere, in another tab perhaps.",
-        ByeReason::TooSlow => "The connection was too slow.",
-        ByeReason::Full => FULL_MEANS,
-        ByeReason::ShuttingDown => "The server was shut down. Try again later.",
-        ByeReason::Banned => {
+        ByeReason::ProtocolViolation | ByeReason::UnsupportedVersion => tr(
+            "This page and the server do not understand each other. Try again with a fresh page.",
+        ),
+        ByeReason::Replaced => tr("This device joined again elsewhere, in another tab perhaps."),
+        ByeReason::TooSlow => tr("The connection was too slow."),
+        ByeReason::Full => full_means(),
+        ByeReason::ShuttingDown => tr("The server was shut down. Try again later."),
+        ByeReason::Banned => tr(
             "The operator of this cluster has banned it, so nothing runs here. If that is a mistake, \
-             ask whoever sent you here: the operator can lift the ban."
-        }
+             ask whoever sent you here: the operator can lift the ban.",
+        ),
     }
 }
 
-pub(super) const fn pause(cause: PauseCause) -> &'static str {
+pub(super) fn pause(cause: PauseCause) -> &'static str {
     match cause {
-        PauseCause::Hand => "You paused it. Running pieces may finish; no new ones start.",
-        PauseCause::Unplugged => "Not plugged in, and you allow work only then.",
-        PauseCause::LowBattery => "The battery is low. Work resumes once it has recovered.",
-        PauseCause::Hidden => "This tab is hidden, and you allow work only while it is visible.",
-        PauseCause::Hours => "It is outside the hours that you allow.",
-        PauseCause::DataCap => "Your daily data limit is reached. Work resumes tomorrow.",
+        PauseCause::Hand => tr("You paused it. Running pieces may finish; no new ones start."),
+        PauseCause::Unplugged => tr("Not plugged in, and you allow work only then."),
+        PauseCause::LowBattery => tr("The battery is low. Work resumes once it has recovered."),
+        PauseCause::Hidden => {
+            tr("This tab is hidden, and you allow work only while it is visible.")
+        }
+        PauseCause::Hours => tr("It is outside the hours that you allow."),
+        PauseCause::DataCap => tr("Your daily data limit is reached. Work resumes tomorrow."),
+    }
+}
+
+/// Explains why cores are unused, and what the volunteer can do.
+pub(super) fn core_use(cores: CoreUse) -> String {
+    let why = match cores.limit {
+        CoreLimit::Server => tr("The server allows no more. Its operator can raise that limit."),
+        CoreLimit::Volunteer => tr("You can allow more under Settings."),
+        CoreLimit::Memory => {
+            tr("This job fills the memory. You can allow more memory under Settings.")
+        }
+        CoreLimit::OutOfMemory => tr(
+            "This device ran out of memory, so it uses less for a week. You can set the memory under Settings.",
+        ),
+        CoreLimit::SmallDevice => tr("The rest is kept free, so that this device stays usable."),
+        CoreLimit::Network => {
+            tr("The connection is slow, or the browser saves data. Another network may help.")
+        }
+        CoreLimit::Battery => tr("The battery is low. Plug the device in to use more."),
+        CoreLimit::Busy => tr(
+            "This device is busy with something else, so fewer pieces run at the same time for now.",
+        ),
+    };
+    fill(
+        tr("Processor cores for jobs: {} of {}. {}"),
+        &[&cores.used, &cores.total, &why],
+    )
+}
+
+pub(super) fn data_use(limit_mb: Option<u32>) -> String {
+    match limit_mb {
+        Some(limit) => fill(
+            tr("Downloads stop at {} MB a day, which you can change under Settings."),
+            &[&limit],
+        ),
+        None => {
+            tr("On this local network there is no daily limit, unless you set one under Settings.")
+                .into()
+        }
     }
 }
 
@@ -170,6 +227,8 @@ pub(super) const fn needs_invite(reason: &ByeReason) -> bool {
     }
 }
 
+pub(super) const BANNED: &str = "banned";
+const ABSENT: &str = "expired_session";
 /// The reason code for a session that an operator has ended.
 const ENDED: &str = "ended_session";
 /// The reason code for a session that the server no longer knows.
@@ -177,23 +236,25 @@ pub(super) const SESSION_OVER: &str = "unknown_session";
 
 fn unauthorized(why: &str) -> &'static str {
     match why {
-        "expired_token" => "The invite has expired. Ask for a new link.",
-        "stale_token" => "The invite was replaced by a newer one. Ask for the new link.",
-        "no_active_invite" => "No invite is active at the moment. Ask for a new link.",
-        "revoked_token" => "The invite was withdrawn. Ask whoever sent you here.",
-        "other_group" => {
-            "This device is already in another group. To move it, have that invite withdrawn, or clear this site's data in the browser."
-        }
-        "used_up_token" => "The invite has been used up. Ask for a new link.",
+        "expired_token" => tr("The invite has expired. Ask for a new link."),
+        "stale_token" => tr("The invite was replaced by a newer one. Ask for the new link."),
+        "no_active_invite" => tr("No invite is active at the moment. Ask for a new link."),
+        "revoked_token" => tr("The invite was withdrawn. Ask whoever sent you here."),
+        "other_group" => tr(
+            "This device is already in another group. To move it, have that invite withdrawn, or clear this site's data in the browser.",
+        ),
+        "used_up_token" => tr("The invite has been used up. Ask for a new link."),
         "unknown_link" => {
-            "No invite matches these words or this code. Check them, or ask for a new link."
+            tr("No invite matches these words or this code. Check them, or ask for a new link.")
         }
         "too_many_links" => {
-            "Too many invalid links were tried from this network. Try again in a minute."
+            tr("Too many invalid links were tried from this network. Try again in a minute.")
         }
-        ENDED => "The operator has disconnected this device. Ask for a new link.",
-        SESSION_OVER => "The server no longer knows this device. Ask for a new link.",
-        _ => "The invite is not valid. Check that the link is complete, or ask for a new one.",
+        BANNED => dismissal(&ByeReason::Banned),
+        ABSENT => tr("This device was away for too long. Ask for a new link."),
+        ENDED => tr("The operator has disconnected this device. Ask for a new link."),
+        SESSION_OVER => tr("The server no longer knows this device. Ask for a new link."),
+        _ => tr("The invite is not valid. Check that the link is complete, or ask for a new one."),
     }
 }
 
@@ -211,6 +272,8 @@ mod tests {
             "revoked_token",
             "used_up_token",
             "ended_session",
+            "expired_session",
+            "banned",
             "unknown_session",
             "unknown_link",
             "too_many_links",

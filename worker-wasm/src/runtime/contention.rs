@@ -43,10 +43,6 @@ impl Contention {
     pub(super) fn left_of(&self, allowed: u16) -> u16 {
         allowed.saturating_sub(self.spared).max(1)
     }
-
-    pub(super) const fn is_throttling(&self) -> bool {
-        self.spared > 0
-    }
 }
 
 #[cfg(test)]
@@ -78,20 +74,17 @@ mod tests {
     #[test]
     fn timely_pings_restore_slots_one_by_one() {
         let mut contention = after(&[300; 60]);
-        for (left, is_throttling) in [(2, true), (3, false), (3, false)] {
+        for left in [2, 3, 3] {
             for _ in 0..6 {
                 contention.observe(5, 3);
             }
-            assert_eq!(
-                (contention.left_of(3), contention.is_throttling()),
-                (left, is_throttling)
-            );
+            assert_eq!(contention.left_of(3), left);
         }
     }
 
     #[test]
     fn device_sleep_does_not_count_as_contention() {
-        assert!(!after(&[3_600_000; 9]).is_throttling());
+        assert_eq!(after(&[3_600_000; 9]).left_of(3), 3);
     }
 
     #[test]

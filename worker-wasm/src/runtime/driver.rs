@@ -8,6 +8,7 @@ mod executors;
 mod limits;
 mod link;
 mod long_shards;
+mod scripts;
 mod status;
 
 use std::cell::RefCell;
@@ -15,7 +16,9 @@ use std::rc::Rc;
 
 use indexmap::IndexMap;
 use js_sys::ArrayBuffer;
-use shared::ids::{AttemptId, JobId};
+use shared::caption::DeviceName;
+use shared::cores::CoreUse;
+use shared::ids::{AttemptId, JobId, ScriptId};
 use shared::job::FeatureSet;
 use shared::session::{Input, Session};
 use shared::time::{Millis, Reading};
@@ -23,6 +26,7 @@ use shared::wire::{ByeReason, DeviceFacts, WorkerStatus};
 use wasm_bindgen::prelude::*;
 use web_sys::MessageEvent;
 
+use super::briefings::Briefings;
 use super::event::{Emit, Event};
 use super::features;
 use super::governor::Governor;
@@ -35,6 +39,7 @@ use super::self_test::SelfTest;
 use super::socket::Socket;
 use super::traffic::{Allowance, Traffic};
 use super::uploads::{Parts, Uploads};
+use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
 use crate::runtime::contention::Contention;
 use long_shards::{LiveShard, Resuming};
@@ -117,8 +122,14 @@ struct Runtime {
     /// The last connection attempt used a WebSocket that never opened, so the next one uses the HTTP fallback.
     uses_fallback: bool,
     run_us: u64,
-    /// Units of shards that needed no executor.
-    added: u64,
+    memory: MemoryBudget,
+    /// The executors that fit into memory, kept through the gaps between the shards of current scripts.
+    fitting: Option<u16>,
+    /// `None` if all cores can be used.
+    cores: Option<CoreUse>,
+    name: Option<DeviceName>,
+    briefings: Briefings,
+    refused_scripts: Vec<ScriptId>,
     shown: Option<RuntimeStatus>,
     last_status: Millis,
     status_due: Option<Millis>,
@@ -160,7 +171,12 @@ impl Runtime {
             socket: None,
             uses_fallback: false,
             run_us: 0,
-            added: 0,
+            memory: MemoryBudget::default(),
+            fitting: None,
+            cores: None,
+            name: None,
+            briefings: Briefings::default(),
+            refused_scripts: Vec::new(),
             shown: None,
             last_status: now,
             status_due: None,
@@ -242,7 +258,10 @@ impl Runtime {
             }
             if let Some(command) = self.pool.next_command() {
                 self.execute(now, command);
-            } else if !self.start_next(now) && !self.update_worker_status(now) {
+            } else if !self.refuse_queued(now)
+                && !self.start_next(now)
+                && !self.update_worker_status(now)
+            {
                 self.to_upload.clear();
                 return;
             }

@@ -25,7 +25,7 @@ use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Message, Purpose, Work};
 use batch_size::BatchSizer;
 use crashes::Crashes;
-use current::CurrentJobs;
+use current::{Current, CurrentJobs};
 use duty_cycle::DutyCycle;
 use executor::{Executor, KEEP_IDLE_MS, Overdue, Skipped, Unreported};
 use failure::Failure;
@@ -84,7 +84,6 @@ pub(crate) struct Pool {
     /// The number of executors that were terminated while they may have been running WebAssembly.
     ended_in_wasm: u16,
     duty_cycle: DutyCycle,
-    units: u64,
     current: CurrentJobs,
     failed_starts: u32,
     /// When an interpreter was last restarted just to get a fresh one.
@@ -108,7 +107,6 @@ impl Pool {
             spinning: Vec::new(),
             ended_in_wasm: 0,
             duty_cycle: DutyCycle::default(),
-            units: 0,
             current: CurrentJobs::default(),
             failed_starts: 0,
             renewed: None,
@@ -150,20 +148,16 @@ impl Pool {
         self.ended_in_wasm
     }
 
-    /// Returns the total units of the shards that returned a value.
-    pub(crate) const fn units(&self) -> u64 {
-        self.units
+    /// Returns the current scripts in order of arrival.
+    pub(crate) fn current(&self, now: Millis) -> impl Iterator<Item = &Current> {
+        self.current.at(now, |job| self.is_running(job))
     }
 
-    /// Returns the current jobs in order of arrival, each with the indices of its running shards.
-    pub(crate) fn current(&self, now: Millis) -> Vec<(JobId, Vec<u64>)> {
-        let jobs = self.current.at(now, |job| self.is_running(job));
-        let with_shards = jobs.map(|job| {
-            let executors = self.executors.values();
-            let own = executors.filter(|it| it.job() == Some(job));
-            (job, own.filter_map(Executor::shard).collect())
-        });
-        with_shards.collect()
+    /// Returns the job of each executor that is busy with the script of `job`.
+    pub(crate) fn running_in_script(&self, job: JobId) -> impl Iterator<Item = JobId> {
+        let busy = self.executors.values().filter(|it| it.is_busy());
+        busy.filter_map(Executor::job)
+            .filter(move |it| it.script() == job.script())
     }
 
     /// Returns the payload of a job that is running or ran recently.
@@ -171,9 +165,9 @@ impl Pool {
         self.current.payload_of(job)
     }
 
-    /// Terminates the job's idle executors, and drops its payload.
+    /// Terminates the idle executors of the job's script, and drops its payload.
     pub(crate) fn forget_job(&mut self, job: JobId) {
-        self.remove_idle(|it| it == job);
+        self.remove_idle(|it| it.script() == job.script());
         self.current.forget(job);
     }
 
@@ -324,7 +318,6 @@ impl Pool {
                 if let Some((job, per_shard_us)) = reported.shard_time {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
-                self.units = self.units.saturating_add(reported.units);
                 if let Some(job) = job {
                     self.current.touch(now, job);
                 }
@@ -556,8 +549,7 @@ impl Pool {
     }
 
     fn is_running(&self, job: JobId) -> bool {
-        let mut busy = self.executors.values().filter(|it| it.is_busy());
-        busy.any(|it| it.job() == Some(job))
+        self.running_in_script(job).next().is_some()
     }
 
     fn frame_is_overdue(&self, now: Millis) -> bool {

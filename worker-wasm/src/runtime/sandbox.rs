@@ -284,6 +284,10 @@ impl Sandbox {
         self.files.insert(hash, file);
     }
 
+    pub(super) fn file(&self, hash: Digest32) -> Option<&JsValue> {
+        Some(&self.files.get(&hash)?.content)
+    }
+
     pub(super) fn forget_file(&mut self, hash: Digest32) {
         self.files.swap_remove(&hash);
     }

@@ -13,7 +13,7 @@ const MB: u64 = 1_000_000;
 const REPORTED_STEP_BYTES: u64 = 5 * MB;
 
 /// The daily data limit in MB; `None` for none. `own_mb` is the volunteer's, or 0.
-pub(super) const fn daily_limit_mb(
+pub(crate) const fn daily_limit_mb(
     own_mb: u32,
     saves_data: bool,
     is_unmetered: bool,

@@ -41,7 +41,7 @@ const fn dead_invite(explanation: &'static str) -> ErrorPage {
 }
 
 async fn check(page: &Page, state: &str, error_page: &ErrorPage) -> Result<()> {
-    let is_there = format!("document.body.dataset.state === '{state}'");
+    let is_there = format!("document.body?.dataset.state === '{state}'");
     page.wait_until_within(LIMIT, &is_there).await?;
     let text = async |id: &str| page.text(id).await;
     assert_eq!(text("#headline").await?, error_page.headline);
@@ -186,7 +186,7 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     returning.goto(&worker).await?;
     let over = ErrorPage {
         headline: "A new invite is needed",
-        ..dead_invite("no longer knows this device")
+        ..dead_invite("has disconnected this device")
     };
     check(&returning, "blocked", &over).await?;
     returning.close().await?;
@@ -202,9 +202,7 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     };
     check(tab.page(), "dismissed", &banned).await?;
     tab.page().click("#again").await?;
-    tab.wait_for_start().await?;
-    tab.page().click("#start").await?;
-    check(tab.page(), "dismissed", &banned).await?;
+    check(tab.page(), "blocked", &banned).await?;
     tab.check_console(&[])?;
     cluster.close().await
 }

@@ -91,16 +91,13 @@ async fn job_for_a_group_reaches_only_its_tabs() -> Result<()> {
     let again = WorkerTab::open_beside(browser, &member, &public).await?;
     shows_group(&again, "lab").await?;
     let office = invite_to(&api, "office")?;
-    let other = WorkerTab::open_beside(browser, &member, text(&office, "inviteUrl")?).await?;
-    other.page().click("#start").await?;
-    other.wait_for_state(&["dismissed"], LIMIT).await?;
-    assert!(
-        other
-            .page()
-            .text("#explanation")
-            .await?
-            .contains("another group")
-    );
+    let other = browser
+        .open_beside(member.page(), text(&office, "inviteUrl")?)
+        .await?;
+    other
+        .wait_until("document.body?.dataset.state === 'blocked'")
+        .await?;
+    assert!(other.text("#explanation").await?.contains("another group"));
 
     let verified = submit(&api, json!({"verifyOn": "lab"}), 200)?;
     assert_right(&api, &verified).await?;

@@ -37,7 +37,7 @@ async fn worker_page_makes_no_third_party_requests_or_console_errors() -> Result
     page.watch_requests().await?;
     let tab = WorkerTab::follow(page, &api.invite_url()?).await?;
     let page = tab.page();
-    let asker = format!("A request from {name} at {}", cluster.server.base());
+    let asker = format!("A request from {name} \u{b7} {}", cluster.server.base());
     assert_eq!(page.text(".asker").await?, asker);
     press_button(page, "#start").await?;
     tab.wait_for_state(&["idle"], LIMIT).await?;

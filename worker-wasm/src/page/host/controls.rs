@@ -19,7 +19,7 @@ type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
     pub(super) fn listen_to_buttons(&self) {
-        let plain: [Control; 17] = [
+        let plain: [Control; 20] = [
             ("start", "click", || HostEvent::StartPressed),
             ("leave", "click", || HostEvent::LeavePressed),
             ("pause-10", "click", || HostEvent::PausePressed(10)),
@@ -34,6 +34,9 @@ impl Host {
             ("settings", "input", || HostEvent::SettingsMoved),
             ("settings", "change", || HostEvent::SettingsChanged),
             ("settings", "submit", || HostEvent::SettingsChanged),
+            ("start-bar", "change", || HostEvent::SettingsChanged),
+            ("device-name", "change", || HostEvent::NameChanged),
+            ("language", "translated", || HostEvent::LanguageChanged),
             ("gpu", "offer", || HostEvent::GpuOffered(true)),
             ("gpu", "withdraw", || HostEvent::GpuOffered(false)),
             ("invite", "submit", || HostEvent::InviteTyped),
@@ -82,11 +85,20 @@ impl Host {
         form::show(&self.dom, &self.settings, self.slots);
         let is_possible = wake_lock::is_possible(&self.window);
         self.dom.set_hidden("awake-choice", !is_possible);
+        if self.facts().mobile {
+            self.dom.move_into("awake-choice", "start-bar");
+            self.dom.set_hidden("awake-advice", is_possible);
+        }
     }
 
     /// Applies and stores the form's settings, and writes the normalised values back to the form.
     pub(super) fn settings_changed(&mut self) {
-        self.settings = form::read(&self.dom, &self.settings, self.slots);
+        let before = self.settings;
+        self.settings = form::read(&self.dom, &before, self.slots);
+        if self.settings.memory_mb != before.memory_mb {
+            self.persisted.lift_memory_ceiling();
+        }
+        self.update_offer();
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.notify(&ToRuntime::Settings(self.settings));

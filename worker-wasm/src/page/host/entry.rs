@@ -13,7 +13,7 @@ use web_sys::Response;
 
 use super::{Host, HostEvent};
 use crate::bearer::request;
-use crate::messages::LinkView;
+use crate::messages::{FromRuntime, LinkView};
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{invite, strings};
@@ -48,6 +48,10 @@ impl Host {
                 let secret = self.persisted.secret(self.random16());
                 self.check_entry_with(&shared::group::with_proof(&token, &secret));
             }
+            Some(Credential::Invite(invite)) if invite::group(&invite).is_some() => {
+                let secret = self.persisted.secret(self.random16());
+                self.check_entry_with(&shared::group::append_proof(&invite, &secret));
+            }
             Some(Credential::Invite(invite)) => self.check_entry_with(&invite),
             None => {}
         }
@@ -75,14 +79,24 @@ impl Host {
         if let Some(entry) = &entry {
             self.show_group(entry.group.as_ref().map(|it| it.as_str()));
         }
-        let rejection = entry.and_then(|entry| entry.refusal);
-        let Some(reason) = rejection.filter(|_| !self.is_working) else {
+        let Some(entry) = entry.filter(|_| !self.is_working) else {
             return;
         };
+        if let Some(record) = entry.device {
+            self.state
+                .apply(Event::Runtime(FromRuntime::Record(record)));
+        }
+        let Some(reason) = entry.refusal else {
+            return;
+        };
+        // No invite lifts a ban.
+        if entry.cause.as_deref() == Some(strings::BANNED) {
+            return self.block_invite(strings::BANNED.into());
+        }
         match self.persisted.invite() {
             Some(invite) if reason == strings::SESSION_OVER => self.check_entry_with(&invite),
             Some(_) | None => {
-                let reason = self.dead_link.take().unwrap_or(reason);
+                let reason = self.dead_link.take().or(entry.cause).unwrap_or(reason);
                 self.block_invite(reason);
             }
         }

@@ -11,7 +11,6 @@ use crate::messages::{FromRuntime, JoinRequest, LinkView, RuntimeStatus, ToRunti
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{address, device};
-use crate::runtime::is_local_host;
 
 const CONTENTS_PATH: &str = "api/content/";
 /// Traffic is persisted in steps of this many bytes, so a crash loses at most one step.
@@ -51,7 +50,10 @@ impl Host {
                 self.restore_runtime_settings();
                 self.replace_frame();
             }
-            FromRuntime::NeedFrame => self.replace_frame(),
+            FromRuntime::NeedFrame => {
+                self.learn_from_crash();
+                self.replace_frame();
+            }
             FromRuntime::Joined {
                 worker,
                 token,
@@ -64,6 +66,10 @@ impl Host {
             }
             FromRuntime::Status(status) => {
                 self.count_traffic(status);
+                let ceiling_mb = self.memory.ceiling_after_crash(status.memory_mb);
+                self.persisted.prepare_for_crash(
+                    ceiling_mb.filter(|_| self.is_working && status.running > 0),
+                );
                 self.note_wait(&status.link);
                 let is_online = device::property(&self.window.navigator(), "onLine");
                 self.state
@@ -76,6 +82,7 @@ impl Host {
                 }
             }
             FromRuntime::SelfTested(_)
+            | FromRuntime::Record(_)
             | FromRuntime::Rejected { .. }
             | FromRuntime::Source { .. } => {}
         }
@@ -116,6 +123,7 @@ impl Host {
 
     /// Removes the sandbox frame and terminates the runtime.
     pub(super) fn end_work(&mut self) {
+        self.persisted.prepare_for_crash(None);
         self.is_working = false;
         self.keep_awake();
         self.frame.remove();
@@ -144,6 +152,10 @@ impl Host {
         }
         let bytes = self.persisted.add_bytes(status.day, more);
         self.traffic_today = (status.day, bytes);
+        // A lowered memory expires by the day.
+        if !is_same_day {
+            self.update_offer();
+        }
         if bytes != status.day_bytes {
             let day = status.day;
             self.notify(&ToRuntime::Traffic { day, bytes });
@@ -155,6 +167,8 @@ impl Host {
             return;
         };
         self.state.apply(Event::Started);
+        self.dom.move_into("awake-choice", "settings");
+        self.update_offer();
         self.is_working = true;
         self.keep_awake();
         self.notify(&ToRuntime::Join(Box::new(join_request)));
@@ -174,8 +188,7 @@ impl Host {
             contents_url: address::below_base(&self.document, CONTENTS_PATH)?.href(),
             device: self.facts(),
             is_webkit: device::is_webkit(&self.window),
-            is_unmetered: is_local_host(&self.window.location().hostname().ok()?)
-                || self.document.body()?.has_attribute("data-unattended"),
+            is_unmetered: self.is_unmetered(),
         })
     }
 

@@ -38,11 +38,11 @@ fn status(link: LinkView) -> RuntimeStatus {
         unconfirmed: 0,
         done: 0,
         run_ms: 0,
-        units: 0,
         uptime_s: 0,
         pause: None,
         is_finishing: false,
-        is_slowed: false,
+        cores: None,
+        memory_mb: 0,
         is_loading: false,
         reached_limit_mb: None,
         has_runaway_code: false,
@@ -260,7 +260,7 @@ fn full_server_is_distinguished_from_unreachable_server() {
     let full = |state| {
         (
             state,
-            strings::FULL.to_owned(),
+            strings::full().to_owned(),
             "Next try in 4 s.".to_owned(),
         )
     };
@@ -268,7 +268,7 @@ fn full_server_is_distinguished_from_unreachable_server() {
     state.apply(Event::Started);
     let refused = || Event::Runtime(FromRuntime::Status(status(waiting(4_000))));
     state.apply(refused());
-    assert_ne!(view_of(&state).1, strings::FULL);
+    assert_ne!(view_of(&state).1, strings::full());
     state.apply(entry_checked(true));
     assert_eq!(view_of(&state), full("connecting"));
     let joined = status(LinkView::Joined);
@@ -276,7 +276,7 @@ fn full_server_is_distinguished_from_unreachable_server() {
     state.apply(refused());
     assert_ne!(
         view_of(&state).1,
-        strings::FULL,
+        strings::full(),
         "the worker has joined since"
     );
     let sent_away = status(LinkView::Waiting {
@@ -295,11 +295,11 @@ fn blocked_websocket_is_distinguished_from_unreachable_server() {
     state.apply(entry_checked(false));
     state.apply(Event::Started);
     for times in 0..2 {
-        assert_ne!(state.view().explanation, strings::FILTERED, "{times}");
+        assert_ne!(state.view().explanation, strings::filtered(), "{times}");
         state.apply(refused());
         state.apply(entry_checked(false));
     }
-    assert_eq!(state.view().explanation, strings::FILTERED);
+    assert_eq!(state.view().explanation, strings::filtered());
     let nothing = Event::EntryChecked {
         has_responded: false,
         is_full: false,
@@ -312,7 +312,7 @@ fn blocked_websocket_is_distinguished_from_unreachable_server() {
     state.apply(refused());
     assert_ne!(
         state.view().explanation,
-        strings::FILTERED,
+        strings::filtered(),
         "a connection has succeeded since"
     );
 }
@@ -323,12 +323,12 @@ fn resumed_page_explains_that_it_was_frozen() {
     state.apply(Event::Frozen(false));
     assert_ne!(
         state.view().explanation,
-        strings::WAS_ASLEEP,
+        strings::was_asleep(),
         "it just opened"
     );
     state.apply(Event::Frozen(true));
     state.apply(Event::Frozen(false));
-    assert_eq!(state.view().explanation, strings::WAS_ASLEEP);
+    assert_eq!(state.view().explanation, strings::was_asleep());
 }
 
 #[test]
@@ -345,7 +345,8 @@ fn idle_job_is_unlisted_while_paused_or_finishing() {
         let mut status = status(LinkView::Joined);
         status.jobs = vec![JobView {
             job: JobId::from_bytes([1; 16]),
-            shards: Vec::new(),
+            purpose: None,
+            has_steps: false,
             progress: None,
         }];
         change(&mut status);
@@ -429,7 +430,8 @@ fn mode_stays_running_with_queued_shards_or_recent_jobs() {
     let mut between = status(LinkView::Joined);
     between.jobs = vec![JobView {
         job: JobId::from_bytes([1; 16]),
-        shards: Vec::new(),
+        purpose: None,
+        has_steps: false,
         progress: None,
     }];
     assert_eq!(working(between).view().state, "running");
@@ -450,30 +452,49 @@ fn reconnecting_page_shows_the_reason() {
 }
 
 #[test]
-fn job_line_lists_running_shards_in_order() {
-    let shards = |shards: std::ops::Range<u64>| {
-        line_of(&JobView {
+fn job_line_shows_purpose_and_progress() {
+    let line = |purpose, has_steps| {
+        let line = line_of(&JobView {
             job: JobId::from_bytes([0xab; 16]),
-            // Shards come in the order of their executors, not sorted.
-            shards: shards.rev().collect(),
-            progress: None,
-        })
-        .text
+            purpose,
+            has_steps,
+            progress: Some(42),
+        });
+        [line.text, line.progress]
     };
-    assert_eq!(shards(0..0), "Job abababab");
-    assert_eq!(shards(7..8), "Job abababab, piece 7");
-    assert_eq!(shards(7..9), "Job abababab, pieces 7, 8");
-    assert!(shards(0..9).ends_with(", 7, \u{2026}"));
+    assert_eq!(line(None, false), ["Job abababab", "42\u{a0}% done"]);
+    assert_eq!(
+        line("Malaria".parse().ok(), true),
+        ["Malaria", "Current step: 42\u{a0}% done"]
+    );
 }
 
 #[test]
-fn job_line_shows_shard_progress() {
-    let line = line_of(&JobView {
-        job: JobId::from_bytes([0xab; 16]),
-        shards: vec![7],
-        progress: Some(42),
+fn title_of_a_hidden_tab_keeps_changing() {
+    let title = |uptime_s, is_hidden| {
+        let mut state = working(RuntimeStatus {
+            uptime_s,
+            ..status(LinkView::Joined)
+        });
+        state.apply(Event::Hidden(is_hidden));
+        state.view().title
+    };
+    assert_ne!(title(36_000, true), title(36_060, true));
+    assert_eq!(title(36_000, false), title(36_060, false));
+}
+
+#[test]
+fn counter_continues_the_stored_total_and_never_falls() {
+    let mut state = working(RuntimeStatus {
+        done: 3,
+        ..status(LinkView::Joined)
     });
-    assert_eq!(line.text, "Job abababab, piece 7: 42\u{a0}% done");
+    for shards in [530, 528] {
+        let mut record = DeviceRecord::default();
+        record.totals.shards = shards;
+        state.apply(Event::Runtime(FromRuntime::Record(record)));
+        assert_eq!(state.view().done, "533");
+    }
 }
 
 #[test]

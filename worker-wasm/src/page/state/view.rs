@@ -6,12 +6,10 @@ use shared::wire::ByeReason;
 use super::{Mode, Rejection, State};
 use crate::messages::{JobView, LinkView, RuntimeStatus};
 use crate::page::blocked::BlockedReason;
+use crate::page::language::{fill, tr};
 use crate::page::source::{Source, SourceView};
 use crate::page::{format, leaks, strings};
 use crate::rules::PauseCause;
-
-/// The maximum number of shard indices listed per job.
-const MAX_NAMED: usize = 8;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::page) struct View {
@@ -37,7 +35,8 @@ pub(in crate::page) struct View {
     /// The label of the button that ends a pause; empty hides it.
     pub(in crate::page) resume_label: &'static str,
     pub(in crate::page) are_settings_shown: bool,
-    pub(in crate::page) is_slowed: bool,
+    /// Why cores are unused; empty if none are.
+    pub(in crate::page) cores: String,
     pub(in crate::page) has_runaway_code: bool,
     pub(in crate::page) has_gpu_overrun: bool,
     /// The notice that the daily data limit is reached; empty for none.
@@ -53,7 +52,11 @@ pub(in crate::page) struct View {
     pub(in crate::page) waiting: String,
     pub(in crate::page) unconfirmed: String,
     pub(in crate::page) slots: String,
-    pub(in crate::page) units: String,
+    pub(in crate::page) title: String,
+    /// The totals of earlier visits, until Start; empty if there are none.
+    pub(in crate::page) thanks: String,
+    /// The notice that an admin has named the device; empty for none.
+    pub(in crate::page) given_name: String,
     pub(in crate::page) computing_time: String,
     pub(in crate::page) uptime: String,
     pub(in crate::page) traffic: String,
@@ -70,6 +73,7 @@ pub(in crate::page) struct View {
 pub(in crate::page) struct JobLine {
     pub(in crate::page) job: JobId,
     pub(in crate::page) text: String,
+    pub(in crate::page) progress: String,
 }
 
 impl State {
@@ -89,12 +93,34 @@ impl State {
         let is_open = pause.is_none() && !is_finishing;
         // There is nothing to pause or finish before the worker has joined.
         let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
+        let earlier = self.record.totals;
+        let done = format::grouped(
+            earlier
+                .shards
+                .saturating_add(status.map_or(0, |it| it.done)),
+        );
+        let computing_time =
+            format::duration((earlier.compute_us / 1000 + status.map_or(0, |it| it.run_ms)) / 1000);
         View {
             state: mode.word(),
-            cause: match self.bye() {
-                Some(ByeReason::Banned) => "banned",
-                Some(_) | None => pause.map_or("", |it| strings::pause_word(it.cause)),
+            cause: match self.is_banned() {
+                true => "banned",
+                false => pause.map_or("", |it| strings::pause_word(it.cause)),
             },
+            title: self.title(headline),
+            thanks: match earlier.shards {
+                0 => String::new(),
+                _ => fill(
+                    tr("Thank you! Computing time so far: {}. Pieces done: {}."),
+                    &[&computing_time, &done],
+                ),
+            },
+            given_name: self.record.name.as_ref().map_or_else(String::new, |name| {
+                fill(
+                    tr("The operator has named this device “{}”."),
+                    &[&name.as_str()],
+                )
+            }),
             headline: headline.into(),
             explanation,
             countdown: self.countdown(),
@@ -104,9 +130,9 @@ impl State {
                 .as_deref()
                 .map_or_else(String::new, format::group_hex),
             start_label: if self.is_returning {
-                "Start again"
+                tr("Start again")
             } else {
-                "Start"
+                tr("Start")
             },
             can_start: mode == Mode::Ready,
             is_consent_shown: !self.is_started,
@@ -118,12 +144,15 @@ impl State {
                 && status.is_some_and(|it| it.running > 0),
             resume_label: match pause {
                 Some(_) if is_finishing => "",
-                Some(_) if is_manual => "Resume",
-                Some(_) => "Compute anyway",
+                Some(_) if is_manual => tr("Resume"),
+                Some(_) => tr("Compute anyway"),
                 None => "",
             },
             are_settings_shown: can_leave || matches!(mode, Mode::Preparing | Mode::Ready),
-            is_slowed: can_leave && status.is_some_and(|it| it.is_slowed),
+            cores: status
+                .and_then(|it| it.cores)
+                .filter(|_| can_leave)
+                .map_or_else(String::new, strings::core_use),
             has_runaway_code: status.is_some_and(|it| it.has_runaway_code),
             has_gpu_overrun: status.is_some_and(|it| it.has_gpu_overrun),
             data_limit: match status
@@ -131,10 +160,13 @@ impl State {
                 .filter(|_| can_leave)
             {
                 Some(limit) if pause.is_some() => {
-                    format!("Today's data limit of {limit} MB is reached.")
+                    fill(tr("Today's data limit of {} MB is reached."), &[&limit])
                 }
-                Some(limit) => format!(
-                    "Today's data limit of {limit} MB holds back work that needs more data. Other work goes on."
+                Some(limit) => fill(
+                    tr(
+                        "Today's data limit of {} MB holds back work that needs more data. Other work goes on.",
+                    ),
+                    &[&limit],
                 ),
                 None => String::new(),
             },
@@ -151,13 +183,12 @@ impl State {
             },
             is_invite_asked: self.needs_invite(mode),
             again_label: self.again_label(mode),
-            done: count(|status| status.done),
+            done,
             running: count(|status| status.running.into()),
             waiting: count(|status| status.queued.into()),
             unconfirmed: count(|status| status.unconfirmed.into()),
             slots: count(|status| status.slots.into()),
-            units: count(|status| status.units),
-            computing_time: format::duration(status.map_or(0, |status| status.run_ms / 1000)),
+            computing_time,
             uptime: format::duration(status.map_or(0, |status| status.uptime_s.into())),
             traffic: format::bytes(status.map_or(0, |status| status.day_bytes)),
             chart: self.chart.points(),
@@ -174,13 +205,30 @@ impl State {
         }
     }
 
+    /// Chrome's Memory Saver discards a hidden tab after some hours, unless its title has changed in the background. Locks
+    /// and CPU use do not count, so a hidden tab shows its uptime.
+    fn title(&self, headline: &str) -> String {
+        let minutes = self
+            .status
+            .as_ref()
+            .filter(|_| self.is_hidden)
+            .map(|it| it.uptime_s / 60);
+        let uptime = minutes.map_or_else(String::new, |it| format!(" {}:{:02}", it / 60, it % 60));
+        format!("{headline}{uptime} \u{b7} {}", tr("Lend computing time"))
+    }
+
+    fn is_banned(&self) -> bool {
+        self.bye() == Some(&ByeReason::Banned)
+            || matches!(&self.blocked_reason, Some(BlockedReason::DeadInvite(why)) if why == strings::BANNED)
+    }
+
     /// Whether the volunteer needs a new invite to continue.
     fn needs_invite(&self, mode: Mode) -> bool {
         match mode {
-            Mode::Blocked => matches!(
-                self.blocked_reason,
-                Some(BlockedReason::NoInvite | BlockedReason::DeadInvite(_))
-            ),
+            Mode::Blocked => match &self.blocked_reason {
+                Some(BlockedReason::DeadInvite(why)) => why != strings::BANNED,
+                other => *other == Some(BlockedReason::NoInvite),
+            },
             Mode::Dismissed => self.bye().is_some_and(strings::needs_invite),
             Mode::Preparing
             | Mode::Ready
@@ -197,12 +245,15 @@ impl State {
 
     fn again_label(&self, mode: Mode) -> &'static str {
         match mode {
-            Mode::Left => "Join again",
-            Mode::Dismissed if !self.needs_invite(mode) => "Try again",
+            Mode::Left => tr("Join again"),
+            Mode::Blocked if self.is_banned() => tr("Try again"),
+            Mode::Dismissed if !self.needs_invite(mode) => tr("Try again"),
             Mode::Blocked => match &self.blocked_reason {
-                Some(BlockedReason::RuntimeBroke) => "Reload",
-                Some(BlockedReason::KeyChanged) => "Check the key again",
-                Some(BlockedReason::OpenSandbox(open)) if !leaks::are_found(open) => "Try again",
+                Some(BlockedReason::RuntimeBroke) => tr("Reload"),
+                Some(BlockedReason::KeyChanged) => tr("Check the key again"),
+                Some(BlockedReason::OpenSandbox(open)) if !leaks::are_found(open) => {
+                    tr("Try again")
+                }
                 Some(_) | None => "",
             },
             Mode::Preparing
@@ -221,10 +272,10 @@ impl State {
     fn words(&self, mode: Mode) -> (&'static str, String) {
         match mode {
             Mode::Preparing if self.is_server_unreachable => (
-                "The server is not responding",
-                "Check the connection of this device. The page keeps trying.".into(),
+                tr("The server is not responding"),
+                tr("Check the connection of this device. The page keeps trying.").into(),
             ),
-            Mode::Preparing => ("One moment", "Checking this browser and the server.".into()),
+            Mode::Preparing => (tr("One moment"), tr("Checking this browser and the server.").into()),
             Mode::Blocked => self.blocked_reason.as_ref().map_or_else(
                 || ("", String::new()),
                 |blocked_reason| {
@@ -235,23 +286,23 @@ impl State {
                 },
             ),
             Mode::Ready if self.is_returning => (
-                "Welcome back",
-                "Nothing runs until you press Start again.".into(),
+                tr("Welcome back"),
+                tr("Nothing runs until you press Start again.").into(),
             ),
             Mode::Ready => (
-                "Ready when you are",
-                "Nothing runs until you press Start.".into(),
+                tr("Ready when you are"),
+                tr("Nothing runs until you press Start.").into(),
             ),
-            Mode::Connecting if self.is_full() => (strings::FULL, strings::FULL_MEANS.into()),
+            Mode::Connecting if self.is_full() => (strings::full(), strings::full_means().into()),
             Mode::Connecting => match self.status.as_ref().map(|status| &status.link) {
                 Some(LinkView::Waiting {
                     reason: Some(reason),
                     ..
-                }) => ("Not admitted yet", strings::dismissal(reason).into()),
-                Some(_) if self.is_filtered() => ("Connecting", strings::FILTERED.into()),
+                }) => (tr("Not admitted yet"), strings::dismissal(reason).into()),
+                Some(_) if self.is_filtered() => (tr("Connecting"), strings::filtered().into()),
                 Some(LinkView::Waiting { reason: None, .. }) => (
-                    "Connecting",
-                    "The server is not responding. The page keeps trying.".into(),
+                    tr("Connecting"),
+                    tr("The server is not responding. The page keeps trying.").into(),
                 ),
                 Some(
                     LinkView::Connecting
@@ -259,56 +310,54 @@ impl State {
                     | LinkView::Left
                     | LinkView::Dismissed(_),
                 )
-                | None => ("Connecting", "Joining the cluster.".into()),
+                | None => (tr("Connecting"), tr("Joining the cluster.").into()),
             },
-            Mode::Checking => ("Verifying", "Asking the server for the exact time.".into()),
+            Mode::Checking => (tr("Verifying"), tr("Asking the server for the exact time.").into()),
             Mode::Idle | Mode::Running if self.status.as_ref().is_some_and(|it| it.is_loading) => (
-                "Loading",
-                "Getting a program and its libraries ready. This can take a minute the first time."
+                tr("Loading"),
+                tr("Getting a program and its libraries ready. This can take a minute the first time.")
                     .into(),
             ),
             Mode::Idle => (
-                "Waiting for work",
+                tr("Waiting for work"),
                 if self.was_asleep {
-                    strings::WAS_ASLEEP
+                    strings::was_asleep()
                 } else {
-                    "Connected. Work starts by itself as long as this page is open."
+                    tr("Connected. Work starts by itself as long as this page is open.")
                 }
                 .into(),
             ),
             Mode::Running => (
-                "Computing",
+                tr("Computing"),
                 if self.was_asleep {
-                    strings::WAS_ASLEEP
+                    strings::was_asleep()
                 } else {
-                    "Keep this page open. You can use this device as always."
+                    tr("Keep this page open. You can use this device as always.")
                 }
                 .into(),
             ),
             Mode::Paused => (
-                "Paused",
+                tr("Paused"),
                 self.pause()
                     .map_or("", |it| strings::pause(it.cause))
                     .into(),
             ),
             Mode::Finishing => (
-                "Finishing",
-                "Nothing more starts. The page leaves once the server has every result.".into(),
+                tr("Finishing"),
+                tr("Nothing more starts. The page leaves once the server has every result.").into(),
             ),
             Mode::Reconnecting => (
                 if self.is_full() {
-                    strings::FULL
+                    strings::full()
                 } else {
-                    "Reconnecting"
+                    tr("Reconnecting")
                 },
-                format!(
-                    "{} Finished results are kept and sent again.",
-                    self.why_lost()
+                fill(tr("{} Finished results are kept and sent again."), &[&self.why_lost()]
                 ),
             ),
             Mode::Left => (
-                "You have left",
-                "Nothing runs here any more. Thank you. You can close this page.".into(),
+                tr("You have left"),
+                tr("Nothing runs here any more. Thank you. You can close this page.").into(),
             ),
             Mode::Dismissed => self.bye().map_or_else(
                 || ("", String::new()),
@@ -328,22 +377,22 @@ impl State {
                 reason: Some(reason),
                 ..
             }) => strings::dismissal(reason),
-            Some(_) | None if self.is_full => strings::FULL_MEANS,
-            Some(_) | None if self.is_offline => "This device is offline.",
-            Some(_) | None if self.is_filtered() => strings::FILTERED,
-            Some(_) | None => "The connection was lost.",
+            Some(_) | None if self.is_full => strings::full_means(),
+            Some(_) | None if self.is_offline => tr("This device is offline."),
+            Some(_) | None if self.is_filtered() => strings::filtered(),
+            Some(_) | None => tr("The connection was lost."),
         }
     }
 
     fn countdown(&self) -> String {
         let ends_in_s = self.pause().and_then(|it| it.ends_in_s);
         if let Some(seconds) = ends_in_s.filter(|_| self.mode() == Mode::Paused) {
-            return format!("Resumes in {}.", format::duration(seconds.into()));
+            return fill(tr("Resumes in {}."), &[&format::duration(seconds.into())]);
         }
         match self.status.as_ref().map(|status| &status.link) {
             Some(LinkView::Waiting { retry_in_ms, .. }) if !self.is_leaving => {
                 let seconds = u64::from(retry_in_ms.div_ceil(1000));
-                format!("Next try in {}.", format::duration(seconds))
+                fill(tr("Next try in {}."), &[&format::duration(seconds)])
             }
             Some(
                 LinkView::Waiting { .. }
@@ -358,9 +407,12 @@ impl State {
 
     fn self_test(&self) -> String {
         let Some(probes) = self.probes else {
-            return "Testing the sandbox on this device.".into();
+            return tr("Testing the sandbox on this device.").into();
         };
-        format!("Sandbox tested on this device: all {probes} attempts to get out were blocked.")
+        fill(
+            tr("Sandbox tested on this device: all {} attempts to get out were blocked."),
+            &[&probes],
+        )
     }
 
     /// Lists the rejected assignments, unless the headline already reports a changed key.
@@ -378,27 +430,21 @@ impl State {
 }
 
 pub(super) fn line_of(job: &JobView) -> JobLine {
-    let id = job.job.to_string();
-    let mut text = format!("Job {}", id.get(..8).unwrap_or_default());
-    // An insertion sort: the standard library's would add almost 2 KB to the page.
-    let mut shards = Vec::new();
-    for &shard in &job.shards {
-        shards.insert(shards.partition_point(|&it| it < shard), shard);
+    let text = match &job.purpose {
+        Some(purpose) => purpose.as_str().into(),
+        None => fill(
+            tr("Job {}"),
+            &[&job.job.to_string().get(..8).unwrap_or_default()],
+        ),
+    };
+    let progress = match job.progress {
+        Some(percent) if job.has_steps => fill(tr("Current step: {}\u{a0}% done"), &[&percent]),
+        Some(percent) => fill(tr("{}\u{a0}% done"), &[&percent]),
+        None => String::new(),
+    };
+    JobLine {
+        job: job.job,
+        text,
+        progress,
     }
-    for (index, shard) in shards.iter().enumerate() {
-        text += match index {
-            0 if shards.len() == 1 => ", piece ",
-            0 => ", pieces ",
-            _ => ", ",
-        };
-        if index == MAX_NAMED {
-            text.push('\u{2026}');
-            break;
-        }
-        text += &shard.to_string();
-    }
-    if let Some(percent) = job.progress {
-        text += &format!(": {percent}\u{a0}% done");
-    }
-    JobLine { job: job.job, text }
 }

@@ -1,5 +1,6 @@
 //! Handling of the volunteer's commands, settings and pause rules.
 
+use shared::cores::CoreLimit;
 use shared::ids::JobId;
 use shared::session::{Input, LinkStatus, Session};
 use shared::time::{Reading, UnixMillis};
@@ -12,7 +13,7 @@ use crate::rules::Conditions;
 use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
 use crate::runtime::gpu;
 use crate::runtime::traffic::Traffic;
-use crate::slots::{executor_memory_mb, slots_of};
+use crate::slots::core_use;
 
 impl Runtime {
     pub(super) fn on_page_message(
@@ -50,26 +51,21 @@ impl Runtime {
                     self.pool.stop_gpu_jobs(now.mono);
                 }
             }
-            ToRuntime::RefuseJob(job) => {
-                self.refuse_job(now, job, "by you");
-                self.pool.forget_job(job);
+            ToRuntime::RefuseJob(job) => self.refuse_script(now, job),
+            ToRuntime::Memory(budget) => {
+                self.memory = budget;
+                self.pool.set_memory(budget.executors_mb);
             }
+            ToRuntime::Name(name) => self.name = name,
         }
         self.govern(now);
     }
 
-    /// Sends a job's verified code and args to the page.
-    pub(super) fn show_job(&self, job: JobId) {
-        let payload = self.pool.payload_of(job);
-        let texts = payload.map(|payload| (payload.code.to_string(), payload.args.to_string()));
-        self.notify(&FromRuntime::Source { job, texts });
-    }
-
-    pub(super) fn refuse_job(&mut self, now: Reading, job: JobId, why: &str) {
+    pub(super) fn refuse_job(&mut self, now: Reading, job: JobId, detail: String) {
         self.input(now, Input::RefuseJob(job));
         self.notify(&FromRuntime::Rejected {
             reason: RejectionReason::JobRefused,
-            detail: format!("{why}: job {job}"),
+            detail,
         });
     }
 
@@ -94,6 +90,7 @@ impl Runtime {
         self.minute = (minutes % a_day) as u16;
         self.traffic.turn_to(minutes / a_day);
         self.set_slots(now);
+        self.request_briefing(now);
         while let Some(action) = self.next_action(now) {
             self.input(
                 now,
@@ -135,13 +132,29 @@ impl Runtime {
     /// Sets the slots to the minimum that the device, volunteer and server allow, less those lost to CPU contention or
     /// runaway code.
     pub(super) fn set_slots(&mut self, now: Reading) {
-        self.pool.set_memory(executor_memory_mb(&self.device));
         let slots = self.contention.left_of(self.allowed_slots());
         let slots = slots.saturating_sub(self.runaway_slots()).max(1);
         if slots != self.pool.slots() {
             self.pool.set_slots(slots);
             self.input(now, Input::Slots(slots));
         }
+        let earlier = self
+            .fitting
+            .filter(|_| self.pool.current(now.mono).next().is_some());
+        self.fitting = self.pool.fitting_executors().or(earlier);
+        let memory = if self.memory.is_lowered {
+            CoreLimit::OutOfMemory
+        } else {
+            CoreLimit::Memory
+        };
+        let [server, volunteer] = self.chosen_limits();
+        let limits = [
+            server,
+            volunteer,
+            (memory, self.fitting),
+            (CoreLimit::Busy, Some(slots)),
+        ];
+        self.cores = Some(core_use(&self.device, &limits)).filter(|it| it.used < it.total);
     }
 
     /// Returns the number of slots lost to terminated WebAssembly that WebKit keeps running.
@@ -155,11 +168,15 @@ impl Runtime {
     }
 
     pub(super) fn allowed_slots(&self) -> u16 {
+        core_use(&self.device, &self.chosen_limits()).used
+    }
+
+    fn chosen_limits(&self) -> [(CoreLimit, Option<u16>); 2] {
         let limits = self.session.as_ref().and_then(Session::limits);
-        let by_server = limits.map(|limits| limits.max_slots.max(1));
         let wanted = self.governor.settings.threads;
-        let by_volunteer = (wanted > 0).then_some(wanted);
-        let caps = [by_server, by_volunteer].into_iter().flatten();
-        caps.fold(slots_of(&self.device), u16::min)
+        [
+            (CoreLimit::Server, limits.map(|it| it.max_slots)),
+            (CoreLimit::Volunteer, (wanted > 0).then_some(wanted)),
+        ]
     }
 }

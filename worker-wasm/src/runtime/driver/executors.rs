@@ -143,7 +143,7 @@ impl Runtime {
                 self.input(now, Input::Skipped(attempts));
             }
             Command::RefuseJob(job) => {
-                self.refuse_job(now, job, "it broke the sandbox");
+                self.refuse_job(now, job, format!("it broke the sandbox: job {job}"));
             }
         }
     }
@@ -203,7 +203,6 @@ impl Runtime {
             Some(work) if task.resumes() => self.resume(work),
             Some(work) => self.give(now, work),
             None => {
-                self.added += run.shards().len() as u64;
                 self.finished(now, computed(&run));
             }
         }
@@ -217,6 +216,7 @@ impl Runtime {
             self.execute(now, Command::Interrupted(attempts.collect()));
         } else {
             self.pool.give(now.mono, work);
+            self.request_briefing(now);
         }
     }
 

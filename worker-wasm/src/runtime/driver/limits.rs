@@ -11,7 +11,6 @@ use super::Runtime;
 use crate::rules::is_past_data_cap;
 use crate::runtime::traffic::daily_limit_mb;
 use crate::runtime::work::Work;
-use crate::slots::max_required_memory_mb;
 
 /// Beyond the limit, a job still runs if its items and results are smaller than this, in bytes each.
 pub(super) const LIGHT_BYTES: usize = 4096;
@@ -78,7 +77,7 @@ impl Runtime {
         let mut status = WorkerStatus {
             files: self.file_lists.clone(),
             uploading: self.uploads.jobs(),
-            memory_mb: max_required_memory_mb(&self.device),
+            memory_mb: self.memory.job_mb,
             features: FeatureSet::new(self.gpu.is_offered(), self.features.wasm()),
             data_left: self.data_limit_mb(now).map(|it| self.traffic.left_of(it)),
             ..self.pool.status(now.mono)

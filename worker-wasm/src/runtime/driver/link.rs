@@ -92,7 +92,7 @@ impl Runtime {
                 self.forget_live(&|it| attempts.contains(&it));
                 self.pool.stop(now.mono, &attempts);
             }
-            Action::Notice(notice) => self.noticed(notice),
+            Action::Notice(notice) => self.noticed(now, notice),
         }
     }
 
@@ -127,9 +127,15 @@ impl Runtime {
         }
     }
 
-    pub(super) fn noticed(&mut self, notice: Notice) {
+    pub(super) fn noticed(&mut self, now: Reading, notice: Notice) {
         match notice {
-            Notice::Joined | Notice::Renewed => self.joined(),
+            Notice::Joined => {
+                self.joined();
+                self.briefings.reconnected();
+                self.request_briefing(now);
+            }
+            Notice::Renewed => self.joined(),
+            Notice::Briefing(briefing) => self.briefed(now, *briefing),
             Notice::Rejected { reason, detail } => {
                 self.notify(&FromRuntime::Rejected { reason, detail });
             }

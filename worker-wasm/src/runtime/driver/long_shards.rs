@@ -5,7 +5,7 @@ use shared::ids::{AttemptId, JobId};
 use shared::limits::{MAX_CHECKPOINT_BYTES, MAX_LOG_LINES};
 use shared::session::Input;
 use shared::time::{Millis, Reading};
-use shared::wire::{FULL_PROGRESS, ShardUpdate};
+use shared::wire::ShardUpdate;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{AbortController, AbortSignal};
@@ -243,15 +243,6 @@ impl Runtime {
         let (_, attempt, _) = self.pool.shard_of(id, *row as u64)?;
         let index = self.restored.iter().position(|(it, _)| *it == attempt)?;
         Some(self.restored.swap_remove(index).1)
-    }
-
-    /// The mean progress of a job's running shards, in percent.
-    pub(super) fn progress_of(&self, job: JobId) -> Option<u8> {
-        let own = self.live.iter().filter(|it| it.job == job);
-        let reported = own.filter_map(|it| it.update.progress);
-        let (sum, count) =
-            reported.fold((0, 0), |(sum, count), it| (sum + u32::from(it), count + 1));
-        Some((100 * sum).checked_div(count * u32::from(FULL_PROGRESS))? as u8)
     }
 
     /// Returns the checkpoint's URL and the session token.

@@ -4,7 +4,7 @@ use shared::session::{LinkStatus, StopReason};
 use shared::time::{Millis, Reading};
 
 use super::{Runtime, SECOND_MS};
-use crate::messages::{FromRuntime, JobView, LinkView, RuntimeStatus};
+use crate::messages::{FromRuntime, LinkView, RuntimeStatus};
 
 impl Runtime {
     /// Sends the status to the page, if one is due and it has changed.
@@ -36,11 +36,11 @@ impl Runtime {
             unconfirmed: count(status.undisposed),
             done: status.disposed,
             run_ms: self.run_us / 1000,
-            units: self.pool.units() + self.added,
             uptime_s: (now.mono.since(self.joined_at) / SECOND_MS) as u32,
             pause: self.governor.pause_view(now),
             is_finishing: self.governor.is_finishing(),
-            is_slowed: self.contention.is_throttling(),
+            cores: self.cores,
+            memory_mb: self.pool.used_memory_mb(),
             has_runaway_code: self.runaway_slots() > 0,
             has_gpu_overrun: self.gpu.has_overrun,
             is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
@@ -49,16 +49,6 @@ impl Runtime {
             day_bytes: self.traffic.bytes,
             jobs: self.jobs(now.mono),
         })
-    }
-
-    pub(super) fn jobs(&self, now: Millis) -> Vec<JobView> {
-        let jobs = self.pool.current(now).into_iter();
-        jobs.map(|(job, shards)| JobView {
-            job,
-            shards,
-            progress: self.progress_of(job),
-        })
-        .collect()
     }
 
     pub(super) fn link_view(&self, link: LinkStatus, now: Millis) -> LinkView {

@@ -1,67 +1,90 @@
-//! Recently active jobs, which the page lists with their source.
+//! Recently active scripts, which the page lists with their source.
 
 use std::rc::Rc;
 
-use indexmap::IndexMap;
 use shared::ids::JobId;
 use shared::time::Millis;
+use shared::wire::MAX_BRIEFED_JOBS;
 
 use crate::runtime::work::{JobPayload, Work};
 
 /// A job stays listed this long after its last activity, so that short shards do not make it flicker.
 pub(super) const CURRENT_MS: u64 = 2_000;
-const MAX_CURRENT: usize = 4;
 
+/// One entry for each script, which any of its jobs addresses.
 #[derive(Debug, Default)]
-pub(super) struct CurrentJobs(IndexMap<JobId, Current>);
+pub(super) struct CurrentJobs(Vec<Current>);
 
-/// A job's latest payload, and the time of its last activity.
 #[derive(Debug)]
-struct Current {
+pub(crate) struct Current {
+    pub(crate) first: JobId,
+    /// The payload of the latest job.
     payload: Rc<JobPayload>,
+    pub(crate) has_steps: bool,
+    /// The time of the last activity.
     at: Millis,
 }
 
 impl CurrentJobs {
-    /// Returns the jobs that are running or were recently active, in order of arrival.
+    /// Returns the scripts that are running or were recently active, in order of arrival.
     pub(super) fn at(
         &self,
         now: Millis,
         is_running: impl Fn(JobId) -> bool,
-    ) -> impl Iterator<Item = JobId> {
-        let jobs = self.0.iter();
-        jobs.filter(move |(job, it)| now.since(it.at) < CURRENT_MS || is_running(**job))
-            .map(|(job, _)| *job)
+    ) -> impl Iterator<Item = &Current> {
+        self.0
+            .iter()
+            .filter(move |it| now.since(it.at) < CURRENT_MS || is_running(it.first))
     }
 
     pub(super) fn payload_of(&self, job: JobId) -> Option<&JobPayload> {
-        self.0.get(&job).map(|it| &*it.payload)
+        Some(&self.0[self.position(job)?].payload)
     }
 
     /// Records that work of a job has arrived.
     pub(super) fn note(&mut self, now: Millis, work: &Work) {
-        let (job, payload) = (work.job, Rc::clone(&work.payload));
-        if !self.0.contains_key(&job) && self.0.len() == MAX_CURRENT {
-            self.0.shift_remove_index(0);
+        let payload = Rc::clone(&work.payload);
+        // Empty args only load a program in advance, under an id that is no job's.
+        if payload.args.is_empty() {
+            return;
         }
-        self.0.insert(job, Current { payload, at: now });
+        if let Some(index) = self.position(work.job) {
+            let known = &mut self.0[index];
+            (known.payload, known.at) = (payload, now);
+            known.has_steps |= known.first != work.job;
+            return;
+        }
+        if self.0.len() == MAX_BRIEFED_JOBS {
+            self.0.remove(0);
+        }
+        self.0.push(Current {
+            first: work.job,
+            payload,
+            has_steps: false,
+            at: now,
+        });
     }
 
-    /// Updates a job's time of last activity.
+    /// Updates a script's time of last activity.
     pub(super) fn touch(&mut self, now: Millis, job: JobId) {
-        if let Some(current) = self.0.get_mut(&job) {
-            current.at = now;
+        if let Some(index) = self.position(job) {
+            self.0[index].at = now;
         }
     }
 
-    /// Returns a job that has been inactive for at least `idle_ms`.
+    /// Returns a job of a script that has been inactive for at least `idle_ms`.
     pub(super) fn idle_since(&self, now: Millis, idle_ms: u64) -> Option<JobId> {
-        let mut jobs = self.0.iter();
-        let idle = jobs.find(|(_, it)| now.since(it.at) >= idle_ms);
-        idle.map(|(job, _)| *job)
+        let idle = self.0.iter().find(|it| now.since(it.at) >= idle_ms);
+        idle.map(|it| it.first)
     }
 
     pub(super) fn forget(&mut self, job: JobId) {
-        self.0.shift_remove(&job);
+        self.0.retain(|it| it.first.script() != job.script());
+    }
+
+    fn position(&self, job: JobId) -> Option<usize> {
+        self.0
+            .iter()
+            .position(|it| it.first.script() == job.script())
     }
 }

@@ -73,7 +73,6 @@ struct Row {
     id: u64,
     attempt: AttemptId,
     shard: u64,
-    units: u64,
     is_wanted: bool,
 }
 
@@ -131,8 +130,6 @@ pub(super) enum Overdue {
 #[derive(Debug)]
 pub(super) struct Reported {
     pub(super) results: Vec<(AttemptId, ShardResult)>,
-    /// The units of the shards that returned a value.
-    pub(super) units: u64,
     /// The job and its microseconds per shard, if a whole message has finished.
     pub(super) shard_time: Option<(JobId, f64)>,
     /// Whether every reported row was the next pending one.
@@ -187,12 +184,6 @@ impl Executor {
     /// Returns `None` for a spare executor.
     pub(super) fn purpose(&self) -> Option<Purpose> {
         self.assigned.as_ref().map(|assigned| assigned.purpose)
-    }
-
-    /// Returns the index of the running shard; `None` if the executor is idle or has a single run.
-    pub(super) fn shard(&self) -> Option<u64> {
-        self.payload()?.parent_job_id.as_ref()?;
-        Some(self.messages.front()?.rows.front()?.shard)
     }
 
     pub(super) const fn busy_since(&self) -> Millis {
@@ -490,7 +481,6 @@ impl Executor {
                 id,
                 attempt: shard.attempt,
                 shard: shard.shard,
-                units: shard.units.max(1),
                 is_wanted: true,
             });
         }
@@ -506,7 +496,6 @@ impl Executor {
     pub(super) fn take_outcomes(&mut self, now: Millis, outcomes: Vec<Outcome>) -> Reported {
         let mut reported = Reported {
             results: Vec::with_capacity(outcomes.len()),
-            units: 0,
             shard_time: None,
             is_valid: true,
         };
@@ -516,9 +505,6 @@ impl Executor {
                 break;
             };
             if row.is_wanted {
-                if outcome.result.has_returned() {
-                    reported.units += row.units;
-                }
                 self.has_failed |= !outcome.result.has_returned();
                 reported.results.push((row.attempt, outcome.result));
             }

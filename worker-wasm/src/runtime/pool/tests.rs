@@ -737,34 +737,45 @@ fn timed_out_shard_counts_towards_the_duty_cycle() {
 }
 
 #[test]
-fn units_of_shards_that_returned_are_counted() {
-    let mut tab = Tab::new(1);
-    let mut work = tab.work(ONE, 2, 0, 1);
-    work.shards[0].units = 40;
-    work.shards[1].units = 2;
-    tab.pool.give(Millis(0), work);
-    tab.collect();
-    tab.report_rows(0, &[0]);
-    assert_eq!(tab.pool.units(), 40);
-    tab.die(ExecutorId(1));
-    assert_eq!(tab.pool.units(), 40);
+fn script_is_one_entry_and_its_preparation_none() {
+    let mut tab = Tab::new(3);
+    let mut preparation = tab.work(TWO, 1, 0, 1);
+    Rc::get_mut(&mut preparation.payload).unwrap().args = "".into();
+    let later = TWO.in_script(ONE.script());
+    for work in [
+        preparation,
+        tab.work(ONE, 1, 0, 1),
+        tab.work(later, 1, 0, 1),
+    ] {
+        tab.pool.give(Millis(0), work);
+    }
+    assert_eq!(listed(&tab), [(ONE, true)]);
+    assert_eq!(
+        Vec::from_iter(tab.pool.running_in_script(ONE)),
+        [ONE, later]
+    );
+}
+
+fn listed(tab: &Tab) -> Vec<(JobId, bool)> {
+    tab.pool
+        .current(Millis(tab.now))
+        .map(|it| (it.first, it.has_steps))
+        .collect()
 }
 
 #[test]
 fn a_job_is_current_while_it_runs_and_shortly_after() {
     let mut tab = Tab::new(1);
-    let mut work = tab.work(ONE, 1, 0, 1);
-    Rc::get_mut(&mut work.payload).unwrap().parent_job_id = Some("job".into());
-    work.shards[0].shard = 7;
+    let work = tab.work(ONE, 1, 0, 1);
     tab.pool.give(Millis(0), work);
     tab.collect();
-    assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![7])]);
+    assert_eq!(listed(&tab), [(ONE, false)]);
     let payload = tab.pool.payload_of(ONE).unwrap();
     assert_eq!(&*payload.code, "return 1");
     tab.report_rows(0, &[0]);
-    assert_eq!(tab.pool.current(Millis(tab.now)), [(ONE, vec![])]);
+    assert_eq!(listed(&tab), [(ONE, false)]);
     tab.wait(CURRENT_MS);
-    assert_eq!(tab.pool.current(Millis(tab.now)), []);
+    assert_eq!(listed(&tab), []);
     assert_eq!(tab.pool.payload_of(TWO), None);
 }
 

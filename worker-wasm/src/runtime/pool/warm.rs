@@ -26,6 +26,17 @@ impl Pool {
             || self.top_up_for(purpose).is_some()
     }
 
+    pub(crate) fn used_memory_mb(&self) -> u32 {
+        u32::try_from(self.memory_of(|_| true)).unwrap_or(u32::MAX)
+    }
+
+    /// How many executors like the busy ones fit into memory; `None` if none is busy.
+    pub(crate) fn fitting_executors(&self) -> Option<u16> {
+        let fitting = (u64::from(self.memory_mb) * self.busy() as u64)
+            .checked_div(self.memory_of(Executor::is_busy))?;
+        Some(u16::try_from(fitting.max(self.busy() as u64)).unwrap_or(u16::MAX))
+    }
+
     /// Returns a worker status with only the warm and loading environments filled in.
     pub(crate) fn status(&self, now: Millis) -> WorkerStatus {
         let mut status = WorkerStatus::default();
