@@ -56,6 +56,21 @@ fn every_default_is_accepted() {
 }
 
 #[test]
+fn server_link_is_a_web_address_and_the_description_is_short() {
+    let link = "https://lab.example/a?b=c#d";
+    assert_eq!(config(&[("SERVER_LINK", link)]).pages.link, link);
+    for wrong in [
+        ("SERVER_LINK", "javascript:alert(1)"),
+        ("SERVER_LINK", "lab.example"),
+        ("SERVER_LINK", "https://bank.example@lab.example"),
+        ("SERVER_LINK", "https://lab.example/#\u{202e}a"),
+        ("SERVER_DESCRIPTION", &"x".repeat(501)),
+    ] {
+        assert!(format!("{:?}", errors(&[wrong])).contains(wrong.0));
+    }
+}
+
+#[test]
 fn server_name_is_one_line_of_at_most_60_characters() {
     assert_eq!(config(&[("SERVER_NAME", " ")]).pages.server_name, "");
     let longest = "\u{e9}".repeat(60);

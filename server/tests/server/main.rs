@@ -52,3 +52,4 @@ mod silence;
 mod stalls;
 mod stream;
 mod support;
+mod volunteers;

@@ -74,6 +74,7 @@ mod trusted_types;
 mod tutorial;
 mod up;
 mod views;
+mod volunteers;
 mod wasi_commands;
 mod webcrypto;
 mod windows;
