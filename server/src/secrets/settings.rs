@@ -19,13 +19,13 @@ settings! {
     CLIENT_API_KEY_PREVIOUS = "", secret("a list of DIGESTS@TIME, separated by commas", PreviousKey::parse_list) => previous_client_keys: Vec<PreviousKey>;
     /// HMAC secret that signs invites.
     WORKER_INVITE_SECRET = "", secret("a string of at least 16 bytes", any_secret) => worker_invite_secret: Option<Secret>;
-    /// The previous invite secret, whose tokens stay valid. Invites and sessions last a day; remove it after that.
+    /// The previous invite secret, whose tokens stay valid. Remove it after DEVICE_ABSENCE_DAYS.
     WORKER_INVITE_SECRET_PREVIOUS = "", secret("a string of at least 16 bytes", any_secret) => previous_invite_secret: Option<Secret>;
     /// RSA key that signs assignments: PKCS#8 DER in base64.
     JOB_SIGNING_PRIVATE_KEY_B64 = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => private_key_b64: Option<Secret>;
     /// The matching public key: SPKI DER in base64.
     JOB_SIGNING_PUBLIC_KEY_B64 = "", text("the public key of JOB_SIGNING_PRIVATE_KEY_B64 as SPKI DER in base64", optional) => public_key_b64: Option<String>;
-    /// The previous signing key, which endorses the new one to devices that know only the old. Remove it after a day.
+    /// The previous signing key, which endorses the new one to devices that know only the old. Remove it after DEVICE_ABSENCE_DAYS.
     JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS = "", secret("an RSA key of 2048 to 4096 bits as PKCS#8 DER in base64", any_secret) => previous_private_key_b64: Option<Secret>;
     /// The previous public key.
     JOB_SIGNING_PUBLIC_KEY_B64_PREVIOUS = "", text("the public key of JOB_SIGNING_PRIVATE_KEY_B64_PREVIOUS as SPKI DER in base64", optional) => previous_public_key_b64: Option<String>;
