@@ -13,6 +13,8 @@ class _CommonOptions(TypedDict, total=False):
     verify_on: str | None
     #: True: only this key and admin keys can see the job.
     private: bool
+    #: Tells volunteers what the job is for, in up to 200 characters. They never see its name.
+    purpose: str | None
 
     # The job's scheduling weight relative to other jobs, 1 to 100.
     priority: int

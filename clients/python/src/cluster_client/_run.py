@@ -31,6 +31,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "max_tasks_per_child": ("starts a new interpreter after this many calls", _NUMBER),
     "group": ("uses only the devices of this group", {}),
     "verify_on": ("has this group check the results", {"metavar": "GROUP"}),
+    "purpose": ("tells volunteers what the script is for", {"metavar": "TEXT"}),
     "private": ("hides the jobs from other keys", _SWITCH),
     "results": ("lets the group's devices return anything, and run code here", {"choices": ["pickle"]}),
     "redundancy": ("verifies results on other devices", {"choices": ["none", "adaptive", "quorum"]}),

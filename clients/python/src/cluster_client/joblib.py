@@ -47,7 +47,7 @@ if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect anothe
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
 _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
 #: The options of `ClusterExecutor` that joblib's own arguments can carry.
-_RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types")
+_RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "purpose")
 
 
 class RanLocally(UserWarning):
