@@ -70,6 +70,7 @@ fn inputs(sources: &Path) -> Result<Vec<u8>> {
     let mut paths = entries
         .map(|entry| Ok(entry?.path()))
         .collect::<Result<Vec<_>>>()?;
+    paths.retain(|path| path.is_file());
     paths.sort();
     let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}"));
     for path in paths {

@@ -8,7 +8,18 @@ from cluster_client import LocalCluster
 def check() -> dict[str, float]:
     """Returns the largest error of each computation."""
     import numpy as np
+    import scipy.linalg
     from sklearn.linear_model import LinearRegression
+
+    # The fast kernels fall back silently if a wheel's build is not the expected one.
+    hooks = next(it for name, it in sys.modules.items() if name.endswith(".numpy_hooks"))
+    count = hooks._library().blas_count
+    assert len(hooks.applied) >= 5, hooks.applied
+    for solve in np.linalg.solve, scipy.linalg.solve:
+        before = count(0)
+        solve(np.random.default_rng(1).normal(size=(100, 100)), np.eye(100))
+        assert count(0) > before, f"{solve.__module__} does not use the fast BLAS"
+    assert count(2) == 0, "a routine disagrees with the original"
 
     random = np.random.default_rng(1)
     matrix, weights = random.normal(size=(200, 200)), random.normal(size=200)

@@ -114,7 +114,7 @@ unsafe fn is_verified(site: *mut Site, arguments: &Arguments) -> Option<bool> {
     } = *site;
     let (mut reader, mut combination) = (Reader::new(arguments), 0);
     for letters in routine.options {
-        let letter = reader.letter()?;
+        let letter = reader.option()?;
         combination = combination * letters.len() + letters.iter().position(|&it| it == letter)?;
     }
     let bit = 1 << combination;

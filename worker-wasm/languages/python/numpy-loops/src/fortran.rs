@@ -95,7 +95,7 @@ impl<'a> Reader<'a> {
         Some(*self.pointer()?)
     }
 
-    pub(crate) unsafe fn letter(&mut self) -> Option<u8> {
+    pub(crate) unsafe fn option(&mut self) -> Option<u8> {
         Some(self.value::<u8>()?.to_ascii_uppercase())
     }
 
@@ -107,7 +107,7 @@ impl<'a> Reader<'a> {
     }
 
     unsafe fn part(&mut self) -> Option<Part> {
-        Some(if self.letter()? == b'L' {
+        Some(if self.option()? == b'L' {
             Part::Lower
         } else {
             Part::Upper
@@ -170,7 +170,7 @@ fn status(failure: Option<usize>) -> i32 {
 
 unsafe fn gemv<T: Number>(mut it: Reader<'_>) -> Option<()> {
     let (letter, m, n, alpha) = (
-        it.letter()?,
+        it.option()?,
         it.positive()?,
         it.positive()?,
         it.alpha::<T>()?,
@@ -204,7 +204,7 @@ unsafe fn symv<T: Number>(mut it: Reader<'_>) -> Option<()> {
 }
 
 unsafe fn gemm<T: Number>(mut it: Reader<'_>) -> Option<()> {
-    let (a_letter, b_letter) = (it.letter()?, it.letter()?);
+    let (a_letter, b_letter) = (it.option()?, it.option()?);
     let (m, n, k, alpha) = (
         it.positive()?,
         it.positive()?,
@@ -219,7 +219,7 @@ unsafe fn gemm<T: Number>(mut it: Reader<'_>) -> Option<()> {
 }
 
 unsafe fn syrk<T: Number>(mut it: Reader<'_>) -> Option<()> {
-    let (part, letter, n, k) = (it.part()?, it.letter()?, it.positive()?, it.positive()?);
+    let (part, letter, n, k) = (it.part()?, it.option()?, it.positive()?, it.positive()?);
     let (alpha, a) = (
         T::real(it.alpha::<T::Real>()?.parts()[0]),
         it.matrix(n, k, letter)?,
@@ -228,7 +228,7 @@ unsafe fn syrk<T: Number>(mut it: Reader<'_>) -> Option<()> {
 }
 
 unsafe fn syr2k<T: Number>(mut it: Reader<'_>) -> Option<()> {
-    let (part, letter, n, k) = (it.part()?, it.letter()?, it.positive()?, it.positive()?);
+    let (part, letter, n, k) = (it.part()?, it.option()?, it.positive()?, it.positive()?);
     let (alpha, a, b) = (
         it.alpha::<T>()?,
         it.matrix(n, k, letter)?,
@@ -275,7 +275,7 @@ unsafe fn trsm<T: Number>(it: Reader<'_>) -> Option<()> {
 #[inline(never)]
 unsafe fn triangular<T: Number>(mut it: Reader<'_>, operation: Operation) -> Option<()> {
     let (is_left, part, letter, diagonal) =
-        (it.letter()? == b'L', it.part()?, it.letter()?, it.letter()?);
+        (it.option()? == b'L', it.part()?, it.option()?, it.option()?);
     let (m, n, alpha) = (it.positive()?, it.positive()?, it.alpha::<T>()?);
     let a = it.triangle(if is_left { m } else { n }, part, letter, diagonal)?;
     let b = it.matrix(m, n, b'N')?;
@@ -297,7 +297,7 @@ unsafe fn getrf<T: Number>(mut it: Reader<'_>) -> Option<()> {
 }
 
 unsafe fn getrs<T: Number>(mut it: Reader<'_>) -> Option<()> {
-    let (letter, n, count) = (it.letter()?, it.positive()?, it.positive()?);
+    let (letter, n, count) = (it.option()?, it.positive()?, it.positive()?);
     let (a, pivots) = (it.matrix::<T>(n, n, letter)?, it.pointer::<i32>()?);
     let (b, info) = (it.matrix(n, count, b'N')?, it.pointer()?);
     let is_row = |&pivot: &i32| (1..=n as i32).contains(&pivot);
@@ -355,7 +355,7 @@ unsafe fn potrf<T: Number>(mut it: Reader<'_>) -> Option<()> {
 }
 
 unsafe fn trtrs<T: Number>(mut it: Reader<'_>) -> Option<()> {
-    let (part, letter, diagonal) = (it.part()?, it.letter()?, it.letter()?);
+    let (part, letter, diagonal) = (it.part()?, it.option()?, it.option()?);
     let (n, count) = (it.positive()?, it.positive()?);
     let a = it.triangle::<T>(n, part, letter, diagonal)?;
     let (b, info) = (it.matrix(n, count, b'N')?, it.pointer()?);

@@ -10,7 +10,7 @@
 //!
 //! The callers are NumPy and CPython, whose C interfaces say what each pointer refers to. There is one thread.
 
-#![no_std]
+#![cfg_attr(not(test), no_std)]
 #![expect(
     unsafe_op_in_unsafe_fn,
     reason = "nearly every statement follows a pointer from NumPy"
@@ -33,6 +33,8 @@ mod probe;
 mod product;
 mod scalars;
 mod sort;
+#[cfg(test)]
+mod tests;
 mod triangular;
 mod updates;
 
