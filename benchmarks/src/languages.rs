@@ -21,7 +21,7 @@ use crate::setting::Setting;
 
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
 /// An emulated 50 Mbit/s link: round trip in milliseconds, and bytes per second.
-const LINK: (f64, f64) = (20.0, 50e6 / 8.0);
+const LINK_LATENCY_AND_RATE: (f64, f64) = (20.0, 50e6 / 8.0);
 
 /// A WASI module that prints `{"n":1}`, with the memory size that compilers give small programs.
 const SMALL: &str = r#"(module
@@ -48,7 +48,7 @@ impl Volunteer {
         let browser = Browser::launch(BrowserKind::Chromium).await?;
         // Use the default profile: isolated contexts have an in-memory cache, which does not keep large files.
         let page = browser.open("about:blank").await?;
-        let (latency, bytes) = LINK;
+        let (latency, bytes) = LINK_LATENCY_AND_RATE;
         page.call("Network.enable", json!({})).await?;
         let link = json!({
             "offline": false, "latency": latency, "downloadThroughput": bytes, "uploadThroughput": bytes,

@@ -19,7 +19,7 @@ pub(crate) struct Inputs {
     pub(crate) upload_status: RwSignal<String>,
     /// Whether the forms have received the job that the address names for cloning.
     pub(crate) is_cloned: RwSignal<bool>,
-    /// Counts the choices of an input, so that the upload of an earlier one is ignored.
+    /// Generation counter of file selections. An upload that finishes for an older one is ignored.
     choices: RwSignal<u32>,
     fields: [RwSignal<String>; Field::ALL.len()],
 }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn fraction_is_rounded_and_keeps_its_exact_value() {
+    fn sum_is_shown_rounded_beside_its_exact_digits() {
         let digits = "2.00000000000000011102230246251565404236316680908203125";
         let shown = totals(
             json!({"type": "sum", "fields": ["x"]}),

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn draft_indexing_matches_field_order() {
+    fn each_field_reads_back_its_own_text() {
         let draft = Draft::of(|field| field.id().to_owned());
         for field in Field::ALL {
             assert_eq!(draft[field], field.id());

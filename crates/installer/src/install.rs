@@ -48,7 +48,7 @@ impl<'r> Installation<'r> {
             options,
             earlier,
             action,
-            changes: crate::journal(options, action),
+            changes: crate::undo_journal(options, action),
             report,
             is_restarted: false,
         }

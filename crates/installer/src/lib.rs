@@ -122,7 +122,7 @@ fn carry_out(
         let made = Installation::new(options, earlier, action, &mut report).run();
         return (report, made.filter(|_| !action.dry_run));
     }
-    let mut changes = journal(options, action);
+    let mut changes = undo_journal(options, action);
     let done = match name {
         "uninstall" => remove::uninstall(options, action.yes, &mut changes, &mut report),
         _ => remove::rollback(options, &mut changes, &mut report),
@@ -145,8 +145,7 @@ fn carry_out(
     (report, None)
 }
 
-/// Creates the undo journal for a run.
-fn journal(options: &Options, action: &Action) -> Changes {
+fn undo_journal(options: &Options, action: &Action) -> Changes {
     match action.dry_run {
         true => Changes::dry(),
         false => Changes::new().keeping_originals_in(options.app_dir.join(ORIGINALS)),

@@ -159,7 +159,7 @@ fn seen_by(requester: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     let row_of = |worker: &WorkerId| all.workers.iter().find(|row| row.worker_id == *worker);
     let own = match requester {
         Requester::Worker(worker) => row_of(worker).map(|row| WorkerMetrics {
-            condition: without_opinion(&row.condition),
+            condition: without_reputation(&row.condition),
             ..row.clone()
         }),
         Requester::Invited(worker) => worker.as_ref().and_then(row_of).map(without_device),
@@ -177,7 +177,7 @@ fn seen_by(requester: &Requester, all: &WorkersMetrics) -> WorkersMetrics {
     }
 }
 
-fn without_opinion(condition: &WorkerCondition) -> WorkerCondition {
+fn without_reputation(condition: &WorkerCondition) -> WorkerCondition {
     WorkerCondition {
         refuted: 0,
         confirmed: 0,

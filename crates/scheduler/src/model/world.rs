@@ -73,7 +73,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// Kept schedules run without `has_reports` too, as they did when they failed.
+    /// `has_reports` changes the schedule of a seed, so the saved seeds also run without it.
     pub(super) fn new(seed: u64, has_reports: bool) -> Self {
         let mut rng = Rng::new(seed);
         let mut rejection_rng = Rng::new(!seed);

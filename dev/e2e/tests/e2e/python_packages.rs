@@ -109,7 +109,7 @@ fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
 
 mod builders {
     #[test]
-    fn bundle_does_not_depend_on_the_node_that_makes_it() -> anyhow::Result<()> {
+    fn bundle_does_not_depend_on_the_nodejs_version_that_builds_it() -> anyhow::Result<()> {
         super::test_in_node("dev/e2e/python/builders.test.mjs")
     }
 }

@@ -7,7 +7,7 @@ use shared::time::Millis;
 
 /// Length of one interval in milliseconds, and the number kept: five minutes in total.
 const SPAN_MS: u64 = 2_500;
-const SPANS: u64 = 120;
+const KEPT_SPANS: u64 = 120;
 
 #[derive(Debug, Default)]
 pub(in crate::dispatch) struct RecentActivity {
@@ -23,7 +23,7 @@ impl RecentActivity {
             None => self.spans.push_back((span, completed)),
         }
         while let Some((first, _)) = self.spans.front()
-            && first + SPANS <= span
+            && first + KEPT_SPANS <= span
         {
             self.spans.pop_front();
         }
@@ -31,7 +31,7 @@ impl RecentActivity {
 
     pub(super) fn view(&self, now: Millis) -> Activity {
         let last = now.0 / SPAN_MS;
-        let first = (last + 1).saturating_sub(SPANS);
+        let first = (last + 1).saturating_sub(KEPT_SPANS);
         let mut completed = vec![0; usize::try_from(last + 1 - first).unwrap_or_default()];
         for (span, count) in &self.spans {
             let index = span.checked_sub(first).map(usize::try_from);

@@ -100,7 +100,7 @@ impl JobStats {
         self.ended.retain(|ended| ended.line.job_id != job);
     }
 
-    /// Removes the jobs that ended before `before`, on the running-time clock, from the list.
+    /// `before` is on the clock that advances only while the server runs.
     pub(in crate::dispatch) fn remove_ended_before(&mut self, before: UnixMillis) {
         self.ended.retain(|ended| ended.kept_from >= before);
     }

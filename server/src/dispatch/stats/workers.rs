@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn work_is_counted_by_its_kind() {
+    fn shards_single_runs_and_additions_are_counted_apart() {
         let mut stats = WorkerStats::default();
         connect(&mut stats, 1, 0);
         stats.contributed(RUN, sharded(), &did(1, 3, 1), at(5));
