@@ -108,6 +108,7 @@ impl Browsers {
             } else if !good.is_empty() {
                 let count = output::counted(good.len() as u64, "worker");
                 passed.push(format!("works in {name} ({count})"));
+                silent.extend((!left.is_empty()).then(|| described("lost the tab of", &left)));
             } else if !left.is_empty() {
                 failed.push(described("lost the tab of", &left));
             } else {
@@ -167,6 +168,10 @@ mod tests {
         for (outcomes, start) in [
             (
                 [Passed, Left, Passed],
+                "Warn { seen: \"lost the tab of WebKit on iPhone (1 of 2 workers",
+            ),
+            (
+                [Passed, Silent, Passed],
                 "Ok(\"works in Chromium on Linux (1 worker); works in WebKit on iPhone (1 worker)\")",
             ),
             (

@@ -41,23 +41,29 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, info: &Serv
     let Some(claims) = claims(&token) else {
         return Finding::fail("that is not an invite", MAKE_ANOTHER);
     };
-    match (check_status(&claims, info), rejection_reason(probe, &token)) {
-        (Err(finding), _) => finding,
-        (Ok(_), Some(reason)) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
-        (Ok(left_sec), None) => Finding::ok(format!(
+    match (
+        check_status(&claims, info),
+        rejection_reason(probe, host, &token),
+    ) {
+        (Err(finding), _) | (_, Err(finding)) => finding,
+        (Ok(_), Ok(Some(reason))) => Finding::fail(in_words(&reason), MAKE_ANOTHER),
+        (Ok(left_sec), Ok(None)) => Finding::ok(format!(
             "it names the server's signing key, lets devices in, and is valid for {left_sec} s"
         )),
     }
 }
 
-/// Returns the server's reason code for rejecting the invite; `None` if it is accepted or the request fails.
-fn rejection_reason(probe: &Probe, token: &str) -> Option<String> {
+/// Returns the server's reason code for rejecting the invite; `None` if it is accepted.
+fn rejection_reason(probe: &Probe, host: &Host, token: &str) -> Result<Option<String>, Finding> {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
-    let response = probe.get("/api/worker/metrics", &headers).ok()?;
-    let error = response.error()?;
-    let (_, reason) = error.rsplit_once("worker invite: ")?;
-    (response.status == 401).then(|| reason.to_owned())
+    let response = probe.get("/api/worker/metrics", &headers)?;
+    let error = response.error().unwrap_or_default();
+    match error.rsplit_once("worker invite: ") {
+        Some((_, reason)) if response.status == 401 => Ok(Some(reason.to_owned())),
+        _ if response.status.is_success() => Ok(None),
+        _ => Err(unexpected::check_status(&response, host)),
+    }
 }
 
 fn in_words(reason: &str) -> String {

@@ -83,7 +83,9 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
     let javascript = run(NAMES[0], Ok(program));
 
     let offer = get::<PackageList>(client, "/api/packages");
-    let has_numpy = offer.is_ok_and(|offer| offer.packages.iter().any(|it| it.name == "numpy"));
+    let has_numpy = offer
+        .as_ref()
+        .is_ok_and(|offer| offer.packages.iter().any(|it| it.name == "numpy"));
     let (code, packages) = match has_numpy {
         true => ([PYTHON, NUMPY].concat(), vec!["numpy".to_owned()]),
         false => (PYTHON.to_owned(), Vec::new()),
@@ -94,7 +96,7 @@ pub(super) fn check(client: &Client) -> [Finding; 3] {
         packages,
         ..RunRequest::default()
     };
-    let python = match run(NAMES[1], Ok(program)) {
+    let python = match run(NAMES[1], offer.map(|_| program)) {
         Finding::Ok(seen) if has_numpy => Finding::ok(format!("with numpy, {seen}")),
         Finding::Ok(seen) => Finding::warn(
             format!("{seen}, but the server does not offer numpy"),
@@ -172,7 +174,10 @@ fn observe(client: &Client, job: &str, browsers: &mut Browsers) -> Result<Findin
         // The server records an error only once a shard has used up its attempts.
         let expects_error = error.is_none() && has(Outcome::Failed) && !has(Outcome::Passed);
         let is_waiting = has(Outcome::Silent) || expects_error;
-        if is_waiting && !has_ended && Instant::now() < deadline && !interrupt::is_requested() {
+        if is_waiting && interrupt::is_requested() {
+            return Ok(Finding::skipped("interrupted"));
+        }
+        if is_waiting && !has_ended && Instant::now() < deadline {
             continue;
         }
         name_engines(client, job, browsers)?;
