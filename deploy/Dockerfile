@@ -13,7 +13,7 @@ COPY . .
 RUN cargo xtask build && mkdir -p /image/data && cp target/release/cluster-server /image/
 
 # `cargo xtask package` packs this stage with what it takes from /image/.
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot
 COPY --from=build /image/cluster-server /usr/local/bin/cluster-server
 COPY --from=build --chown=65532:65532 /image/data /data
 ENV HOST=0.0.0.0 PORT=8080 DATA_DIR=/data

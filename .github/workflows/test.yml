@@ -46,7 +46,7 @@ jobs:
           rustup component add clippy rustfmt
       - run: bash .ci/run
         if: env.EVERY_TEST == 'false'
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: env.EVERY_TEST == 'true'
         with:
           init-shell: none

@@ -15,7 +15,8 @@ const OUTAGE_MS = 5 * 60_000;
 const RESPONSE_LIMIT_MS = 60_000;
 /** The server sends an empty line every 15 s, so a stream that is silent for this long is broken. */
 const MAX_SILENCE_MS = 45_000;
-const TRANSIENT_STATUSES = new Set([408, 425, 429, 502, 503, 504]);
+/** Those from 520 are Cloudflare's, for an unavailable origin or tunnel. */
+const TRANSIENT_STATUSES = new Set([408, 425, 429, 502, 503, 504, 520, 521, 522, 523, 524, 530]);
 /** Node's codes for certificates that it rejects. */
 const BAD_CERTIFICATE = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 

@@ -132,7 +132,7 @@ fn remedy(host: &str, status: StatusCode) -> String {
             "Does a proxy want a login? Give it one: --host {}",
             host.replacen("://", "://NAME:PASSWORD@", 1)
         ),
-        502..=504 | 520..=524 => {
+        502..=504 | 520..=524 | 530 => {
             "A proxy is there, but does not reach it. Is the server running?".to_owned()
         }
         _ => "Does --host include the base path?".to_owned(),
@@ -143,9 +143,9 @@ impl CallError {
     /// Returns whether a retry may succeed, as after a server restart or overload.
     pub fn is_transient(&self) -> bool {
         match self {
-            // 520 to 524 are Cloudflare's statuses for an unavailable origin.
+            // 520 to 524 and 530 are Cloudflare's statuses for an unavailable origin or tunnel.
             Self::Rejected { status, .. } | Self::InvalidResponse { status, .. } => {
-                matches!(status.as_u16(), 429 | 502..=504 | 520..=524)
+                matches!(status.as_u16(), 429 | 502..=504 | 520..=524 | 530)
             }
             Self::Unreachable(error) => !error.is_permanent(),
         }

@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn last_stage_copies_only_from_the_build_context() {
         let stage = last_stage(DOCKERFILE, 34).unwrap();
-        assert!(stage.starts_with("FROM gcr.io/distroless/cc-debian12:nonroot\n"));
+        assert!(stage.starts_with("FROM gcr.io/distroless/cc-debian13:nonroot\n"));
         assert!(stage.contains("\nCOPY cluster-server /usr/local/bin/"));
         assert!(stage.contains("\nHEALTHCHECK "), "{stage}");
         assert!(last_stage(DOCKERFILE, 38).unwrap().contains("cc-debian13:"));
