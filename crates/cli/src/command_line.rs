@@ -27,6 +27,7 @@ const KEY_CHARACTERS: usize = 43;
 #[command(
     name = "cluster",
     version,
+    long_version = manpages::VERSION,
     disable_help_subcommand = true,
     args_override_self = true
 )]

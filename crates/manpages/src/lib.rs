@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, Command};
 use clap_complete::{Shell, generate_to};
 
+/// The text of `--version`: the version, and the commit that was built.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("CLUSTER_BUILD"), ")");
+
 /// The directory in which each shell looks for completions.
 const COMPLETIONS: [(Shell, &str); 3] = [
     (Shell::Bash, "bash-completion/completions"),

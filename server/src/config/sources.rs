@@ -248,6 +248,7 @@ fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
 pub fn command() -> clap::Command {
     clap::Command::new("cluster-server")
         .version(env!("CARGO_PKG_VERSION"))
+.long_version(manpages::VERSION)
         .about("Serves the cluster: API, pages and worker connections")
         .after_help(
             "Every setting can also be given as an environment variable or in a file. Precedence: arguments, then \
