@@ -5,6 +5,7 @@
 //! `rows` assembles nested values within the item size limit.
 
 mod column;
+mod delta;
 mod footer;
 mod levels;
 mod pages;

@@ -678,7 +678,13 @@ fn fixture(name: &str) -> Vec<u8> {
 
 #[test]
 fn parquet_values_keep_their_meaning() {
-    for name in ["snappy", "zstd-v2", "gzip-int96"] {
+    for name in [
+        "snappy",
+        "zstd-v2",
+        "gzip-int96",
+        "lz4-delta",
+        "brotli-delta",
+    ] {
         let (items, summary) = read(fixture(name), &[]).unwrap();
         let expected = [
             r#"{"zip":"01234","count":1,"ratio":0.3333333333333333,"single":0.1,"price":9.50,"open":true,"day":"2026-01-31","at":"2026-01-31T10:00:00.005"}"#,
@@ -696,7 +702,7 @@ fn parquet_values_keep_their_meaning() {
             "text number number number number boolean date date"
         );
         let notes = [
-            "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads in each device's own; append Z if they are UTC",
+            "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads as local times; append Z if they are UTC",
             "NaN and infinite values became null: 1 in total",
         ];
         assert_eq!(summary.notes, notes[usize::from(name != "gzip-int96")..]);
@@ -709,6 +715,7 @@ fn parquet_values_keep_their_meaning() {
             r#"{"matrix":null,"people":null,"map":null,"blob":null,"id":null,"utc":null,"time":null}"#,
         ]
     );
+    assert_eq!(items(fixture("half")), [r#"{"x":1.5}"#, r#"{"x":null}"#]);
     assert_eq!(items(fixture("nested-v1")), items(fixture("nested")));
     assert_eq!(items("PAR1,PAR2\n1,2\n"), [r#"{"PAR1":1,"PAR2":2}"#]);
 }

@@ -32,6 +32,7 @@ enum Kind {
     },
     Text,
     Uuid,
+    Half,
     Date,
     Time {
         unit: i128,
@@ -63,7 +64,7 @@ impl Kind {
                 unit: nanos(&it.unit),
             },
             (Some(LogicalType::Uuid), _) => Self::Uuid,
-            (Some(LogicalType::Float16), _) => Self::Unsupported("the type FLOAT16"),
+            (Some(LogicalType::Float16), _) => Self::Half,
             (_, C::INTERVAL) => Self::Unsupported("the type INTERVAL"),
             (_, C::UTF8 | C::ENUM | C::JSON) => Self::Text,
             (_, C::UINT_8 | C::UINT_16 | C::UINT_32 | C::UINT_64) => Self::Unsigned,
@@ -196,7 +197,12 @@ impl Column {
             ColumnReader::DoubleColumnReader(it) => Entries::read(it, Value::Double),
             ColumnReader::ByteArrayColumnReader(it) => Entries::read(it, Value::Bytes),
             ColumnReader::FixedLenByteArrayColumnReader(it) => {
-                Entries::read(it, |bytes| Value::Bytes(bytes.into()))
+                Entries::read(it, |bytes| match (self.kind, bytes.data()) {
+                    (Kind::Half, &[low, high]) => {
+                        Value::Float(half::f16::from_le_bytes([low, high]).into())
+                    }
+                    _ => Value::Bytes(bytes.into()),
+                })
             }
         }?;
         Ok(())
@@ -267,6 +273,7 @@ impl Column {
                 | Kind::Unsigned
                 | Kind::Decimal { .. }
                 | Kind::Uuid
+                | Kind::Half
                 | Kind::Date
                 | Kind::Time { .. }
                 | Kind::Timestamp { .. } => "a value outside its type's range",
@@ -303,7 +310,7 @@ fn write_integer(number: i128, kind: Kind, json: &mut Vec<u8>) -> Option<()> {
             let (time, zone) = (time(unit)?, if is_utc { "Z" } else { "" });
             write!(json, "\"{}T{}{zone}\"", time.date(), time.time())
         }
-        Kind::Text | Kind::Uuid | Kind::Unsupported(_) => return None,
+        Kind::Text | Kind::Uuid | Kind::Half | Kind::Unsupported(_) => return None,
     }
     .ok()
 }
@@ -332,6 +339,7 @@ fn write_bytes(bytes: &[u8], kind: Kind, json: &mut Vec<u8>) -> Option<()> {
             write_integer(number?, kind, json)
         }
         Kind::Unsigned
+        | Kind::Half
         | Kind::Date
         | Kind::Time { .. }
         | Kind::Timestamp { .. }

@@ -11,6 +11,7 @@ use parquet::column::page::{Page, PageMetadata, PageReader};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::ColumnChunkMetaData;
 
+use super::delta::ByteArrays;
 use super::levels;
 use super::thrift::{self, Value};
 use crate::compression::Zstd;
@@ -84,6 +85,9 @@ pub(super) struct Pages {
     budget: Arc<Budget>,
     compression: Compression,
     physical: Physical,
+    /// The size of each value of a `FIXED_LEN_BYTE_ARRAY` column.
+    fixed_bytes: Option<usize>,
+    has_definitions: bool,
     /// The bits of a repetition level; 0 unless the column is in a list.
     repetition_width: u32,
     offset: u64,
@@ -100,6 +104,9 @@ impl Pages {
             budget: Arc::clone(budget),
             compression: chunk.compression(),
             physical: chunk.column_type(),
+            fixed_bytes: (chunk.column_type() == Physical::FIXED_LEN_BYTE_ARRAY)
+                .then(|| chunk.column_descr().type_length().cast_unsigned() as usize),
+            has_definitions: chunk.column_descr().max_def_level() > 0,
             repetition_width: i16::BITS - chunk.column_descr().max_rep_level().leading_zeros(),
             offset,
             end: offset.saturating_add(length),
@@ -116,7 +123,7 @@ impl Pages {
         }
         file.seek(SeekFrom::Start(self.offset))?;
         let mut input = BufReader::new(file).take(self.end - self.offset);
-        let header = header(&mut input)?;
+        let mut header = header(&mut input)?;
         if u64::from(header.compressed) > input.limit() {
             return Err(DatasetError::parquet("a page is outside its column"));
         }
@@ -129,21 +136,21 @@ impl Pages {
         if self.repetition_width > 0 && header.kind != DICTIONARY_PAGE {
             self.charge_longest_row(&header, &page)?;
         }
-        let buf = page.into();
+        let buf = self.without_deltas(&mut header, page)?.into();
         let [_, num_values, second, third, fourth, fifth, sixth] = header.fields;
         Ok(match header.kind {
             DICTIONARY_PAGE => Page::DictionaryPage {
                 buf,
                 num_values,
-                encoding: encoding(second, self.physical)?,
+                encoding: encoding(second, self.fixed_bytes)?,
                 is_sorted: false,
             },
             DATA_PAGE => Page::DataPage {
                 buf,
                 num_values,
-                encoding: encoding(second, self.physical)?,
-                def_level_encoding: encoding(third, self.physical)?,
-                rep_level_encoding: encoding(fourth, self.physical)?,
+                encoding: encoding(second, self.fixed_bytes)?,
+                def_level_encoding: encoding(third, self.fixed_bytes)?,
+                rep_level_encoding: encoding(fourth, self.fixed_bytes)?,
                 statistics: None,
             },
             DATA_PAGE_V2 => Page::DataPageV2 {
@@ -151,7 +158,7 @@ impl Pages {
                 num_values,
                 num_nulls: second,
                 num_rows: third,
-                encoding: encoding(fourth, self.physical)?,
+                encoding: encoding(fourth, self.fixed_bytes)?,
                 def_levels_byte_len: fifth,
                 rep_levels_byte_len: sixth,
                 is_compressed: false,
@@ -201,9 +208,57 @@ impl Pages {
         };
         let values = u64::from(header.fields[1]);
         let longest = data.and_then(|it| levels::longest_row(it, self.repetition_width, values));
-        let memory = longest.unwrap_or(values) * ELEMENT_BYTES;
+        self.charge_page(0, longest.unwrap_or(values) * ELEMENT_BYTES)
+    }
+
+    fn charge_page(&mut self, bytes: u64, memory: u64) -> Result<(), DatasetError> {
         self.page_memory += memory;
-        self.budget.charge(0, memory)
+        self.budget.charge(bytes, memory)
+    }
+
+    /// Rewrites a data page of delta-encoded byte arrays as a plain one.
+    fn without_deltas(
+        &mut self,
+        header: &mut Header,
+        page: Vec<u8>,
+    ) -> Result<Vec<u8>, DatasetError> {
+        let (fields, is_v2) = (&mut header.fields, header.kind == DATA_PAGE_V2);
+        let field = if is_v2 { 4 } else { 2 };
+        let has_prefixes = fields[field] == Encoding::DELTA_BYTE_ARRAY as u32;
+        let is_delta = has_prefixes || fields[field] == Encoding::DELTA_LENGTH_BYTE_ARRAY as u32;
+        let is_bytes = self.physical == Physical::BYTE_ARRAY || self.fixed_bytes.is_some();
+        if !is_delta || !is_bytes || header.kind == DICTIONARY_PAGE {
+            return Ok(page);
+        }
+        let malformed = || DatasetError::parquet("invalid delta encoding");
+        let mut start = if is_v2 {
+            fields[5] as usize + fields[6] as usize
+        } else {
+            0
+        };
+        for (is_present, encoding) in [
+            (self.repetition_width > 0, fields[4]),
+            (self.has_definitions, fields[3]),
+        ] {
+            if is_present && !is_v2 {
+                let length = page.get(start..).and_then(<[u8]>::first_chunk);
+                let length = length.filter(|_| encoding == Encoding::RLE as u32);
+                start += 4 + u32::from_le_bytes(*length.ok_or_else(malformed)?) as usize;
+            }
+        }
+        let (levels, data) = page.split_at_checked(start).ok_or_else(malformed)?;
+        self.charge_page(0, u64::from(fields[1]) * ByteArrays::VALUE_BYTES)?;
+        let values =
+            ByteArrays::read(data, has_prefixes, fields[1] as usize).ok_or_else(malformed)?;
+        let bytes = start as u64 + values.plain_bytes();
+        self.charge_page(bytes.saturating_sub(page.len() as u64), bytes)?;
+        let mut plain = Vec::with_capacity(bytes as usize);
+        plain.extend(levels);
+        values
+            .write(&mut plain, self.fixed_bytes)
+            .ok_or_else(malformed)?;
+        fields[field] = Encoding::PLAIN as u32;
+        Ok(plain)
     }
 
     fn decompress(&self, header: &Header, stored: Vec<u8>) -> Result<Vec<u8>, DatasetError> {
@@ -222,23 +277,28 @@ impl Pages {
         let mut page = vec![0; size];
         page[..levels].copy_from_slice(&stored[..levels]);
         let (from, to) = (&stored[levels..], &mut page[levels..]);
+        let invalid = || std::io::Error::from(std::io::ErrorKind::InvalidData);
         let done = match self.compression {
             _ if to.is_empty() => Ok(()),
             Compression::SNAPPY => match snap::raw::Decoder::new().decompress(from, to) {
                 Ok(written) if written == to.len() => Ok(()),
-                _ => Err(std::io::ErrorKind::InvalidData.into()),
+                _ => Err(invalid()),
             },
             Compression::GZIP(_) => MultiGzDecoder::new(from).read_exact(to),
             Compression::ZSTD(_) => Zstd::new(from).read_exact(to),
-            Compression::BROTLI(_) => {
-                return Err(DatasetError::ParquetUnsupported(
-                    "Brotli compression".into(),
-                ));
+            // This first byte selects a non-standard window of up to 1 GiB.
+            Compression::BROTLI(_) if from.first().is_some_and(|it| it & 0x7f == 0x11) => {
+                Err(invalid())
             }
-            Compression::UNCOMPRESSED
-            | Compression::LZO
-            | Compression::LZ4
-            | Compression::LZ4_RAW => {
+            Compression::BROTLI(_) => {
+                brotli_decompressor::Decompressor::new(from, 4096).read_exact(to)
+            }
+            Compression::LZ4_RAW => lz4_block(from, to).ok_or_else(invalid),
+            // Writers disagree on whether this codec has Hadoop's framing.
+            Compression::LZ4 => lz4_hadoop(from, to)
+                .or_else(|| lz4_block(from, to))
+                .ok_or_else(invalid),
+            Compression::UNCOMPRESSED | Compression::LZO => {
                 return Err(DatasetError::ParquetUnsupported(format!(
                     "{} compression",
                     self.compression
@@ -247,6 +307,20 @@ impl Pages {
         };
         done.map(|()| page).map_err(DatasetError::parquet)
     }
+}
+
+fn lz4_block(from: &[u8], to: &mut [u8]) -> Option<()> {
+    (lz4_flex::block::decompress_into(from, to).ok()? == to.len()).then_some(())
+}
+
+/// Decompresses blocks that each follow their two sizes.
+fn lz4_hadoop(mut from: &[u8], mut to: &mut [u8]) -> Option<()> {
+    while !to.is_empty() {
+        let mut size = || Some(u32::from_be_bytes(*from.split_off(..4)?.first_chunk()?) as usize);
+        let (plain, stored) = (size()?, size()?);
+        lz4_block(from.split_off(..stored)?, to.split_off_mut(..plain)?)?;
+    }
+    Some(())
 }
 
 fn header(input: &mut impl Read) -> Result<Header, DatasetError> {
@@ -271,17 +345,17 @@ fn header(input: &mut impl Read) -> Result<Header, DatasetError> {
     Ok(header)
 }
 
-fn encoding(number: u32, physical: Physical) -> Result<Encoding, DatasetError> {
+fn encoding(number: u32, fixed_bytes: Option<usize>) -> Result<Encoding, DatasetError> {
     let known = Encoding::VARIANTS.iter().find(|it| **it as u32 == number);
     match known {
-        // These decoders allocate by a count inside the page data, which the budget cannot see.
+        // `without_deltas` has replaced every valid use of these.
         Some(name @ (Encoding::DELTA_BYTE_ARRAY | Encoding::DELTA_LENGTH_BYTE_ARRAY)) => Err(
             DatasetError::ParquetUnsupported(format!("the {name} encoding")),
         ),
         // This decoder allocates by the width that the schema declares.
-        Some(name @ Encoding::BYTE_STREAM_SPLIT) if physical == Physical::FIXED_LEN_BYTE_ARRAY => {
+        Some(name @ Encoding::BYTE_STREAM_SPLIT) if fixed_bytes > Some(32) => {
             Err(DatasetError::ParquetUnsupported(format!(
-                "the {name} encoding for fixed-length values"
+                "the {name} encoding for values of more than 32 bytes"
             )))
         }
         // 9 is BYTE_STREAM_SPLIT, the last encoding whose decoder has been checked for unbounded allocation.

@@ -26,7 +26,7 @@ pub(super) fn notes(file: &FileMetaData) -> Vec<String> {
         let name = column.path().string();
         if column.physical_type() == Physical::INT96 && !is_utc {
             notes.push(format!(
-                "Column '{name:.80}' has INT96 timestamps without a time zone, which JavaScript reads in each device's own; append Z if they are UTC"
+                "Column '{name:.80}' has INT96 timestamps without a time zone, which JavaScript reads as local times; append Z if they are UTC"
             ));
         } else if name.starts_with("__index_level_") || name == "__null_dask_index__" {
             notes.push(format!(
