@@ -64,7 +64,11 @@ pub(crate) fn reason(error: &ItemError) -> String {
     }
     let line = error.line;
     let position = line.map_or_else(String::new, |line| format!(" (line {line})"));
-    output::one_line(&format!("{}: {}{position}", error.kind, error.message))
+    let origin = node_only::origin(error.stack.as_deref());
+    output::one_line(&format!(
+        "{}: {}{position}{origin}",
+        error.kind, error.message
+    ))
 }
 
 /// Shows a job's progress from a background thread, while the caller reads its results.

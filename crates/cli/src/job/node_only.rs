@@ -42,8 +42,28 @@ pub(crate) fn explained(message: &str, stack: Option<&str>) -> Option<String> {
         None => "Use a package that supports browsers, or a WASI build of the program".to_owned(),
     };
     Some(format!(
-        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`. {advice}"
+        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`{}. {advice}",
+        origin(stack)
     ))
+}
+
+/// Names the package in whose code an error was thrown, and the file, which shows which of its builds was bundled.
+pub(crate) fn origin(stack: Option<&str>) -> String {
+    let is_frame = |line: &&str| line.trim_start().starts_with("at ") || line.contains('@');
+    let mut frames = stack.unwrap_or_default().lines().filter(is_frame);
+    let frame = frames.find(|it| {
+        !["node:", ".cluster/", "<anonymous>)", "wasm:"]
+            .iter()
+            .any(|part| it.contains(part))
+    });
+    let text = frame.and_then(|frame| {
+        let (package, file) = (package_of(frame)?, frame.rsplit_once(NODE_MODULES)?.1);
+        let file = file[package.len() + 1..].trim_end_matches(')');
+        Some(format!(
+            " (in {file} of the package {package}, as resolved for browsers)"
+        ))
+    });
+    text.unwrap_or_default()
 }
 
 fn node_feature(message: &str) -> Option<&str> {
@@ -114,5 +134,7 @@ mod tests {
         assert_eq!(explained("process is not defined", Some(own)), None);
         let package = "at f (node_modules/a/a.js)";
         assert_eq!(explained("window is not defined", Some(package)), None);
+        assert!(origin(Some(package)).starts_with(" (in a.js of the package a,"));
+        assert_eq!(origin(Some(own)), "");
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! The bundle travels as a job file, so its size is not limited like a program's. The program itself is one import.
 
+mod builtins;
 mod bundle;
 mod detect;
 mod download;
@@ -10,6 +11,8 @@ mod exports;
 mod library_files;
 mod lock;
 mod positions;
+mod registry;
+mod wasm_imports;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,6 +47,8 @@ pub(crate) struct Project {
     pub(crate) bundle_name: String,
     /// A program that devices run as it is, as a module. Only discovery runs have it, under `bundle_name`.
     pub(crate) unbundled: Option<String>,
+    /// The `.wasm` files that the bundle imports, by their names among the job's files.
+    pub(crate) imported: Vec<(String, PathBuf)>,
     /// A module to import before the bundle.
     preload: Option<String>,
     /// `None` for a program from standard input.
@@ -64,15 +69,13 @@ impl Project {
             return Ok(None);
         }
         let unreadable = |error| Failure::message(format!("Cannot read '{path}': {error}"));
+        // A pipe such as `<(…)` has no directory, and cannot be read again.
+        let path = if Path::new(path).is_file() { path } else { "-" };
         let entry = match path {
             "-" => fs::canonicalize(".").map(|directory| directory.join("stdin.js")),
             path => fs::canonicalize(path),
         };
-        let entry = match entry {
-            // A pipe such as `<(…)` has no directory.
-            Err(_) if shape.bundling == Bundling::Unneeded => return Ok(None),
-            entry => entry.map_err(unreadable)?,
-        };
+        let entry = entry.map_err(unreadable)?;
         let root = entry.parent().unwrap_or(&entry);
         let text = match shape.is_function_body {
             true => Some(format!(
@@ -97,14 +100,26 @@ impl Project {
             return Ok(project.map(|project| (project, Vec::new())));
         };
         let project = Self {
+            imported: Vec::from_iter(
+                bundle
+                    .wasm
+                    .iter()
+                    .map(|it| (it.name.clone(), it.path.clone())),
+            ),
             preload: pdfjs_worker(code, &bundle.origins.sources),
             ..Self::new(path, root, &bundle.code, &bundle.origins.sources)
         };
         let origins = serde_json::to_string(&bundle.origins).expect("positions are JSON");
-        let files = vec![
+        let mut files = vec![
             (format!("{}.positions", project.bundle_name), origins),
             (project.bundle_name.clone(), bundle.code),
         ];
+        files.extend(
+            bundle
+                .wasm
+                .iter()
+                .map(|it| (format!("{}.mjs", it.name), it.loader())),
+        );
         Ok(Some((project, files)))
     }
 
@@ -115,6 +130,7 @@ impl Project {
         Self {
             bundle_name: format!("{GENERATED}/bundle-{}.mjs", &hash[..32]),
             unbundled: None,
+            imported: Vec::new(),
             preload: None,
             lock_path: (path != "-").then(|| format!("{path}.lock").into()),
             library_files: Some(library_files)

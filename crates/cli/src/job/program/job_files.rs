@@ -44,6 +44,10 @@ impl Program {
             let hash = self.named_text(&text)?;
             self.request.files.insert(name, hash);
         }
+        for (name, path) in &project.imported {
+            let hash = self.named_file(path)?;
+            self.request.files.insert(name.clone(), hash);
+        }
         let code = match project.unbundled {
             Some(_) => code,
             None => format!("export default {};\n", project.main_function()),

@@ -1,13 +1,17 @@
-//! One run of esbuild: its options, the stand-ins for Node's built-in modules, and its errors.
+//! The runs of esbuild for one program: their options and errors.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Seek, Write};
 use std::path::Path;
 use std::process::Command;
 
+use serde::Deserialize;
 use tempfile::TempDir;
 
+use super::builtins;
 use super::positions::Origins;
+use super::wasm_imports::WasmImport;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -16,12 +20,6 @@ const OPTIONS: &str = "--bundle --format=esm --platform=browser --target=es2022 
     --sourcemap=inline --sources-content=false --log-level=error --log-limit=5 --color=false \
     --define:global=globalThis --define:process.env={} --define:process.env.NODE_ENV=\"production\" \
     --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
-const NODE_BUILTINS: &str = "assert assert/strict async_hooks buffer child_process cluster console constants crypto dgram \
-    diagnostics_channel dns dns/promises domain events fs fs/promises http http2 https inspector module net os path \
-    path/posix path/win32 perf_hooks process punycode querystring readline readline/promises repl stream \
-    stream/consumers stream/promises stream/web string_decoder timers timers/promises tls tty url util util/types v8 vm \
-    wasi worker_threads zlib";
-const BUILTIN_SOURCE: &str = include_str!("node_builtin.js");
 const BUILTINS_PREFIX: &str = "node-builtins-";
 const SOURCE_MAP_COMMENT: &str = "//# sourceMappingURL=data:application/json;base64,";
 
@@ -49,6 +47,43 @@ const ADVICE: [(&str, &str); 4] = [
 pub(super) struct Bundle {
     pub(super) code: String,
     pub(super) origins: Origins,
+    pub(super) wasm: Vec<WasmImport>,
+}
+
+/// The part of esbuild's metafile that lists each input's imports.
+#[derive(Default, Deserialize)]
+struct Metafile {
+    inputs: BTreeMap<String, Input>,
+}
+
+#[derive(Deserialize)]
+struct Input {
+    imports: Vec<Import>,
+}
+
+#[derive(Deserialize)]
+struct Import {
+    path: String,
+    kind: String,
+}
+
+impl Metafile {
+    fn wasm_of_packages(&self, root: &Path) -> Vec<WasmImport> {
+        let mut found = BTreeMap::new();
+        for (importer, input) in self
+            .inputs
+            .iter()
+            .filter(|(it, _)| it.contains("node_modules/"))
+        {
+            let is_wasm = |it: &&Import| {
+                it.kind != "require-call" && it.path.starts_with('.') && it.path.ends_with(".wasm")
+            };
+            let imports = input.imports.iter().filter(is_wasm);
+            let read = imports.flat_map(|it| WasmImport::read(root, importer, &it.path));
+            found.extend(read.map(|it| (it.specifier.clone(), it)));
+        }
+        found.into_values().collect()
+    }
 }
 
 /// Bundles `entry`, which is in `root`; or `text` under that name.
@@ -62,25 +97,66 @@ pub(super) fn run(
     let failed = |reason: &dyn std::fmt::Display| {
         Failure::message(format!("Cannot bundle {name}: {reason}"))
     };
-    let builtins = write_builtins().map_err(|error| failed(&error))?;
-    let mut command = Command::new(esbuild);
-    // NODE_PATH is searched last, so an installed package such as `buffer` wins.
-    command.current_dir(root).env("NODE_PATH", builtins.path());
-    command.args(OPTIONS.split(' '));
-    let modules = NODE_BUILTINS.split(' ').filter(|name| !name.contains('/'));
-    command.args(modules.map(|name| format!("--alias:node:{name}={name}")));
-    match text {
-        Some(text) => command
-            .arg(format!("--sourcefile={name}"))
-            .stdin(file_with(text).map_err(|error| failed(&error))?),
-        None => command.arg(format!("./{name}")),
+    let unwritten = |error: io::Error| failed(&error);
+    let generated = TempDir::with_prefix(BUILTINS_PREFIX).map_err(unwritten)?;
+    let generated = generated.path();
+    let random = generated.file_name().unwrap_or_default().to_string_lossy();
+    builtins::write_stand_ins(generated).map_err(unwritten)?;
+    let run = |options: &[String]| {
+        let mut command = Command::new(esbuild);
+        // NODE_PATH is searched last, so an installed package such as `buffer` wins.
+        command.current_dir(root).env("NODE_PATH", generated);
+        command.args(OPTIONS.split(' ')).args(options);
+        let modules = builtins::names().filter(|name| !name.contains('/'));
+        command.args(modules.map(|name| format!("--alias:node:{name}={name}")));
+        match text {
+            Some(text) => command
+                .arg(format!("--sourcefile={name}"))
+                .stdin(file_with(text).map_err(unwritten)?),
+            None => command.arg(format!("./{name}")),
+        };
+        let ran = command.output();
+        let ran =
+            ran.map_err(|error| failed(&format!("{} does not start: {error}", esbuild.display())))?;
+        match ran.status.success() {
+            true => Ok(ran),
+            false => Err(failed(&errors(&String::from_utf8_lossy(&ran.stderr)))),
+        }
     };
-    let ran = command.output();
-    let ran =
-        ran.map_err(|error| failed(&format!("{} does not start: {error}", esbuild.display())))?;
-    if !ran.status.success() {
-        return Err(failed(&errors(&String::from_utf8_lossy(&ran.stderr))));
+
+    // The command line has no plugins, so a first run only lists the imports.
+    let (metafile, linker) = (
+        generated.join("meta.json"),
+        generated.join("cluster-linker.js"),
+    );
+    run(&[
+        "--external:*.wasm".to_owned(),
+        format!("--metafile={}", metafile.display()),
+        format!(
+            "--outfile={}",
+            generated.join("cluster-unused.js").display()
+        ),
+    ])?;
+    let metafile = fs::read(metafile).unwrap_or_default();
+    let metafile: Metafile = serde_json::from_slice(&metafile).unwrap_or_default();
+    let inputs = metafile.inputs.keys();
+    let mut used = inputs.filter_map(|it| {
+        it.split_once(&*random)?
+            .1
+            .strip_prefix('/')?
+            .strip_suffix(".js")
+    });
+    if used.any(builtins::is_pure) {
+        builtins::write_pure(generated, root).map_err(unwritten)?;
     }
+    let wasm = metafile.wasm_of_packages(root);
+    let mut options = Vec::from_iter(wasm.iter().map(|it| format!("--external:{}", it.specifier)));
+    let links = String::from_iter(wasm.iter().enumerate().map(|(id, it)| it.linker(id)));
+    if !links.is_empty() {
+        fs::write(&linker, links).map_err(unwritten)?;
+        options.push(format!("--inject:{}", linker.display()));
+    }
+    let ran = run(&options)?;
     let printed = String::from_utf8_lossy(&ran.stdout);
     let (code, map) = printed.rsplit_once(SOURCE_MAP_COMMENT).unwrap_or_default();
     if !code.contains(" as default") && !code.contains("export default") {
@@ -89,35 +165,23 @@ pub(super) fn run(
         ));
     }
     // The directory's random name would give each bundle another hash. The length stays, and so do all columns.
-    let random = builtins
-        .path()
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy();
     let fixed = format!("{BUILTINS_PREFIX:_<0$}", random.len());
     let name_of = |path: &str| match path.split_once(&*random) {
         Some((_, module)) => Some(format!("node:{}", module.trim_start_matches('/'))),
         None => (path == name || root.join(path).is_file()).then(|| path.to_owned()),
     };
     let origins = Origins::read(code, map.trim(), name_of);
+    let redirect = |code: String, it: &WasmImport| {
+        code.replace(
+            &format!("\"{}\"", it.specifier),
+            &format!("\"{}\"", it.loader_url()),
+        )
+    };
     Ok(Bundle {
-        code: code.replace(&*random, &fixed),
+        code: wasm.iter().fold(code.replace(&*random, &fixed), redirect),
+        wasm,
         origins: origins.ok_or_else(|| failed(&"its source map is invalid"))?,
     })
-}
-
-fn write_builtins() -> io::Result<TempDir> {
-    let directory = TempDir::with_prefix(BUILTINS_PREFIX)?;
-    fs::write(directory.path().join("cluster-builtin.js"), BUILTIN_SOURCE)?;
-    for name in NODE_BUILTINS.split(' ') {
-        let path = directory.path().join(format!("{name}.js"));
-        fs::create_dir_all(path.parent().unwrap_or(directory.path()))?;
-        fs::write(
-            path,
-            format!("module.exports = require('cluster-builtin').builtin('{name}');"),
-        )?;
-    }
-    Ok(directory)
 }
 
 fn file_with(text: &str) -> io::Result<fs::File> {

@@ -2,16 +2,11 @@
 
 use std::env::consts::{ARCH, OS};
 use std::fs;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use flate2::read::GzDecoder;
 use serde_json::Value;
-use sha2::{Digest, Sha512};
 
-use super::download;
+use super::{download, registry};
 use crate::connection::settings;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -61,7 +56,6 @@ const BINARY: &str = if cfg!(windows) {
 } else {
     "bin/esbuild"
 };
-const REGISTRY_VARIABLES: [&str; 2] = ["npm_config_registry", "NPM_CONFIG_REGISTRY"];
 /// esbuild's own name for this setting.
 const BINARY_VARIABLE: &str = "ESBUILD_BINARY_PATH";
 
@@ -90,12 +84,10 @@ pub(super) fn find(root: &Path) -> Result<PathBuf, Failure> {
     let suffix = std::env::consts::EXE_SUFFIX;
     let binary = directory.join(format!("esbuild-{VERSION}-{platform}{suffix}"));
     if !binary.is_file() {
-        let registry = download::base_url(&REGISTRY_VARIABLES, "https://registry.npmjs.org")?;
-        let url = format!("{registry}/@esbuild/{platform}/-/{platform}-{VERSION}.tgz");
         output::err(&format!(
             "Note: downloading the bundler, esbuild {VERSION}, once"
         ));
-        install(&url, sha512, &directory, &binary)
+        install(platform, sha512, &directory, &binary)
             .map_err(|error| Failure::message(format!("{}\n{advice}", error.into_text())))?;
     }
     Ok(binary)
@@ -108,23 +100,11 @@ pub(super) fn version_of(package: &Path) -> Option<String> {
     manifest["version"].as_str().map(str::to_owned)
 }
 
-fn install(url: &str, sha512: &str, directory: &Path, binary: &Path) -> Result<(), Failure> {
-    let unusable =
-        |reason: &dyn std::fmt::Display| Failure::message(format!("Cannot use {url}: {reason}"));
-    let file = download::get(url, directory)?;
-    let mut file = file.map_err(|missing| unusable(&format_args!("it {missing}")))?;
-    let mut archive = Vec::new();
-    file.read_to_end(&mut archive)
-        .map_err(|error| unusable(&error))?;
-    if BASE64.encode(Sha512::digest(&archive)) != sha512 {
-        return Err(unusable(&"its SHA-512 is not the pinned one"));
-    }
-    let mut archive = tar::Archive::new(GzDecoder::new(&archive[..]));
-    let entry = archive
-        .entries()
-        .map_err(|error| unusable(&error))?
+fn install(platform: &str, sha512: &str, directory: &Path, binary: &Path) -> Result<(), Failure> {
+    let mut archive = registry::archive(("esbuild", platform, VERSION), sha512, directory)?;
+    let entry = (archive.entries().into_iter().flatten())
         .map_while(Result::ok)
         .find(|entry| entry.path().is_ok_and(|path| path.ends_with(BINARY)))
-        .ok_or_else(|| unusable(&"it has no binary"))?;
+        .ok_or_else(|| Failure::message("The archive of esbuild has no binary"))?;
     download::store(entry, binary, 0o755)
 }

@@ -6,11 +6,13 @@
 const unavailable = (name) => function () {
   throw new Error(
     `${name} is part of Node.js, and jobs run in browsers. Read job files with files or fetch; ` +
-      'for buffer, events, util and the like, install the npm package of that name',
+      'for crypto or os, install a browser version under that name',
   );
 };
 
 const same = (/** @type {unknown} */ value) => value;
+/** @type {(ms: number, value: unknown) => Promise<unknown>} */
+const delayed = (ms, value) => new Promise((resolve) => setTimeout(resolve, ms, value));
 
 /** @param {string} path */
 function normalize(path) {
@@ -70,7 +72,17 @@ const WORKING = {
   path: pathModule,
   'path/posix': pathModule,
   perf_hooks: () => ({ performance }),
-  process: () => ({ env: {}, argv: [], versions: {}, browser: true }),
+  process: () => ({
+    env: {}, argv: [], versions: {}, browser: true,
+    nextTick: (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => queueMicrotask(() => call(...given)),
+  }),
+  'stream/web': () => ({ ReadableStream, WritableStream, TransformStream }),
+  timers: () => ({
+    setTimeout, clearTimeout, setInterval, clearInterval,
+    setImmediate: (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => setTimeout(call, 0, ...given),
+    clearImmediate: clearTimeout,
+  }),
+  'timers/promises': () => ({ setTimeout: delayed, setImmediate: (/** @type {unknown} */ value) => delayed(0, value) }),
   url: () => ({ URL, URLSearchParams, fileURLToPath: (/** @type {string} */ url) => new URL(url).pathname }),
   util: () => ({
     TextDecoder,
@@ -79,7 +91,7 @@ const WORKING = {
     deprecate: same,
     inherits: (/** @type {Function} */ child, /** @type {Function} */ parent) =>
       Object.setPrototypeOf(child.prototype, parent.prototype),
-    inspect: Object.assign((/** @type {unknown} */ value) => String(value), { custom: Symbol.for('nodejs.util.inspect.custom') }),
+    inspect: Object.assign(unavailable('util.inspect'), { custom: Symbol.for('nodejs.util.inspect.custom') }),
     promisify: (/** @type {Function} */ call) => (/** @type {unknown[]} */ ...given) =>
       new Promise((resolve, reject) => {
         call(...given, (/** @type {unknown} */ error, /** @type {unknown} */ value) => (error ? reject(error) : resolve(value)));
@@ -100,4 +112,16 @@ export function builtin(module) {
     },
   });
   return Object.setPrototypeOf(Object.assign(unavailable(module), WORKING[module]?.()), members);
+}
+
+/**
+ * Returns the CommonJS form of a module of `@jspm/core`, with the helpers that it lacks.
+ * @type {(module: string, exports: Record<string, any>) => object}
+ */
+export function completed(module, { default: main = {}, ...named }) {
+  for (const [name, value] of Object.entries({ ...named, ...WORKING[module]?.() })) {
+    // `import.meta.url` is an https address in a job, which the package's function rejects.
+    if (main[name] === undefined || name === 'fileURLToPath') Reflect.set(main, name, value);
+  }
+  return main;
 }
