@@ -1,4 +1,4 @@
-//! The benchmark report: figures with their spread, as Markdown for `RESULTS.md` and as JSON.
+//! The benchmark report: figures with their spread, as Markdown and as JSON.
 
 use std::fmt::Write;
 use std::path::Path;
