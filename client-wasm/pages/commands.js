@@ -25,7 +25,7 @@ const reducerOf = ({ type, fields, field, ...others }) => {
 
 /** Fields whose option has the same name, in kebab case. */
 const SAME = ['group', 'verifyOn', 'private', 'units', 'unitsPerShard', 'checkRate', 'deterministic', 'timeoutMs', 'seed', 'random',
-  'priority', 'onShardError', 'memoryMb', 'gpu', 'session', 'name', 'purpose', 'argv0', 'stdin', 'okExit'];
+  'priority', 'onShardError', 'memoryMb', 'gpu', 'session', 'name', 'purpose', 'argv0', 'stdin', 'okExit', 'timeZone'];
 /** Fields that the command has in another place. */
 const ELSEWHERE = ['language', 'code', 'program', 'args', 'argv', 'quorum'];
 

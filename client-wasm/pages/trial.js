@@ -6,7 +6,7 @@
 import { readBlob } from '{{sibling:blobs.js}}';
 import { packagesOf } from '{{sibling:packages.js}}';
 
-const LONGEST_MS = 10000;
+const TRIAL_TIMEOUT_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
 // Allows for the first download of Python, which has 9 MB.
 const LONGEST_START_MS = 60000;
@@ -223,6 +223,15 @@ export const withKnown = (body) => {
 };
 
 /**
+ * Gives a body of `POST /api/jobs/run` the time zone in which its trial runs, unless it has one.
+ * @param {string} body
+ */
+export const withTimeZone = (body) => {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  return timeZone && !JSON.parse(body).timeZone ? `${body.slice(0, -1)},"timeZone":"${timeZone}"}` : body;
+};
+
+/**
  * Runs a shard of `request`, a body of `POST /api/jobs/run` as a text or an object, and resolves with the run result as
  * JSON.
  * @param {any} request
@@ -231,7 +240,7 @@ export const withKnown = (body) => {
  *   the client key, to download stored files; the time limit; whether a GPU job may run
  * @returns {Promise<string>}
  */
-export const runShard = async (request, { shard = 0, item, key, longestMs = LONGEST_MS, allowsGpu = false } = {}) => {
+export const runShard = async (request, { shard = 0, item, key, longestMs = TRIAL_TIMEOUT_MS, allowsGpu = false } = {}) => {
   const asked = typeof request === 'string' ? JSON.parse(request) : request;
   const { isShard, units, offset, totalUnits, totalShards } = partOf(asked, shard);
   const isRandom = asked.random === 'system';
@@ -250,6 +259,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = LONG
       totalUnits,
       seed: Number(BigInt.asUintN(53, BigInt(seed ?? 1))),
       isSeeded: seed !== null,
+      fileList: asked.timeZone ? `zone ${asked.timeZone}` : '',
       hidesTime: asked.deterministic === true,
       needsGpu: asked.requires?.gpu === true,
       budget: MAX_RESULT_BYTES,

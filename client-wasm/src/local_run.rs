@@ -42,6 +42,11 @@ pub(crate) async fn with_known(body: String) -> String {
     known.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
+pub(crate) async fn with_time_zone(body: String) -> String {
+    let zoned = call_lazy("withTimeZone", &[body.as_str().into()]).await;
+    zoned.and_then(|it| it.as_string()).unwrap_or(body)
+}
+
 /// Adds the server's packages that a Python program imports to its job's body.
 pub(crate) async fn with_packages(body: String, key: &Key) -> String {
     let arguments = [body.as_str().into(), (&*key.0).into()];

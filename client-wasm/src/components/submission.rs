@@ -9,7 +9,7 @@ use crate::browser;
 use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
-use crate::local_run::{compile_error, with_known, with_packages};
+use crate::local_run::{compile_error, with_known, with_packages, with_time_zone};
 use crate::navigation;
 use crate::store::Store;
 
@@ -55,6 +55,10 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
         let body = match language {
             Some(Language::Python) => with_packages(body, &key).await,
             Some(Language::Javascript | Language::Wasm) | None => body,
+        };
+        let body = match path {
+            PROGRAMS => with_time_zone(body).await,
+            _ => body,
         };
         match api::submit(&key, path, &body).await {
             Ok((job, note)) => navigation::job_submitted(store, job, note),

@@ -47,6 +47,8 @@ export interface JobOptions extends AccessOptions {
   readonly tolerance?: number;
   /** True: clocks start at the same instant in every shard, and advance by a millisecond at each read. */
   readonly deterministic?: boolean;
+  /** The time zone of local times, such as `Europe/Berlin`. By default, this machine's. */
+  readonly timeZone?: string;
   /** Arguments of a WASI command, with placeholders such as `{in}` and `{out}`. */
   readonly argv?: readonly string[];
   /** The name that a WASI program gets as its first argument. */

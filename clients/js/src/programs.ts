@@ -32,7 +32,7 @@ export class Draft {
   constructor(http: Http, fields: JobOptions, signal?: AbortSignal) {
     this.#http = http;
     this.#signal = signal;
-    this.#fields = { ...fields };
+    this.#fields = { ...fields, timeZone: fields.timeZone ?? Intl.DateTimeFormat().resolvedOptions().timeZone };
   }
 
   /** Returns a submission with further fields. It can be called any number of times. */

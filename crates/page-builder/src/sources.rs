@@ -27,7 +27,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 39] = [
+const TRAMPOLINE: [&str; 40] = [
     "primordials",
     "text",
     "values",
@@ -35,6 +35,7 @@ const TRAMPOLINE: [&str; 39] = [
     "console",
     "random",
     "clock",
+    "time-zone",
     "gpu",
     "guards",
     "module-syntax",

@@ -1,5 +1,7 @@
 //! New jobs that start with some results of an earlier one.
 
+use std::collections::BTreeSet;
+
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
 
@@ -17,20 +19,24 @@ pub trait ReuseStore {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReusedResults {
-    pub job: JobId,
     /// Sorted by `to`, without overlaps there, and without failed shards.
     pub ranges: Vec<ReusedRange>,
 }
 
-/// `count` consecutive shards, from shard `from` of the earlier job to shard `to` of the new one.
+/// `count` consecutive shards, from shard `from` of the earlier `job` to shard `to` of the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReusedRange {
+    pub job: JobId,
     pub from: u64,
     pub to: u64,
     pub count: u64,
 }
 
 impl ReusedResults {
+    pub fn jobs(&self) -> BTreeSet<JobId> {
+        self.ranges.iter().map(|range| range.job).collect()
+    }
+
     pub fn count(&self) -> u64 {
         self.ranges.iter().map(|range| range.count).sum()
     }

@@ -45,8 +45,16 @@ pub struct KnownRow {
 pub struct Reuse {
     /// The id of the earlier job.
     pub job: String,
-    /// The hash of a stored JSON file with a list of `[EARLIER_INDEX, INDEX, COUNT]`, sorted by `INDEX`.
+    /// The hash of a stored JSON file with a list of `[EARLIER_INDEX, INDEX, COUNT]`, sorted by `INDEX`. A fourth number
+    /// selects one of `otherJobs`, counted from 1.
     pub ranges: String,
+    /// The ids of up to 31 further jobs.
+    #[serde(rename = "otherJobs", default, skip_serializing_if = "Vec::is_empty")]
+    pub other_jobs: Vec<String>,
+}
+
+impl Reuse {
+    pub const MAX_OTHER_JOBS: usize = 31;
 }
 
 /// The packages that a server has for Python programs: `GET /api/packages`.
@@ -151,6 +159,9 @@ pub struct RunRequest {
     /// Whether the program's clocks are deterministic too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
+    /// The IANA name of the program's time zone; defaults to each device's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
     /// Whether random numbers follow from the item instead of its index.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed_by_item: Option<bool>,

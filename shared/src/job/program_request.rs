@@ -21,12 +21,12 @@ use crate::reduce::Reducer;
 use crate::spec::language::Language;
 use crate::spec::policy::OnShardError;
 use crate::spec::program::{
-    Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items,
+    Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items, is_zone_name,
 };
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 39] = [
+const FIELDS: [&str; 40] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -61,6 +61,7 @@ const FIELDS: [&str; 39] = [
     "shardConfig",
     "speculation",
     "stdin",
+    "timeZone",
     "timeoutMs",
     "tolerance",
     "units",
@@ -165,6 +166,8 @@ pub enum ProgramRequestError {
     Unrepeatable,
     #[error("session must be 1 to {MAX_SESSION} characters of A-Z a-z 0-9 . _ -")]
     Session,
+    #[error("timeZone must be an IANA name, such as Europe/Berlin.")]
+    TimeZone,
     #[error(transparent)]
     Requires(#[from] RequiresError),
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
@@ -197,14 +200,15 @@ pub struct ProgramRequest {
     pub files: BTreeMap<String, Digest32>,
     pub packages: Vec<Package>,
     pub items: Option<DatasetId>,
-    /// The earlier job, and the stored file with the ranges of its results to take over.
-    pub reuse: Option<(JobId, Digest32)>,
+    /// The earlier jobs, and the stored file with the ranges of their results to take over.
+    pub reuse: Option<(Vec<JobId>, Digest32)>,
     pub language: Language,
     command: CommandFields,
     name: String,
     redundancy: Redundancy,
     known: Vec<KnownResult>,
     session: Option<String>,
+    time_zone: Option<String>,
     memory_mb: Option<u32>,
     features: FeatureSet,
     inline_items: Option<InlineItems>,
@@ -292,6 +296,7 @@ impl ProgramRequest {
             known: read_known(fields, redundancy)?,
             redundancy,
             session: read_session(fields)?,
+            time_zone: read_time_zone(fields)?,
             memory_mb,
             features,
             inline_items,
@@ -314,7 +319,7 @@ impl ProgramRequest {
             .inline_items
             .iter()
             .flat_map(|it| files_of_items(&it.0));
-        let ranges = self.reuse.map(|(_, ranges)| ranges);
+        let ranges = self.reuse.as_ref().map(|(_, ranges)| *ranges);
         let single = program.into_iter().chain(ranges);
         files.chain(wheels).chain(single).chain(of_items).collect()
     }
@@ -368,6 +373,7 @@ impl ProgramRequest {
             redundancy: self.redundancy,
             known: self.known,
             session: self.session,
+            time_zone: self.time_zone,
             memory_mb: self.memory_mb,
             features: self.features,
             inline_items: self.inline_items,
@@ -475,10 +481,13 @@ fn read_random(
 fn read_reuse(
     fields: &Fields,
     is_allowed: bool,
-) -> Result<Option<(JobId, Digest32)>, ProgramRequestError> {
+) -> Result<Option<(Vec<JobId>, Digest32)>, ProgramRequestError> {
     let read = |value: &Value| {
-        let Reuse { job, ranges } = serde_json::from_value(value.clone()).ok()?;
-        Some((job.parse().ok()?, ranges.parse().ok()?)).filter(|_| is_allowed)
+        let reuse: Reuse = serde_json::from_value(value.clone()).ok()?;
+        let is_allowed = is_allowed && reuse.other_jobs.len() <= Reuse::MAX_OTHER_JOBS;
+        let jobs = [reuse.job].into_iter().chain(reuse.other_jobs);
+        let jobs = jobs.map(|it| it.parse().ok()).collect::<Option<_>>()?;
+        Some((jobs, reuse.ranges.parse().ok()?)).filter(|_| is_allowed)
     };
     let reuse = given(fields, "reuse").map(|it| read(it).ok_or(ProgramRequestError::Reuse));
     reuse.transpose()
@@ -496,6 +505,14 @@ fn read_session(fields: &Fields) -> Result<Option<String>, ProgramRequestError> 
             .ok_or(ProgramRequestError::Session)
     };
     given(fields, "session").map(read).transpose()
+}
+
+fn read_time_zone(fields: &Fields) -> Result<Option<String>, ProgramRequestError> {
+    let read = |value: &Value| {
+        let name = value.as_str().filter(|it| is_zone_name(it));
+        name.map(str::to_owned).ok_or(ProgramRequestError::TimeZone)
+    };
+    given(fields, "timeZone").map(read).transpose()
 }
 
 fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRequestError> {

@@ -30,6 +30,8 @@ pub struct Program {
     pub known: Vec<KnownResult>,
     /// The client's name for the jobs that may share executors.
     pub session: Option<String>,
+    /// The IANA name of the zone of local time; `None` for each device's own.
+    pub time_zone: Option<String>,
     /// The memory that a device must have for one shard, in MB.
     pub memory_mb: Option<u32>,
     /// The features that a device must have.
@@ -143,23 +145,31 @@ impl Program {
         if self.run.access != Access::default() {
             identity.extend(postcard::to_stdvec(&self.run.access).expect("names serialise"));
         }
+        identity.extend(self.time_zone.iter().flat_map(|it| it.bytes()));
         Some(Digest32::of(&identity))
     }
 
-    /// Formats the file list for workers: one `HASH BYTES NAME` line per file, with `runtime` first. Returns `None` if
-    /// there are no files.
+    /// Formats the file list for workers: one `HASH BYTES NAME` line per file, with `runtime` first, and then
+    /// `zone NAME` for a time zone. Returns `None` if it is empty.
     pub fn file_list(&self, runtime: Option<JobFile>) -> Option<SharedText> {
         let runtime = runtime.iter().map(|file| (RUNTIME_FILE, file));
         let own = self.files.iter().map(|(name, file)| (name.as_str(), file));
         let lines = runtime
             .chain(own)
             .map(|(name, file)| format!("{} {} {name}\n", file.hash, file.bytes));
-        let list: String = lines.collect();
+        let zone = self.time_zone.iter().map(|name| format!("zone {name}\n"));
+        let list: String = lines.chain(zone).collect();
         (!list.is_empty()).then(|| list.into())
     }
 }
 
-/// Parses the output of [`Program::file_list`], skipping malformed lines.
+/// Whether `name` has the form of an IANA time zone. Only devices know whether it exists.
+pub fn is_zone_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(&byte);
+    (1..=64).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+/// Returns the files in the output of [`Program::file_list`], skipping other lines.
 pub fn read_file_list(list: &str) -> impl Iterator<Item = (&str, JobFile)> {
     list.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ' ');

@@ -20,7 +20,7 @@ class Host(ShardHost, Protocol):
     def warn(self, line: str) -> None: ...
     def restart_clock(self) -> None: ...
     def bytes_json(self, data: memoryview) -> str: ...
-    def item_path(self, file_hash: str) -> str | None: ...
+    def item_path(self, file_hash: str, name: str) -> str | None: ...
     def item_bytes(self, file_hash: str) -> Any: ...
 
 
@@ -133,8 +133,8 @@ class Interpreter:
         finally:
             streams.finish(*self.output)
 
-    def file(self, file_hash: str) -> Path | None:
-        path = self.item_path(file_hash)
+    def file(self, file_hash: str, name: object) -> Path | None:
+        path = self.item_path(file_hash, name if isinstance(name, str) else '')
         return Path(path) if path else None
 
     def content(self, path: Path) -> bytes:

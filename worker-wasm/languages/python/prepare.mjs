@@ -130,7 +130,7 @@ const definitions = Object.entries({
   BYTECODE_TAG: `cpython-${info.python.split('.', 2).join('')}`,
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
-const scripts = ['start.js', 'filesystem.js', 'zip.js', 'side-module.js', 'blas.js', 'wheels.js', 'stack.js', 'runtime.js', 'run.js'].map(here);
+const scripts = ['start.js', 'filesystem.js', 'zip.js', 'side-module.js', 'blas.js', 'wheels.js', 'stack.js', 'time-zone.js', 'runtime.js', 'run.js'].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);
 const params = {

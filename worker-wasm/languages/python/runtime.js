@@ -5,6 +5,7 @@
  * @typedef {object} Host
  * @property {{ log: (line: string) => void, warn: (line: string) => void }} console
  * @property {() => void} restartClock
+ * @property {string} [timeZone]
  * @property {() => JobFiles} itemFiles
  * @property {(bytes: Uint8Array) => string} bytesJson
  * @property {(fileName: string) => Uint8Array | undefined} cached
@@ -61,7 +62,8 @@ class Interpreter {
   /** @type {FileSet | undefined} The one at `/data`. */
   mounted;
   fileSetCount = 0;
-  hasItemFiles = false;
+  /** @type {Map<string, string>} The hashes of the running item's files, by path. */
+  itemPaths = new Map();
   fileBytes = 0;
   filesCountedAt = -Infinity;
 
@@ -71,6 +73,7 @@ class Interpreter {
    */
   constructor(python, host) {
     this.python = python;
+    if (host.timeZone !== undefined) applyTimeZone(python);
     this.wheels = new Wheels(python, (name) => host.cached(name));
     const jobs = python.pyimport('_cluster.jobs').Interpreter({
       log: (/** @type {string} */ line) => host.console.log(line),
@@ -88,12 +91,12 @@ class Interpreter {
       checkpoint: (/** @type {() => any} */ encode) => saveCheckpoint(host, encode),
       restored: () => host.restored(),
       item_bytes: (/** @type {string} */ hash) => host.itemFiles()[hash].bytes(),
-      item_path: (/** @type {string} */ hash) => {
+      item_path: (/** @type {string} */ hash, /** @type {string} */ name) => {
         const file = host.itemFiles()[hash];
         if (file === undefined) return undefined;
-        this.hasItemFiles = true;
-        addLazyFile(python, python.FS.root, `items/${hash}`, file.size, () => file.bytes());
-        return `/items/${hash}`;
+        const path = this.itemPath(hash, name);
+        addLazyFile(python, python.FS.root, path, file.size, () => file.bytes());
+        return path;
       },
     });
     // Each attribute access would create a proxy.
@@ -102,6 +105,20 @@ class Interpreter {
     this.runShard = jobs.run.copy();
     this.forgetData = python.pyimport('_cluster.imports').forget_data.copy();
     python.FS.mkdir(PARKED);
+  }
+
+  /**
+   * Named files share a directory where they can, so that an index stays beside its data.
+   * @type {(hash: string, name: string) => string}
+   */
+  itemPath(hash, name) {
+    const parts = name.split(/[/\\\0]/).filter((part) => !['', '.', '..'].includes(part));
+    let path = parts.length === 0 ? `/items/${hash}` : `/items/named/${parts.join('/')}`;
+    const isInTheWay = (/** @type {[string, string]} */ [other, of]) =>
+      (other === path ? of !== hash : other.startsWith(`${path}/`) || path.startsWith(`${other}/`));
+    if (parts.length > 0 && [...this.itemPaths].some(isInTheWay)) path = `/items/${hash}.d/${parts.at(-1)}`;
+    this.itemPaths.set(path, hash);
+    return path;
   }
 
   /** @param {Job} job */
@@ -162,8 +179,8 @@ class Interpreter {
   run(item, index, units, offset) {
     // Only `undefined` becomes `None`.
     const answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
-    if (this.hasItemFiles) removeTree(this.python, '/items');
-    this.hasItemFiles = false;
+    if (this.itemPaths.size > 0) removeTree(this.python, '/items');
+    this.itemPaths.clear();
     return answer;
   }
 

@@ -50,7 +50,9 @@ def load(text, file, content):
                 return binascii.a2b_base64(data)
             return content(data) if isinstance(data, os.PathLike) else base64.b64decode(data)
         if '$file' in value:
-            return file(value['$file']) or value
+            return file(value['$file'], value.get('name')) or value
+        if 'name' in value and isinstance(value.get('file'), os.PathLike):
+            value['file'] = file(value['file'].name, value['name']) or value['file']
         return value
 
     return json.loads(text, object_hook=revive)

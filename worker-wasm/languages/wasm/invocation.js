@@ -15,6 +15,7 @@
  * @property {string[]} argVariables
  * @property {InputTree} files
  * @property {() => InputFiles} itemFiles
+ * @property {(index: number) => number} repeatsBefore
  *
  * @typedef {{ item: string | null, index: number, units: number, offset: number }} WasiShard
  * @typedef {Invocation & { outPaths: string[], notes: string[] }} ShardInvocation
@@ -28,10 +29,10 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/;
 
 /**
  * @param {{ code?: string, args: string, seed: number, isSeededByItem?: boolean, files: Record<string, InputFile> }} job
- * @param {() => InputFiles} itemFiles
+ * @param {{ itemFiles: () => InputFiles, repeatsBefore?: (index: number) => number, timeZone?: string }} host
  * @returns {WasiJob}
  */
-function readJob({ code = '', args, seed, isSeededByItem = false, files }, itemFiles) {
+function readJob({ code = '', args, seed, isSeededByItem = false, files }, { itemFiles, repeatsBefore = () => 0, timeZone = 'UTC' }) {
   /** @type {CommandFields} */
   const command = JSON.parse(code.split('\n')[1] || '{}');
   const names = Object.keys(files).filter((name) => !name.startsWith(':'));
@@ -41,10 +42,11 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, itemF
     args,
     seed,
     isSeededByItem,
-    env: Object.entries(command.env ?? {}).map(([name, value]) => `${name}=${value}`),
+    env: Object.entries({ ...(timeZone !== 'UTC' && { TZ: timeZone }), ...command.env }).map(([name, value]) => `${name}=${value}`),
     argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
     files: treeOf(names.sort(), files),
     itemFiles,
+    repeatsBefore,
   };
 }
 
@@ -212,7 +214,7 @@ function commandInvocation(job, { item, index, units, offset }) {
     if (key === 'stem') return name.replace(/([^/])\.[^./]*$/, '$1');
     const cell = fields[key];
     if (cell === undefined) {
-      if (key === 'seed') return String(shardSeed(job.seed, job.isSeededByItem ? hashOf(item ?? '') : index));
+      if (key === 'seed') return String(shardSeed(job.seed, job.isSeededByItem ? hashOf(item ?? '') + job.repeatsBefore(index) : index));
       if (key === 'units') return String(units);
       return key === 'offset' ? String(offset) : undefined;
     }

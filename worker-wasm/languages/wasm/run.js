@@ -107,7 +107,7 @@ function runShard(job, program, freshMemory, shard) {
 return {
   async load(given) {
     try {
-      const job = readJob(given, host.itemFiles);
+      const job = readJob(given, host);
       const program = await programOf(given.files[PROGRAM]);
       const freshMemory = program.limits === undefined ? () => null : createMemory(program.limits);
       return (item, index, units, offset) => runShard(job, program, freshMemory, { item, index, units, offset });

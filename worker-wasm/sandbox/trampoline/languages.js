@@ -16,11 +16,13 @@ async function startRuntime(shared, mayCache) {
   const host = {
     console: freshConsole(),
     hold: tellFrame,
+    timeZone: jobTimeZone,
     restartClock() {
       reads = 0;
     },
     itemFiles: () => itemFiles,
     bytesJson,
+    repeatsBefore,
     progress: reportProgress,
     checkpoint: saveCheckpoint,
     hasCheckpoint: () => resumedFrom !== null,

@@ -3,6 +3,27 @@
 
 const MAX_MODULES = 4;
 const PACK_PREFIX = '.cluster/packs/';
+const REPEATS_FILE = '.cluster/repeats.json';
+
+/** The number of equal items before an item, by its index (`crates/cli/src/job/incremental.rs`). @type {object | null} */
+let itemRepeats = null;
+
+/** @type {(index: number) => number} */
+const repeatsBefore = (index) => (itemRepeats && getOwnPropertyDescriptor(itemRepeats, index)?.value) ?? 0;
+
+/**
+ * Gives a repeated item other random numbers than the equal ones before it, whose generator state is the same.
+ * @type {(table: Float64Array, row: number) => void}
+ */
+function varyRepeatedSeed(table, row) {
+  let mixed = repeatsBefore(table[row + 1]);
+  if (mixed === 0) return;
+  for (let at = row + 5; at < row + 9; at += 1) {
+    mixed = imul(mixed ^ table[at], 0x2c1b3c6d);
+    mixed = imul(mixed ^ (mixed >>> 15), 0x297a2d39);
+    table[at] = mixed ^= mixed >>> 15;
+  }
+}
 
 /** @typedef {{ code: string, fileList: string, main: unknown, seed: number | null }} LoadedModule */
 
@@ -29,6 +50,7 @@ const endInPack = ({ from, size }, to = size) => from + (to < size ? to : size);
  */
 function unpackFiles(load) {
   const listed = load.files;
+  itemRepeats = null;
   /** @type {any[]} */
   const list = [];
   /** @type {string[]} */
@@ -38,6 +60,14 @@ function unpackFiles(load) {
   /** @type {(name: string, content: unknown, hash: string) => void} */
   const add = (name, content, hash) => {
     isTaken[name] = true;
+    if (name === REPEATS_FILE) {
+      try {
+        itemRepeats = { ...parse(fileOf(content, hash).text()) };
+        return;
+      } catch {
+        // It is a file of the user's own.
+      }
+    }
     define(list, list.length, name, true);
     define(list, list.length, content, true);
     define(hashes, hashes.length, hash, true);

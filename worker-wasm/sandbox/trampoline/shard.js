@@ -29,6 +29,7 @@ async function load(message, hasItems) {
   isForeign = job.files[0] === RUNTIME;
   linesWritten = 0;
   keepsLines = true;
+  if (isFirst) installTimeZone(job.fileList ?? '');
   if (job.hidesTime) hideTime();
   if (isForeign) {
     await awaitable(loadForeign(hasItems, isFirst));

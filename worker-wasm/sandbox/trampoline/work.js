@@ -42,6 +42,7 @@ async function work() {
       const started = now();
       let result;
       setLiveRow(table[row]);
+      varyRepeatedSeed(table, row);
       resumeFrom(checkpoint ?? null);
       try {
         if (isForeign && foreign === null) await awaitable(loadForeign(items !== null, false));

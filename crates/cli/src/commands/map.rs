@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use shared::api::{JobState, JobStatus};
+
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::job::delivery::{self, Destination, OutputArgs, Screening};
@@ -23,7 +25,7 @@ pub(crate) struct MapArgs {
     input: InputArgs,
     #[command(flatten)]
     output: OutputArgs,
-    /// Compute only the items that are new or changed since the last such run into the same --output; random numbers then follow the item, not its position
+    /// Compute only the items that are new or changed since earlier such runs into the same --output; random numbers then follow the item, not its position
     #[arg(long, conflicts_with = "try_first")]
     incremental: bool,
     #[command(flatten)]
@@ -51,7 +53,9 @@ impl MapArgs {
 pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     args.find_program();
     let mut program = Program::read(&args.program, args.input.stdin_count())?;
-    let input = Input::read(&args.input, args.program.command.needs_file())?;
+    let command = &args.program.command;
+    let templates = [command.arguments(), args.output.output_name.as_slice()].concat();
+    let mut input = Input::read(&args.input, command.needs_file(), templates)?;
     let destination = Destination::read(&args.output, None, input.has_files())?;
     if !program.keeps_results() {
         destination.check_single_result()?;
@@ -62,19 +66,20 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     program.add_python_needs(&args.program, &client)?;
     let incremental = args
         .incremental
-        .then(|| Incremental::new(&mut program, &destination));
+        .then(|| Incremental::new(&client, &mut program, &mut input, &destination));
     let mut incremental = incremental.transpose()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, &destination)?;
+    let renames = incremental
+        .as_mut()
+        .map(|it| it.read_items(&client, uploaded.dataset, &mut program, &destination));
+    let renames = renames.transpose()?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
     let mut library = (destination.check_name(first_item))
         .and_then(|()| {
             discovery::add_library_files(&args.server, &client, &mut program, first_item)
         })
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
-    if let Some(incremental) = &mut incremental {
-        incremental.read_items(&client, uploaded.dataset)?;
-    }
     let hashes =
         |library: &Option<Library>| library.as_ref().map(Library::hashes).unwrap_or_default();
     let request = program.request.clone();
@@ -102,9 +107,13 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         }
     };
     program.remove_temporary_files();
+    if let Some(incremental) = &mut incremental {
+        incremental.record(&job, hashes(&library), false);
+    }
     let options = OutputOptions {
         destination,
         csv: args.output.csv,
+        renames,
         with_state: args.program.json,
     };
     let fetched = match &mut library {
@@ -120,8 +129,20 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         }
         None => outcome::fetch(&client, &job, &options, &bookmark, Screening::default()),
     };
-    if let Some(incremental) = incremental {
-        incremental.record(&client, &job, hashes(&library));
+    if let Some(incremental) = &mut incremental {
+        let is_done = client
+            .job(&job)
+            .is_ok_and(|it: JobState| it.status == JobStatus::Done);
+        incremental.record(
+            &job,
+            hashes(&library),
+            is_done && options.destination.path().exists(),
+        );
+    }
+    if let Err(Failure::WithReason(Reason::ItemsFailed | Reason::JobFailed, _)) = fetched
+        && let Ok(Some(item)) = first_item()
+    {
+        input.note_unsent_files(&item);
     }
     fetched?;
     check_inputs(uploaded.failed_files)

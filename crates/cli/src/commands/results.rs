@@ -31,6 +31,7 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         None => Ok(None),
     })?;
     let options = OutputOptions {
+        renames: None,
         destination,
         csv: args.output.csv,
         with_state: args.json,

@@ -62,6 +62,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
     };
     program.remove_temporary_files();
     let options = OutputOptions {
+        renames: None,
         destination,
         csv: args.output.csv,
         with_state: args.program.json,

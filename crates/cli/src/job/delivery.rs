@@ -31,6 +31,7 @@ use crate::terminal::progress::Progress;
 pub(crate) use csv::CsvOptions;
 pub(crate) use destination::{Destination, OutputArgs};
 use directory::Directory;
+pub(crate) use directory::Renames;
 use downloads::{Downloads, WriteError};
 use format::Format;
 use items::Items;
@@ -73,6 +74,7 @@ pub(crate) fn deliver(
     job: &str,
     destination: &Destination,
     csv: CsvOptions,
+    renames: Option<&Renames>,
     screening: Screening<'_>,
 ) -> Result<(), Failure> {
     let printed = screening.printed;
@@ -114,7 +116,7 @@ pub(crate) fn deliver(
             download(client, job, &format!("zip&name={name}"), path, &mut reading)?
         }
         Destination::Directory(path, template) => {
-            fill_directory(client, job, path, template.as_ref(), &mut reading)?
+            fill_directory(client, job, path, template.as_ref(), renames, &mut reading)?
         }
     };
     if end.status != "done" {
@@ -349,11 +351,13 @@ fn fill_directory(
     job: &str,
     path: &Path,
     template: Option<&NameTemplate>,
+    renames: Option<&Renames>,
     reading: &mut Reading<'_>,
 ) -> Result<ResultsEnd, Failure> {
     let mut items = Items::of(client, job)?;
     let mut downloads = Downloads::new(client);
     let mut directory = Directory::new(path, template.cloned());
+    directory.renames = renames.cloned();
     let unwritable = |error| unwritable(path, &error);
     let end = follow(client, job, 0, reading, unwritable, |line| {
         let index = line.result.index.unwrap_or_default();
@@ -378,6 +382,9 @@ fn fill_directory(
         }
         written
     })?;
+    if end.status == "done" && renames.is_some() {
+        directory.stale.find_leftovers("");
+    }
     directory.report();
     if end.status != "done" && directory.was_in_use() {
         output::err(&output::one_line(&format!(

@@ -1,97 +1,55 @@
-//! `cluster map --incremental`: finds the items whose results the last run into the same output has already.
+//! `cluster map --incremental`: finds the items whose results earlier runs into the same output have already.
 //!
 //! The results stay on the server, which copies them into the new job. This machine keeps only a record of what they
-//! were computed from, in the user's cache directory.
+//! were computed from.
 
-use std::collections::HashMap;
-use std::fs;
-use std::path::{Path, PathBuf};
+mod history;
+mod inputs;
+mod names;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::{CallError, Client};
-use serde::{Deserialize, Serialize};
-use shared::api::{CommandFields, DatasetItems, JobState, JobStatus};
+use shared::api::{CommandFields, DatasetItems, JobState, JobStatus, Reuse};
 use shared::ids::{DatasetId, Digest32};
 use shared::plan::RandomMode;
 
-use crate::job::delivery::Destination;
+use crate::job::delivery::{Destination, Renames};
 use crate::job::discovery::LibraryHashes;
+use crate::job::input::Input;
+use crate::job::job_status;
 use crate::job::program::{Program, Ranges};
-use crate::job::project::{cache_directory, store};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
+use history::{History, ItemHash, Run};
+use inputs::Inputs;
+use names::Names;
 
-/// The records' directory in the cache.
-const DIRECTORY: &str = "incremental";
 /// The most items that the server returns at once.
 const PAGE_ITEMS: u64 = 10_000;
-/// An item is known by the start of its SHA-256.
-const ITEM_HASH_BYTES: usize = 16;
-
-/// A finished job, and everything that its results depend on.
-#[derive(Debug, Serialize, Deserialize)]
-struct Record {
-    job: String,
-    inputs: Inputs,
-    library: LibraryHashes,
-    /// The hashes of the items in order, as base64.
-    items: String,
-}
-
-/// Hashes of the parts of a request that can change a result.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Inputs {
-    program: String,
-    arguments: String,
-    files: String,
-    options: String,
-}
-
-impl Inputs {
-    fn of(program: &Program) -> Self {
-        fn hash(part: &impl Serialize) -> String {
-            Digest32::of(&serde_json::to_vec(part).expect("a request is JSON")).to_string()
-        }
-        let it = &program.request;
-        let gpu = it.requires.as_ref().is_some_and(|it| it.gpu);
-        Self {
-            program: hash(&(it.language, &it.code, &it.program, &it.packages)),
-            arguments: hash(&(&it.args, &it.command)),
-            files: hash(&program.own_files()),
-            options: hash(&(&it.seed, it.random, it.deterministic, gpu)),
-        }
-    }
-
-    fn change_since(&self, earlier: &Self) -> Option<&'static str> {
-        let changes = [
-            (self.program != earlier.program, "the program has changed"),
-            (
-                self.arguments != earlier.arguments,
-                "the arguments have changed",
-            ),
-            (self.files != earlier.files, "a --file has changed"),
-            (
-                self.options != earlier.options,
-                "--seed, --random, --deterministic or --gpu has changed",
-            ),
-        ];
-        let mut changes = changes.into_iter();
-        changes.find_map(|(has_changed, reason)| has_changed.then_some(reason))
-    }
-}
+/// A job file that maps an item's index to the number of equal items before it (`sandbox/trampoline/loading.js`).
+const REPEATS_FILE: &str = ".cluster/repeats.json";
 
 #[derive(Debug)]
 pub(crate) struct Incremental {
     output: PathBuf,
     inputs: Inputs,
-    /// The hashes of the items, concatenated.
-    items: Vec<u8>,
+    /// All different: a repeated item's hash includes its number.
+    items: Vec<ItemHash>,
+    history: History,
 }
 
 impl Incremental {
     /// Makes the program's random numbers follow its items. Call this before library files are added.
-    pub(crate) fn new(program: &mut Program, destination: &Destination) -> Result<Self, Failure> {
+    pub(crate) fn new(
+        client: &Client,
+        program: &mut Program,
+        input: &mut Input,
+        destination: &Destination,
+    ) -> Result<Self, Failure> {
         if destination.is_stdout() {
             return Err(Failure::usage(
                 "--incremental needs --output, because it compares with the last run into that file or directory",
@@ -104,30 +62,57 @@ impl Incremental {
         }
         let is_seeded = program.request.random != Some(RandomMode::System);
         program.request.seed_by_item = is_seeded.then_some(true);
+        let mut history = History::read(destination.path());
+        input.keep_names(&mut history.origins);
         Ok(Self {
             output: destination.path().to_owned(),
-            inputs: Inputs::of(program),
+            inputs: Inputs::of(program, client),
             items: Vec::new(),
+            history,
         })
     }
 
-    /// Hashes the items. One that stands for a file contains the hash of its content.
+    /// Hashes the items, gives repeated ones seeds of their own, and names their results. An item that stands for a file
+    /// contains the hash of its content.
     pub(crate) fn read_items(
         &mut self,
         client: &Client,
         dataset: DatasetId,
-    ) -> Result<(), Failure> {
+        program: &mut Program,
+        destination: &Destination,
+    ) -> Result<Renames, Failure> {
+        let hash_of = |text: &str| -> ItemHash {
+            *Digest32::of(text.as_bytes())
+                .as_bytes()
+                .first_chunk()
+                .expect("a SHA-256 has 32 bytes")
+        };
+        let (mut counts, mut repeats, mut names) =
+            (HashMap::new(), BTreeMap::new(), Names::default());
         let mut next = Some(0);
         while let Some(from) = next {
             let page: DatasetItems =
                 client.dataset_items(&dataset.to_string(), from, PAGE_ITEMS)?;
-            for item in &page.items {
-                let hash = Digest32::of(item.get().as_bytes());
-                self.items.extend(&hash.as_bytes()[..ITEM_HASH_BYTES]);
+            for (index, item) in (from..).zip(&page.items) {
+                let mut hash = hash_of(item.get());
+                let before: u64 = *counts.entry(hash).and_modify(|it| *it += 1).or_default();
+                if before > 0 {
+                    repeats.insert(index, before);
+                    hash = hash_of(&format!("{item}\n{before}"));
+                }
+                if let Some(name) = destination.result_name(index, item.get()) {
+                    names.push(item.get(), &hash, name);
+                }
+                self.items.push(hash);
             }
             next = page.next;
         }
-        Ok(())
+        if !repeats.is_empty() {
+            let hash =
+                program.named_text(&serde_json::to_string(&repeats).expect("numbers are JSON"))?;
+            program.request.files.insert(REPEATS_FILE.to_owned(), hash);
+        }
+        Ok(names.assign(&mut self.history.names))
     }
 
     /// Adds the results to reuse to the program's request, or says why there are none.
@@ -137,79 +122,98 @@ impl Incremental {
         program: &mut Program,
         library: &LibraryHashes,
     ) -> Result<(), Failure> {
-        let none = |reason: &str| {
-            output::err(&format!("Note: Reused no results: {reason}."));
-            Ok(())
-        };
-        let record = match self.usable_record(library) {
-            Ok(record) => record,
-            Err(reason) => return none(reason),
-        };
-        let earlier = match client.job(&record.job) {
-            Err(CallError::Rejected { status, .. }) if status == 404 => {
-                return none("this server does not have the job of the last run");
-            }
-            earlier => earlier?,
-        };
-        let earlier_items = BASE64.decode(record.items).unwrap_or_default();
         let uses_position = uses_position(&program.request.command);
-        let ranges = matching(&earlier_items, &self.items, uses_position);
-        if ranges.is_empty() {
-            return none(match uses_position {
-                true => "the arguments use the position of an item, and none has kept it",
-                false => "every item is new or has changed",
-            });
+        let mut matching = Matching::new(&self.items, uses_position);
+        let (mut jobs, mut reasons) = (Vec::new(), Vec::new());
+        for run in &self.history.runs {
+            if let Some(change) = self.change_since(run, library) {
+                reasons.push(change);
+                continue;
+            }
+            let pairs = matching.pairs(&run.hashes());
+            match finished(client, &run.job, !pairs.is_empty())? {
+                Ok(job) => {
+                    matching.take(&pairs, jobs.len());
+                    jobs.push(job);
+                    reasons.push(match uses_position {
+                        true => "the arguments use the position of an item, and none has kept it",
+                        false => "every item is new or has changed",
+                    });
+                }
+                Err(reason) => reasons.push(reason),
+            }
         }
-        if program.request.command.argv.is_none() && ranges.has_moved() {
+        let ranges = matching.ranges();
+        if ranges.is_empty() {
+            let reason = reasons
+                .first()
+                .copied()
+                .unwrap_or(match self.output.exists() {
+                    true => "no earlier --incremental run into this output is known",
+                    false => "the output does not exist yet",
+                });
+            output::err(&format!("Note: Reused no results: {reason}."));
+        } else if program.request.command.argv.is_none() && ranges.has_moved() {
             output::err(
                 "Note: some reused results belong to items that have moved. If the program uses an item's index, omit --incremental",
             );
         }
-        program.reuse(&earlier, &ranges)
+        program.reuse(&jobs, &ranges)
     }
 
-    fn usable_record(&self, library: &LibraryHashes) -> Result<Record, &'static str> {
-        let path = record_path(&self.output).ok_or("the output does not exist yet")?;
-        let record = path.ok().and_then(|path| fs::read(path).ok());
-        let record: Record = (record.and_then(|json| serde_json::from_slice(&json).ok()))
-            .ok_or("no earlier --incremental run into this output is known")?;
-        if let Some(change) = self.inputs.change_since(&record.inputs) {
-            return Err(change);
-        }
-        match record.library == *library {
-            true => Ok(record),
-            false => Err("the library files have changed"),
-        }
+    fn change_since(&self, run: &Run, library: &LibraryHashes) -> Option<&'static str> {
+        let of_library = (run.library != *library).then_some("the library files have changed");
+        self.inputs.change_since(&run.inputs).or(of_library)
     }
 
-    /// Records the job for the next run, if it has finished. Otherwise the earlier record still holds.
-    pub(crate) fn record(self, client: &Client, job: &str, library: LibraryHashes) {
-        let is_done = |it: JobState| it.status == JobStatus::Done;
-        if !client.job(job).is_ok_and(is_done) {
-            return;
-        }
-        let record = Record {
-            job: job.to_owned(),
-            inputs: self.inputs,
-            library,
-            items: BASE64.encode(self.items),
+    /// Records a job for later runs. It goes on if this command is interrupted, so it is also recorded before it is
+    /// delivered. Once it is, it replaces the runs that have nothing more to offer.
+    pub(crate) fn record(&mut self, job: &str, library: LibraryHashes, is_delivered: bool) {
+        let items: HashSet<_> = self.items.iter().filter(|_| is_delivered).collect();
+        let adds_items = |run: &Run| {
+            self.inputs.change_since(&run.inputs).is_none()
+                && run.hashes().iter().any(|it| !items.contains(it))
         };
-        let json = serde_json::to_vec(&record).expect("a record is JSON");
-        let stored = record_path(&self.output).map(|path| store(&json[..], &path?, 0o600));
-        if let Some(Err(error)) = stored {
-            let error = error.into_text();
-            output::err(&format!(
-                "Note: the next run cannot reuse these results. {error}"
-            ));
+        let runs = &mut self.history.runs;
+        runs.retain(|run| run.job != job && (!is_delivered || adds_items(run)));
+        runs.truncate(Reuse::MAX_OTHER_JOBS);
+        for run in runs.iter_mut() {
+            run.is_undelivered &= !is_delivered;
         }
+        let run = Run {
+            job: job.to_owned(),
+            inputs: self.inputs.clone(),
+            library,
+            items: BASE64.encode(self.items.as_flattened()),
+            is_undelivered: !is_delivered,
+        };
+        runs.insert(0, run);
+        self.history.write(&self.output);
     }
 }
 
-/// Returns `None` if the output does not exist.
-fn record_path(output: &Path) -> Option<Result<PathBuf, Failure>> {
-    let output = fs::canonicalize(output).ok()?;
-    let name = Digest32::of(output.as_os_str().as_encoded_bytes()).to_string();
-    Some(cache_directory(DIRECTORY).map(|it| it.join(name)))
+/// Returns an earlier job, after waiting for it if it `is_needed`; or the reason why it has no results.
+fn finished(
+    client: &Client,
+    job: &str,
+    is_needed: bool,
+) -> Result<Result<JobState, &'static str>, Failure> {
+    let mut state: JobState = match client.job(job) {
+        Err(CallError::Rejected { status, .. }) if status == 404 => {
+            return Ok(Err("this server does not have the job of the last run"));
+        }
+        state => state?,
+    };
+    if is_needed && !matches!(state.status, JobStatus::Done | JobStatus::Failed) {
+        output::err(&format!(
+            "Note: waiting for an earlier run that is still computing some of these items; `cluster cancel {job}` discards it"
+        ));
+        (state, _) = job_status::until_ended(client, job, "items")?;
+    }
+    Ok(match state.status == JobStatus::Failed {
+        true => Err("the job of the last run failed or was cancelled, which deletes its results"),
+        false => Ok(state),
+    })
 }
 
 fn uses_position(command: &CommandFields) -> bool {
@@ -217,25 +221,48 @@ fn uses_position(command: &CommandFields) -> bool {
     arguments.any(|it| it.contains("{index") || it.contains("{offset"))
 }
 
-/// Pairs each item with an equal earlier one. Equal items are paired in order, each earlier one once.
-fn matching(earlier: &[u8], items: &[u8], uses_position: bool) -> Ranges {
-    let position = |index: u64| uses_position.then_some(index);
-    let mut unpaired: HashMap<_, Vec<u64>> = HashMap::new();
-    for (index, hash) in earlier.chunks_exact(ITEM_HASH_BYTES).enumerate().rev() {
-        let index = index as u64;
-        let equal = unpaired.entry((hash, position(index))).or_default();
-        equal.push(index);
-    }
-    let mut ranges = Ranges::default();
-    for (index, hash) in (0..).zip(items.chunks_exact(ITEM_HASH_BYTES)) {
-        if let Some(earlier) = unpaired
-            .get_mut(&(hash, position(index)))
-            .and_then(Vec::pop)
-        {
-            ranges.push(earlier, index);
+/// The pairing of this run's items with equal ones of earlier jobs.
+struct Matching {
+    indices: HashMap<ItemHash, usize>,
+    /// For each item, the number of a job and its index there.
+    sources: Vec<Option<(usize, usize)>>,
+    uses_position: bool,
+}
+
+impl Matching {
+    fn new(items: &[ItemHash], uses_position: bool) -> Self {
+        Self {
+            indices: items.iter().copied().zip(0..).collect(),
+            sources: vec![None; items.len()],
+            uses_position,
         }
     }
-    ranges
+
+    /// Returns the earlier and the present index of each item that has no source yet.
+    fn pairs(&self, earlier: &[ItemHash]) -> Vec<(usize, usize)> {
+        let pairs = (0..)
+            .zip(earlier)
+            .filter_map(|(from, hash)| Some((from, *self.indices.get(hash)?)));
+        pairs
+            .filter(|(from, to)| self.sources[*to].is_none() && (from == to || !self.uses_position))
+            .collect()
+    }
+
+    fn take(&mut self, pairs: &[(usize, usize)], job: usize) {
+        for (from, to) in pairs {
+            self.sources[*to].get_or_insert((job, *from));
+        }
+    }
+
+    fn ranges(self) -> Ranges {
+        let mut ranges = Ranges::default();
+        for (index, source) in (0..).zip(self.sources) {
+            if let Some((job, from)) = source {
+                ranges.push(job as u64, from as u64, index);
+            }
+        }
+        ranges
+    }
 }
 
 #[cfg(test)]
@@ -246,17 +273,19 @@ mod tests {
 
     #[test]
     fn items_are_matched_wherever_they_have_moved() {
-        let hashes = |items: &str| Vec::from_iter(items.bytes().flat_map(|it| [it; 16]));
-        for (earlier, items, expected) in [
-            ("abc", "abcd", json!([[0, 0, 3]])),
-            ("abcd", "xcdab", json!([[2, 1, 2], [0, 3, 2]])),
-            ("aab", "aaab", json!([[0, 0, 2], [2, 3, 1]])),
-            ("ab", "cd", json!([])),
+        let hashes = |items: &str| Vec::from_iter(items.bytes().map(|it| [it; 16]));
+        for (jobs, items, uses_position, expected) in [
+            ("abc", "abcd", false, json!([[0, 0, 3, 0]])),
+            ("abcd", "xcdab", false, json!([[2, 1, 2, 0], [0, 3, 2, 0]])),
+            ("a abc", "abc", false, json!([[0, 0, 1, 0], [1, 1, 2, 1]])),
+            ("ab", "cd", false, json!([])),
+            ("abcd", "bacde", true, json!([[2, 2, 2, 0]])),
         ] {
-            let ranges = matching(&hashes(earlier), &hashes(items), false);
-            assert_eq!(json!(ranges), expected);
+            let mut matching = Matching::new(&hashes(items), uses_position);
+            for (job, earlier) in jobs.split(' ').enumerate() {
+                matching.take(&matching.pairs(&hashes(earlier)), job);
+            }
+            assert_eq!(json!(matching.ranges()), expected);
         }
-        let in_place = matching(&hashes("abcd"), &hashes("bacde"), true);
-        assert_eq!(json!(in_place), json!([[2, 2, 2]]));
     }
 }

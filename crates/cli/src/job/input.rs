@@ -5,6 +5,7 @@ mod files;
 mod item_list;
 mod local_table;
 mod parquet_parts;
+mod placeholders;
 mod sample_sheet;
 
 use std::fs::{self, File};
@@ -92,6 +93,10 @@ pub(crate) struct Input {
     paths: Vec<PathBuf>,
     kind: Kind,
     options: ReadOptions,
+    /// The texts in which placeholders are filled in.
+    templates: Vec<String>,
+    /// See [`Self::keep_names`].
+    origins: Vec<PathBuf>,
 }
 
 /// The input after it has become a dataset on the server.
@@ -106,7 +111,11 @@ pub(crate) struct Uploaded {
 
 impl Input {
     /// `needs_file` is set for a command with `{in}`.
-    pub(crate) fn read(args: &InputArgs, needs_file: bool) -> Result<Self, Failure> {
+    pub(crate) fn read(
+        args: &InputArgs,
+        needs_file: bool,
+        templates: Vec<String>,
+    ) -> Result<Self, Failure> {
         if args.input.is_empty() {
             return Err(Failure::usage(
                 "Missing --input, the file or directory with your data; - is standard input",
@@ -181,7 +190,43 @@ impl Input {
             paths,
             kind,
             options,
+            templates,
+            origins: Vec::new(),
         })
+    }
+
+    /// Names selected files from the first of these directories that contains them, and adds this run's to the list.
+    pub(crate) fn keep_names(&mut self, origins: &mut Vec<PathBuf>) {
+        if matches!(self.kind, Kind::Files(NamesFrom::CommonParent)) {
+            let parent = files::common_parent(&self.paths);
+            if !origins.iter().any(|it| parent.starts_with(it)) {
+                origins.push(parent);
+            }
+            self.origins.clone_from(origins);
+        }
+    }
+
+    /// Suggests `--file-column` if a cell of `item` names a local file.
+    pub(crate) fn note_unsent_files(&self, item: &str) {
+        let tables = Vec::from_iter(self.paths.iter().map(PathBuf::as_path));
+        if !matches!(self.kind, Kind::Files(_))
+            && let Some(note) = placeholders::file_column_note(item, &tables)
+        {
+            output::err(&output::one_line(&format!("Note: {note}")));
+        }
+    }
+
+    fn placeholder_notes(
+        &self,
+        table: (&Path, &ReadOptions),
+        format: DataFormat,
+        columns: &[Column],
+    ) -> Vec<String> {
+        placeholders::notes(
+            &self.templates,
+            columns,
+            (format == DataFormat::Csv).then_some(table),
+        )
     }
 
     /// Returns whether the items have files, so that results are likely to be files too.
@@ -215,9 +260,13 @@ impl Input {
     ) -> Result<Uploaded, Failure> {
         let progress = Progress::of("files");
         let (pieces, failed_files) = match (&self.kind, self.paths.as_slice()) {
-            (Kind::Files(origin), paths) => {
-                files::upload(client, &progress, paths, *origin, destination)?
-            }
+            (Kind::Files(origin), paths) => files::upload(
+                client,
+                &progress,
+                paths,
+                (*origin, &self.origins),
+                destination,
+            )?,
             (Kind::SampleSheet(columns), _) => {
                 let (sheets, failed_sheets) = self.read_sheets(columns)?;
                 let (pieces, failed) = sheets.upload(client, &progress, destination)?;
@@ -280,7 +329,12 @@ impl Input {
             let mut options = options_for(path, &self.options);
             options.format = options.format.filter(|it| *it != DataFormat::Lines);
             match sheets.add(path, path == STDIN, &options, columns) {
-                Ok(read) => {
+                Ok(mut read) => {
+                    read.notes.extend(self.placeholder_notes(
+                        (path, &options),
+                        read.format,
+                        &read.columns,
+                    ));
                     let prefix = format!("{}: ", path.display());
                     let prefix = if is_only { "" } else { &prefix };
                     report_items(read.items, read.format, &read.columns, &read.notes, prefix);
@@ -318,7 +372,11 @@ impl Input {
         };
         let dataset = Uploader::new(client, &progress).retry(create);
         progress.clear();
-        Ok(dataset?.map(|dataset| (dataset, format!("{pieces:?}{options:?}"))))
+        Ok(dataset?.map(|mut dataset: DatasetView| {
+            let notes = self.placeholder_notes((path, &options), dataset.format, &dataset.columns);
+            dataset.notes.extend(notes);
+            (dataset, format!("{pieces:?}{options:?}"))
+        }))
     }
 
     /// Has the server read each file separately, since each has its own header and encoding, and uploads their items as

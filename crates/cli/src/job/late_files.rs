@@ -107,7 +107,7 @@ impl LateFiles<'_> {
             Err(Failure::WithReason(Reason::JobFailed, _)) => Ranges::default(),
             Err(cancelled) => return Err(cancelled),
         };
-        self.program.reuse(&state, &ranges)?;
+        self.program.reuse(&[state], &ranges)?;
         let job = self.program.submit(self.client)?;
         self.program.remove_temporary_files();
         Ok(job)
@@ -132,7 +132,7 @@ impl LateFiles<'_> {
                 let index = line.result.index.unwrap_or_default();
                 match missing_in(&line.result) {
                     Some(missing) if index >= first => add_example(missing, index),
-                    Some(_) | None => ranges.push(index, index),
+                    Some(_) | None => ranges.push(0, index, index),
                 }
                 Ok(())
             })?;

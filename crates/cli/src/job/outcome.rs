@@ -17,6 +17,8 @@ use crate::terminal::{interrupt, output};
 pub(crate) struct OutputOptions {
     pub(crate) destination: Destination,
     pub(crate) csv: CsvOptions,
+    /// Set by `--incremental`, whose output directory is also checked for stale and edited files.
+    pub(crate) renames: Option<delivery::Renames>,
     /// Whether to also print the job's final state as JSON (`--json`).
     pub(crate) with_state: bool,
 }
@@ -70,7 +72,14 @@ fn fetch_results(
 ) -> Result<(), Failure> {
     let destination = &options.destination;
     if keeps_results(state) {
-        let delivered = delivery::deliver(client, job, destination, options.csv, screening);
+        let delivered = delivery::deliver(
+            client,
+            job,
+            destination,
+            options.csv,
+            options.renames.as_ref(),
+            screening,
+        );
         if matches!(delivered, Err(Failure::Superseded(_))) {
             return delivered;
         }
@@ -115,7 +124,14 @@ fn fetch_results(
         }
     }
     match returned? {
-        _ if writes_files => delivery::deliver(client, job, destination, options.csv, screening),
+        _ if writes_files => delivery::deliver(
+            client,
+            job,
+            destination,
+            options.csv,
+            options.renames.as_ref(),
+            screening,
+        ),
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
     }

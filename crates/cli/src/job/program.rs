@@ -8,9 +8,11 @@ mod python;
 mod reducer;
 mod redundancy;
 mod reuse;
+mod time_zone;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use sdk::{Client, FileDigest, Submission};
@@ -33,6 +35,8 @@ pub(crate) use reuse::Ranges;
 const MAX_INLINE_BYTES: usize = 16 << 10;
 /// The server's limit on a job name.
 const MAX_NAME_CHARS: usize = 120;
+/// More than a device can hold in memory.
+const MAX_PIPED_BYTES: u64 = 2 << 30;
 /// Submission attempts. The server may evict uploaded files between two attempts to free space.
 const MAX_ATTEMPTS: usize = 3;
 
@@ -63,6 +67,9 @@ pub(crate) struct ProgramArgs {
     /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
     #[arg(long, value_name = "SHARE")]
     check_rate: Option<String>,
+    /// Time zone of the program's local times, such as Europe/Berlin [default: this machine's]
+    #[arg(long, value_name = "NAME")]
+    time_zone: Option<String>,
     /// Use a virtual clock, so that results do not depend on the real time
     #[arg(long)]
     deterministic: bool,
@@ -113,6 +120,7 @@ impl Program {
             request: RunRequest {
                 args: args::read(args_json, &args.arg)?,
                 timeout_ms: args.timeout_ms,
+                time_zone: Some(args.time_zone.clone().unwrap_or_else(time_zone::local)),
                 deterministic: args.deterministic.then_some(true),
                 reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
                 name: args.name.clone().or_else(|| name_of(path)),
@@ -182,6 +190,15 @@ impl Program {
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
+        if path
+            .metadata()
+            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+        {
+            let copy = copy_of_pipe(path).map_err(|error| unreadable(path, &error))?;
+            let hash = self.named_file(copy.path());
+            self.temporary.push(copy);
+            return hash;
+        }
         let named = File::open(path).and_then(FileDigest::of);
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
@@ -229,6 +246,17 @@ impl Program {
             "{} keeps evicting the files that this job needs; check its storage quota",
             client.host()
         )))
+    }
+}
+
+/// A file is read once for its hash and again for its upload, which a pipe does not allow.
+fn copy_of_pipe(path: &Path) -> io::Result<NamedTempFile> {
+    let mut copy = NamedTempFile::new()?;
+    match io::copy(&mut File::open(path)?.take(MAX_PIPED_BYTES), &mut copy)? {
+        MAX_PIPED_BYTES => Err(io::Error::other(
+            "it is a pipe or device with 2 GiB or more; pass large data with --input",
+        )),
+        _ => Ok(copy),
     }
 }
 

@@ -58,6 +58,7 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     };
     let program = Program {
         session: None,
+        time_zone: None,
         memory_mb: None,
         features: Default::default(),
         inline_items: None,

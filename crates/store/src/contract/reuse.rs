@@ -8,9 +8,13 @@ use super::samples::{StoreLocation, add_rows, collecting_job, delta, job_id, per
 use crate::{ReusedRange, ReusedResults, Reusing};
 
 fn reused(ranges: &[(u64, u64, u64)]) -> ReusedResults {
-    let range = |&(from, to, count)| ReusedRange { from, to, count };
-    ReusedResults {
+    let range = |&(from, to, count)| ReusedRange {
         job: job_id(1),
+        from,
+        to,
+        count,
+    };
+    ReusedResults {
         ranges: ranges.iter().map(range).collect(),
     }
 }

@@ -29,7 +29,7 @@ fn insert(
     job: &NewJob,
     results: &ReusedResults,
 ) -> Result<Reusing, PostgresError> {
-    if !reuse::is_done(context.connection, results.job)? {
+    if !reuse::are_done(context.connection, results)? {
         return Ok(Reusing::EarlierChanged);
     }
     jobs::insert(context, job)?;

@@ -66,6 +66,8 @@ pub(super) struct Program {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     session: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    time_zone: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     memory_mb: Option<u32>,
     /// Bit 0 is the GPU, followed by the WebAssembly features in their order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -239,6 +241,7 @@ impl From<&job::Program> for Program {
             check_digits: program.redundancy.digits,
             known: known.collect(),
             session: program.session.clone(),
+            time_zone: program.time_zone.clone(),
             memory_mb: program.memory_mb,
             features: Some(program.features.0).filter(|bits| *bits != 0),
             inline_items: program.inline_items.as_ref().map(|it| it.0.as_str().into()),
@@ -274,6 +277,7 @@ impl TryFrom<Program> for job::Program {
             },
             known: known.collect(),
             session: program.session,
+            time_zone: program.time_zone,
             memory_mb: program.memory_mb,
             features: job::FeatureSet(program.features.unwrap_or(0)),
             inline_items: program.inline_items.map(|it| job::InlineItems(it.into())),

@@ -51,6 +51,7 @@ fn script() -> RunJs {
 fn program() -> Program {
     Program {
         session: None,
+        time_zone: None,
         memory_mb: None,
         features: Default::default(),
         inline_items: None,

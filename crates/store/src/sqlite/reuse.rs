@@ -33,7 +33,7 @@ fn insert(
     results: &ReusedResults,
 ) -> rusqlite::Result<Reusing> {
     let (transaction, id) = (context.transaction, job.job);
-    if !reuse::is_done(&mut Db(transaction), results.job)? {
+    if !reuse::are_done(&mut Db(transaction), results)? {
         return Ok(Reusing::EarlierChanged);
     }
     jobs::insert(context, job)?;

@@ -7,24 +7,32 @@ use crate::outcomes::REDUCED;
 use crate::reuse::ReusedResults;
 use crate::sql::{Param, Sql, SqlResult, number};
 
-pub(crate) fn is_done(db: &mut dyn Sql, job: JobId) -> SqlResult<bool> {
+pub(crate) fn are_done(db: &mut dyn Sql, results: &ReusedResults) -> SqlResult<bool> {
     let sql = "SELECT 1 FROM job_states WHERE job = $1 AND CAST(outcome AS BIGINT) = $2";
-    db.has(sql, &[job.as_bytes(), &i64::from(REDUCED)])
+    for job in results.jobs() {
+        if !db.has(sql, &[job.as_bytes(), &i64::from(REDUCED)])? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Copies result rows to `job`, in shard order, with the references that keep their files.
 pub(crate) fn copy(db: &mut dyn Sql, job: JobId, results: &ReusedResults) -> SqlResult<()> {
     // The first and last shard to read, and what to add to a shard for its new index and for its arrival position.
-    let mut numbers: Vec<[i64; 4]> = Vec::new();
+    let mut numbers: Vec<(JobId, [i64; 4])> = Vec::new();
     let mut position = 1;
     for range in &results.ranges {
         let (from, count) = (number(range.from), number(range.count));
-        numbers.push([
-            from,
-            from + count - 1,
-            number(range.to) - from,
-            position - from,
-        ]);
+        numbers.push((
+            range.job,
+            [
+                from,
+                from + count - 1,
+                number(range.to) - from,
+                position - from,
+            ],
+        ));
         position += count;
     }
     let (sql, used) = match db.is_shared() {
@@ -39,28 +47,29 @@ pub(crate) fn copy(db: &mut dyn Sql, job: JobId, results: &ReusedResults) -> Sql
             3,
         ),
     };
-    let jobs = [job, results.job];
-    if execute_each(db, sql, jobs, &numbers, used)? != results.count() {
+    if execute_each(db, sql, job, &numbers, used)? != results.count() {
         return Err(corrupt("a finished job lacks results").into());
     }
     // Tabs of earlier releases name no shard for their files, which is stored as -1.
-    numbers.push([-1, -1, 0, 0]);
+    numbers.extend(results.jobs().into_iter().map(|it| (it, [-1, -1, 0, 0])));
     let sql = "INSERT INTO result_files (job, shard, file) SELECT $1, shard + $5, file \
-               FROM result_files WHERE job = $2 AND shard BETWEEN $3 AND $4";
-    execute_each(db, sql, jobs, &numbers, 3).map(drop)
+               FROM result_files WHERE job = $2 AND shard BETWEEN $3 AND $4 ON CONFLICT DO NOTHING";
+    execute_each(db, sql, job, &numbers, 3).map(drop)
 }
 
 /// Runs a statement with both jobs and the first `used` of each set of numbers.
 fn execute_each(
     db: &mut dyn Sql,
     sql: &str,
-    jobs: [JobId; 2],
-    numbers: &[[i64; 4]],
+    job: JobId,
+    numbers: &[(JobId, [i64; 4])],
     used: usize,
 ) -> SqlResult<u64> {
     let each: Vec<Vec<&dyn Param>> = (numbers.iter())
-        .map(|numbers| {
-            let jobs = jobs.iter().map(|it| it.as_bytes() as &dyn Param);
+        .map(|(earlier, numbers)| {
+            let jobs = [&job, earlier]
+                .into_iter()
+                .map(|it| it.as_bytes() as &dyn Param);
             let numbers = numbers[..used].iter().map(|it| it as &dyn Param);
             jobs.chain(numbers).collect()
         })

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use crate::cluster::Cluster;
 use crate::command_line::prepared;
+use crate::long_shards::until;
 
 /// `run` tells a reused result from one that was computed again.
 const DRAW: &str = "export default (item) => {
@@ -41,14 +42,20 @@ impl<'n> Project<'n> {
         Ok(fs::read_to_string(self.directory.path().join(name))?)
     }
 
-    /// Maps over the words of `items`. Returns standard output and standard error.
-    async fn map(&self, items: &str, flags: &str) -> Result<(String, String)> {
+    /// Returns the command that maps over the words of `items`.
+    fn command(&self, items: &str, flags: &str) -> Result<Command> {
         self.write("in.txt", &items.replace(' ', "\n"))?;
         let line = format!("map p.js --input in.txt {flags}");
         let arguments = Vec::from_iter(line.split_whitespace());
         let mut command = prepared(self.net.server.base(), &arguments)?;
         command.current_dir(&self.directory);
         command.env("XDG_CACHE_HOME", self.directory.path().join("cache"));
+        Ok(command)
+    }
+
+    /// Returns standard output and standard error.
+    async fn map(&self, items: &str, flags: &str) -> Result<(String, String)> {
+        let mut command = self.command(items, flags)?;
         let Output { stdout, stderr, .. } =
             tokio::task::spawn_blocking(move || command.output()).await??;
         Ok((String::from_utf8(stdout)?, String::from_utf8(stderr)?))
@@ -76,11 +83,22 @@ async fn computes_only_new_and_failed_items(net: &Cluster) -> Result<()> {
     let third = project.again("b new", "", "Reused 2 of 2 results").await?;
     assert_eq!(json!(third), json!([first[1], second[0]]));
 
-    // `c` has left the output, so it is computed again, at another position.
-    let fourth = project.again("b new c", "", "Reused 2 of 3").await?;
-    assert_ne!(fourth[2]["run"], first[3]["run"]);
-    assert_eq!(fourth[2]["draw"], first[3]["draw"]);
-    assert_ne!(fourth[2]["draw"], fourth[0]["draw"]);
+    // `c` is only in the job before the subset.
+    let fourth = project.again("b new c b", "", "Reused 3 of 4").await?;
+    assert_eq!(fourth[2], first[3]);
+    assert_ne!(fourth[3]["draw"], fourth[0]["draw"]);
+
+    let seeded = project
+        .again("b c b", "--seed 1", "Reused no results")
+        .await?;
+    let moved = project
+        .again("c b b", "--seed 1 --arg n=1", "Reused no results")
+        .await?;
+    assert_ne!(moved[0]["run"], seeded[1]["run"]);
+    assert_eq!(
+        [1, 0, 2].map(|it| &moved[it]["draw"]),
+        [0, 1, 2].map(|it| &seeded[it]["draw"])
+    );
     Ok(())
 }
 
@@ -114,6 +132,35 @@ async fn incremental_map_reuses_results_or_says_why_not() -> Result<()> {
     assert_eq!(project.read("out.csv")?, "item,result\r\na,a!\r\nb,b!\r\n");
     let (_, stderr) = project.map("a", "--incremental").await?;
     assert!(stderr.contains("--incremental needs --output"), "{stderr}");
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_run_is_reused_and_stale_or_edited_files_are_named() -> Result<()> {
+    let net = Cluster::start().await?;
+    let project = Project::new(&net, "return item + item")?;
+    let flags = "--incremental --output out --output-name {}.txt";
+    let mut killed = project.command("a b", flags)?.spawn()?;
+    let records = project.directory.path().join("cache/cluster/incremental");
+    let is_record = |it: fs::DirEntry| it.file_name().len() == 64;
+    let recorded =
+        until(|| Ok(fs::read_dir(&records).is_ok_and(|it| it.flatten().any(is_record)))).await;
+    killed.kill()?;
+    killed.wait()?;
+    recorded?;
+    let _tab = net.join().await?;
+    let (_, stderr) = project.map("a b c", flags).await?;
+    assert!(stderr.contains("Reused 2 of 3"), "{stderr}");
+
+    project.write("out/a.txt", "edited")?;
+    let (_, stderr) = project.map("a c", flags).await?;
+    for note in ["edits are in out/a.txt.old\n", "this run's: out/b.txt\n"] {
+        assert!(stderr.contains(note), "{stderr}");
+    }
+    assert_eq!(
+        [project.read("out/a.txt")?, project.read("out/a.txt.old")?],
+        ["aa", "edited"]
+    );
     net.close().await
 }
 

@@ -80,6 +80,7 @@ fn of_program(program: &Program) -> RunRequest {
         (request.units, request.units_per_shard) = (None, None);
     }
     RunRequest {
+        time_zone: program.time_zone.clone(),
         language: Some(program.language),
         name: Some(program.name.clone()),
         requires: Some(Requires {

@@ -6,7 +6,7 @@
 
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::JobId;
-use shared::job::{CheckRule, Program};
+use shared::job::{CheckRule, Program, WHEELS};
 use store::blobs::ReadableFile;
 use store::{Outcome, ReusedRange, ReusedResults, shards_between};
 
@@ -21,10 +21,56 @@ const MAX_RANGES_BYTES: u64 = 16 << 20;
 pub(super) async fn plan(
     app: &App,
     owner: &str,
-    (job, ranges): (JobId, &ReadableFile),
+    (jobs, ranges): (&[JobId], &ReadableFile),
     program: &Program,
 ) -> Result<(Option<ReusedResults>, String), ApiError> {
     let none = |reason: &str| Ok((None, format!("Reused no results: {reason}.")));
+    let (mut totals, mut refusals) = (Vec::new(), Vec::new());
+    for job in jobs {
+        let total = usable_total(app, owner, *job, program).await?;
+        totals.push((*job, total.ok()));
+        refusals.extend(total.err());
+    }
+    if refusals.len() == jobs.len() {
+        return none(refusals[0]);
+    }
+    let total = program.run.plan.total_shards();
+    let bytes = stored_file::read(ranges, MAX_RANGES_BYTES).await?;
+    let ranges = bytes.and_then(|it| read_ranges(&it, &totals, total));
+    let ranges = ranges.ok_or_else(|| {
+        ApiError::BadRequest(format!(
+            "reuse.ranges must be a JSON file of up to {MAX_RANGES_BYTES} bytes with a list of [EARLIER_INDEX, INDEX, COUNT], \
+             sorted by INDEX, without overlaps, and within both jobs."
+        ))
+    })?;
+    let mut results = ReusedResults { ranges };
+    for job in results.jobs() {
+        results.ranges = without(&results.ranges, job, &app.store.failed_shards(job).await?);
+    }
+    match results.count() {
+        0 => none(
+            refusals
+                .first()
+                .unwrap_or(&"no item has a successful result in the earlier job"),
+        ),
+        count => Ok((
+            Some(results),
+            format!(
+                "Reused {count} of {total} results; {} to compute.",
+                total - count
+            ),
+        )),
+    }
+}
+
+/// Returns the number of an earlier job's results, or the reason why `program` may take none of them.
+async fn usable_total(
+    app: &App,
+    owner: &str,
+    job: JobId,
+    program: &Program,
+) -> Result<Result<u64, &'static str>, ApiError> {
+    let none = |reason| Ok(Err(reason));
     let Some(earlier) = app.store.job(job).await?.filter(|it| it.owner == owner) else {
         return none("this key has no job with the earlier results");
     };
@@ -49,48 +95,56 @@ pub(super) async fn plan(
     if program.redundancy.rule != CheckRule::None && !is_checked_alike {
         return none("the earlier results were not checked as this job requires");
     }
-    let total = program.run.plan.total_shards();
-    let bytes = stored_file::read(ranges, MAX_RANGES_BYTES).await?;
-    let ranges = bytes.and_then(|it| read_ranges(&it, done.run.plan.total_shards(), total));
-    let ranges = ranges.ok_or_else(|| {
-        ApiError::BadRequest(format!(
-            "reuse.ranges must be a JSON file of up to {MAX_RANGES_BYTES} bytes with a list of [EARLIER_INDEX, INDEX, COUNT], \
-             sorted by INDEX, without overlaps, and within both jobs."
-        ))
-    })?;
-    let ranges = without(&ranges, &app.store.failed_shards(job).await?);
-    let results = ReusedResults { job, ranges };
-    match results.count() {
-        0 => none("no item has a successful result in the earlier job"),
-        count => Ok((
-            Some(results),
-            format!(
-                "Reused {count} of {total} results; {} to compute.",
-                total - count
-            ),
-        )),
+    let [wheels, earlier_wheels] =
+        [program, done].map(|it| it.files.iter().filter(|(name, _)| name.starts_with(WHEELS)));
+    if !wheels.eq(earlier_wheels) {
+        return none("a Python package has changed");
     }
+    Ok(Ok(done.run.plan.total_shards()))
 }
 
-fn read_ranges(json: &[u8], earlier_total: u64, total: u64) -> Option<Vec<ReusedRange>> {
-    let ranges: Vec<(u64, u64, u64)> = serde_json::from_slice(json).ok()?;
-    let mut next = 0;
-    let read = |(from, to, count): (u64, u64, u64)| {
-        let is_sorted = std::mem::replace(&mut next, to.checked_add(count)?) <= to;
-        let is_within = next <= total && from.checked_add(count)? <= earlier_total;
-        (is_sorted && is_within).then_some(ReusedRange { from, to, count })
-    };
-    ranges.into_iter().map(read).collect()
+/// Leaves out the ranges of those `jobs` that have no usable number of results.
+fn read_ranges(json: &[u8], jobs: &[(JobId, Option<u64>)], total: u64) -> Option<Vec<ReusedRange>> {
+    #[derive(serde::Deserialize)]
+    struct Row(u64, u64, u64, #[serde(default)] usize);
+
+    let (mut ranges, mut next) = (Vec::new(), 0);
+    for Row(from, to, count, number) in serde_json::from_slice::<Vec<Row>>(json).ok()? {
+        if let (job, Some(earlier_total)) = *jobs.get(number)? {
+            let is_sorted = std::mem::replace(&mut next, to.checked_add(count)?) <= to;
+            let is_within = next <= total && from.checked_add(count)? <= earlier_total;
+            ranges.push((is_sorted && is_within).then_some(ReusedRange {
+                job,
+                from,
+                to,
+                count,
+            })?);
+        }
+    }
+    Some(ranges)
 }
 
-/// Splits the ranges around the `failed` shards of the earlier job.
-fn without(ranges: &[ReusedRange], failed: &RangeSetBlaze<u64>) -> Vec<ReusedRange> {
-    let parts = |&ReusedRange { from, to, count }| {
+/// Splits the ranges around the `failed` shards of the job `earlier`.
+fn without(
+    ranges: &[ReusedRange],
+    earlier: JobId,
+    failed: &RangeSetBlaze<u64>,
+) -> Vec<ReusedRange> {
+    let parts = |&ReusedRange {
+                     job,
+                     from,
+                     to,
+                     count,
+                 }| {
         let mut kept = shards_between(from, from + count);
-        for shard in failed.range(from..from + count) {
+        for shard in failed
+            .range(from..from + count)
+            .take_while(|_| job == earlier)
+        {
             kept.remove(shard);
         }
         kept.into_ranges().map(move |part| ReusedRange {
+            job,
             from: *part.start(),
             to: to + part.start() - from,
             count: part.end() - part.start() + 1,
@@ -104,9 +158,12 @@ fn without(ranges: &[ReusedRange], failed: &RangeSetBlaze<u64>) -> Vec<ReusedRan
 mod tests {
     use super::*;
 
+    const JOB: JobId = JobId::from_bytes([1; 16]);
+
     #[test]
     fn ranges_must_be_sorted_and_within_both_jobs() {
-        let read = |json: &str| read_ranges(json.as_bytes(), 4, 6);
+        let read = |json: &str| read_ranges(json.as_bytes(), &[(JOB, Some(4)), (JOB, None)], 6);
+        assert_eq!(read("[[0,0,1,1]]"), Some(vec![]));
         assert_eq!(read("[[2,0,2],[0,2,4]]").map(|it| it.len()), Some(2));
         for json in [
             "[[0,2,2],[2,3,1]]",
@@ -115,6 +172,7 @@ mod tests {
             "[[0,3,4]]",
             "[[1,1,18446744073709551615]]",
             "[[0,0]]",
+            "[[0,0,1,2]]",
         ] {
             assert_eq!(read(json), None, "{json}");
         }
@@ -122,8 +180,11 @@ mod tests {
 
     #[test]
     fn failed_shards_are_not_reused() {
-        let ranges = read_ranges(b"[[10,0,5],[12,5,1]]", 20, 20).unwrap();
-        let kept = without(&ranges, &RangeSetBlaze::from_iter([3, 10, 12]));
-        assert_eq!(Some(kept), read_ranges(b"[[11,1,1],[13,3,2]]", 20, 20));
+        let ranges = read_ranges(b"[[10,0,5],[12,5,1]]", &[(JOB, Some(20))], 20).unwrap();
+        let kept = without(&ranges, JOB, &RangeSetBlaze::from_iter([3, 10, 12]));
+        assert_eq!(
+            Some(kept),
+            read_ranges(b"[[11,1,1],[13,3,2]]", &[(JOB, Some(20))], 20)
+        );
     }
 }

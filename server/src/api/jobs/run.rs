@@ -45,7 +45,7 @@ pub(super) async fn submit(
     let (found, files) = find(app, &origin.client, &request).await?;
     let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
-    let earlier = request.reuse;
+    let earlier = request.reuse.clone();
     let mut program = request.into_program(found, &app.jobs.limits(), seed)?;
     let (wheels, others) = program.file_bytes();
     let notes = [
@@ -54,8 +54,8 @@ pub(super) async fn submit(
     ];
     // After `checking`, which may require checks that the request does not ask for.
     let (reused, reuse_note) = match earlier {
-        Some((job, ranges)) => {
-            let earlier = (job, files.get(ranges)?);
+        Some((jobs, ranges)) => {
+            let earlier = (&jobs[..], files.get(ranges)?);
             let (reused, note) =
                 reuse::plan(app, &origin.client.owner(), earlier, &program).await?;
             (reused, Some(note))

@@ -229,6 +229,7 @@ fn seed_by_item_and_reuse_need_a_dataset() {
             json!({"reuse": reuse, "reducer": {"type": "count"}}),
             "reuse must",
         ),
+        (json!({"timeZone": "UTC\nx"}), "timeZone must"),
         (json!({"reuse": {"job": id}}), "reuse must"),
     ] {
         let error = with(invalid).unwrap_err();

@@ -119,10 +119,15 @@ impl Destination {
 
     /// Returns the path that the bytes of an item's result would get; `None` unless results go to a directory.
     pub(crate) fn result_path(&self, index: u64, item: &str) -> Option<PathBuf> {
-        let Self::Directory(root, template) = self else {
+        Some(self.path().join(self.result_name(index, item)?))
+    }
+
+    /// The same, relative to the directory.
+    pub(crate) fn result_name(&self, index: u64, item: &str) -> Option<String> {
+        let Self::Directory(_, template) = self else {
             return None;
         };
-        Some(root.join(Layout::new(template.clone(), false).name(index, item)))
+        Some(Layout::new(template.clone(), false).name(index, item))
     }
 
     fn template(&self) -> Option<&NameTemplate> {

@@ -1,5 +1,6 @@
 //! Directory output: a file for each result, or a directory for one with several files.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -15,13 +16,18 @@ use crate::terminal::output;
 
 const MAX_NOTES: usize = 10;
 
+/// The names of results whose usual name belongs to another item, by index.
+pub(crate) type Renames = BTreeMap<u64, String>;
+
 pub(super) struct Directory {
     root: PathBuf,
     /// Each file is written here first, and then renamed.
     temporary: PathBuf,
     template: Option<NameTemplate>,
     layout: Layout,
-    stale: StaleFiles,
+    pub(super) stale: StaleFiles,
+    /// `None` unless the run is incremental.
+    pub(super) renames: Option<Renames>,
     /// The first notes about changed names. `renamed` counts all of them.
     notes: Vec<String>,
     renamed: usize,
@@ -37,6 +43,7 @@ impl Directory {
             layout: Layout::new(template.clone(), cfg!(any(target_os = "macos", windows))),
             template,
             stale: StaleFiles::new(root),
+            renames: None,
             notes: Vec::new(),
             renamed: 0,
             written: None,
@@ -53,8 +60,22 @@ impl Directory {
     ) -> Result<(), WriteError> {
         let value = downloads.start(value)?;
         fs::create_dir_all(&self.root)?;
-        let name = self.layout.name(index, item);
+        let name = self.name(index, item);
         let mut placed = self.place(index, &name, &value)?;
+        if let Some(renames) = &self.renames {
+            if renames.contains_key(&index) {
+                placed.notes.push(format!(
+                    "the name of item {index} belongs to another item, so its result is {name}"
+                ));
+            }
+            for OutputFile { path, pieces } in placed.files.iter().filter(|_| !placed.is_directory)
+            {
+                let file = self.root.join(path);
+                if file.is_file() && stamp::is_foreign(&file) && !has_content(&file, pieces) {
+                    self.stale.keep_edited(path)?;
+                }
+            }
+        }
         let mut saved = self.save(&placed, downloads);
         if let (true, Err(WriteError::Io(error))) = (is_bad_name(&saved), &saved) {
             let problem = match error.get_ref() {
@@ -91,7 +112,7 @@ impl Directory {
 
     /// Keeps an earlier result of an item that has failed from passing for a new one.
     pub(super) fn fail(&mut self, index: u64, item: &str) {
-        let name = self.layout.name(index, item);
+        let name = self.name(index, item);
         // Bytes, rows and other values get different names. A layout of their own leaves those free in this run.
         for value in [r#"{"$bytes":""}"#, r#"{"$rows":[]}"#, "0"] {
             let placed = Layout::new(self.template.clone(), false).place(index, &name, value);
@@ -120,6 +141,13 @@ impl Directory {
             Some(_) => output::err(&format!("Wrote {}", self.root.display())),
             None => {}
         }
+    }
+
+    fn name(&self, index: u64, item: &str) -> String {
+        let renamed = self.renames.as_ref().and_then(|it| it.get(&index));
+        renamed
+            .cloned()
+            .unwrap_or_else(|| self.layout.name(index, item))
     }
 
     fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, WriteError> {

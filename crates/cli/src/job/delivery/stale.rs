@@ -1,10 +1,10 @@
-//! Files from an earlier run that have the name of a result which this run lacks.
+//! Files from an earlier run that this run has no result for, or that the user has edited.
 //!
-//! Unedited results are renamed, so that they cannot pass for new ones. Anything else may be the user's own, and is
-//! only named in a note. Nothing is deleted.
+//! Results of items that now failed are renamed, so that they cannot pass for new ones. Nothing is deleted.
 
 use std::collections::HashSet;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::stamp;
@@ -20,6 +20,8 @@ pub(super) struct StaleFiles {
     written: HashSet<String>,
     renamed: Vec<String>,
     kept: Vec<String>,
+    edited: Vec<String>,
+    leftovers: Vec<String>,
 }
 
 impl StaleFiles {
@@ -30,6 +32,8 @@ impl StaleFiles {
             written: HashSet::new(),
             renamed: Vec::new(),
             kept: Vec::new(),
+            edited: Vec::new(),
+            leftovers: Vec::new(),
         }
     }
 
@@ -48,16 +52,44 @@ impl StaleFiles {
     /// Deals with whatever is at `name`, a valid path inside the root.
     pub(super) fn set_aside(&mut self, name: &str) {
         let path = self.root.join(name);
-        let exists = |path: &Path| fs::symlink_metadata(path).is_ok();
-        if !exists(&path) || !self.written.insert(key(name)) {
+        if fs::symlink_metadata(&path).is_err() || !self.written.insert(key(name)) {
             return;
         }
-        let numbered = (2_u64..).map(|number| format!("{name}.{number}.old"));
-        let mut names = [format!("{name}.old")].into_iter().chain(numbered);
-        let free = names.find(|it| !exists(&self.root.join(it)));
-        match free.filter(|it| is_result(&path) && fs::rename(&path, self.root.join(it)).is_ok()) {
-            Some(free) => self.renamed.push(free),
-            None => self.kept.push(name.to_owned()),
+        match is_result(&path).then(|| self.rename(name)) {
+            Some(Ok(free)) => self.renamed.push(free),
+            Some(Err(_)) | None => self.kept.push(name.to_owned()),
+        }
+    }
+
+    /// Moves an edited file out of the way of its item's result.
+    pub(super) fn keep_edited(&mut self, name: &str) -> io::Result<()> {
+        self.rename(name).map(|free| self.edited.push(free))
+    }
+
+    fn rename(&self, name: &str) -> io::Result<String> {
+        let (mut free, mut number) = (format!("{name}.old"), 1);
+        while fs::symlink_metadata(self.root.join(&free)).is_ok() {
+            number += 1;
+            free = format!("{name}.{number}.old");
+        }
+        fs::rename(self.root.join(name), self.root.join(&free)).map(|()| free)
+    }
+
+    /// Lists the earlier results that this run has not written. `prefix` is empty, or a directory with a final slash.
+    pub(super) fn find_leftovers(&mut self, prefix: &str) {
+        let entries = fs::read_dir(self.root.join(prefix))
+            .ok()
+            .filter(|_| self.was_in_use);
+        let mut entries = Vec::from_iter(entries.into_iter().flatten().flatten());
+        entries.sort_by_key(fs::DirEntry::file_name);
+        for entry in entries {
+            let name = format!("{prefix}{}", entry.file_name().display());
+            if !self.written.contains(&key(&name)) && is_result(&entry.path()) {
+                self.leftovers
+                    .extend(Some(name).filter(|it| !it.ends_with(".old")));
+            } else if entry.file_type().is_ok_and(|it| it.is_dir()) {
+                self.find_leftovers(&format!("{name}/"));
+            }
         }
     }
 
@@ -70,6 +102,14 @@ impl StaleFiles {
             (
                 &self.kept,
                 "these have the names of failed items' results, but are not from this run:",
+            ),
+            (
+                &self.edited,
+                "results that were edited have been written again; the edits are in",
+            ),
+            (
+                &self.leftovers,
+                "these results of earlier runs are not among this run's:",
             ),
         ] {
             let paths = names.iter().take(MAX_NAMED).map(|it| self.root.join(it));

@@ -55,7 +55,7 @@ pub(super) fn upload(
     client: &Client,
     progress: &Progress,
     paths: &[PathBuf],
-    origin: NamesFrom,
+    (origin, earlier): (NamesFrom, &[PathBuf]),
     destination: &Destination,
 ) -> Result<(Vec<Digest32>, u64), Failure> {
     let mut failed = 0;
@@ -63,7 +63,7 @@ pub(super) fn upload(
         progress.suspend(|| output::err(&error.describe(path)));
         failed += 1;
     };
-    let (names, files) = named_files(paths, origin, destination.path(), &mut report);
+    let (names, files) = named_files(paths, (origin, earlier), destination.path(), &mut report);
     if let Some(name) = names.iter().zip(&files).find_map(|(name, file)| {
         (file.to_str().is_none() && name.contains(char::REPLACEMENT_CHARACTER)).then_some(name)
     }) {
@@ -97,10 +97,10 @@ pub(super) fn upload(
     Ok((pieces, failed))
 }
 
-/// Returns the name and the path of each item.
+/// Returns the name and the path of each item. The common parents of `earlier` runs take precedence.
 fn named_files(
     paths: &[PathBuf],
-    origin: NamesFrom,
+    (origin, earlier): (NamesFrom, &[PathBuf]),
     output: &Path,
     mut report: impl FnMut(&Path, FileError),
 ) -> (Vec<String>, Vec<PathBuf>) {
@@ -124,7 +124,16 @@ fn named_files(
                 NamesFrom::EachDirectory => name_in(path, &file),
                 // `a/**/*` matches both a directory and its files.
                 NamesFrom::CommonParent if !seen.insert(normalised(&file)) => continue,
-                NamesFrom::CommonParent => name_in(&parent, &normalised(&file)),
+                NamesFrom::CommonParent => {
+                    let file = normalised(&file);
+                    name_in(
+                        earlier
+                            .iter()
+                            .find(|it| file.starts_with(it))
+                            .unwrap_or(&parent),
+                        &file,
+                    )
+                }
             };
             named.push((name, file));
         }
@@ -133,7 +142,7 @@ fn named_files(
 }
 
 /// The deepest directory that contains each of the files, and is or contains each of the directories.
-fn common_parent(paths: &[PathBuf]) -> PathBuf {
+pub(super) fn common_parent(paths: &[PathBuf]) -> PathBuf {
     let directories = paths.iter().filter(|path| path.exists()).map(|path| {
         let mut directory = normalised(path);
         if !path.is_dir() {
@@ -196,7 +205,12 @@ mod tests {
             let report = |path: &Path, _| {
                 failed.push(format!("!{}", path.file_name().unwrap().display()));
             };
-            let (names, _) = named_files(&paths, NamesFrom::CommonParent, Path::new(""), report);
+            let (names, _) = named_files(
+                &paths,
+                (NamesFrom::CommonParent, &[]),
+                Path::new(""),
+                report,
+            );
             assert_eq!([names, failed].concat().join(" "), expected, "{typed:?}");
         }
     }

@@ -48,6 +48,10 @@ impl CommandArgs {
         std::mem::take(&mut self.separated).pop()
     }
 
+    pub(crate) fn arguments(&self) -> &[String] {
+        &self.separated
+    }
+
     /// Returns whether an argument has the placeholder `{in}`.
     pub(crate) fn needs_file(&self) -> bool {
         let has_in = |argument: &String| argument.split("{{in}}").any(|it| it.contains("{in}"));

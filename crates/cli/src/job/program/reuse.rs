@@ -6,23 +6,25 @@ use shared::api::{JobState, Reuse, TaskView};
 use super::Program;
 use crate::terminal::failure::Failure;
 
-/// The results to take over, as `[EARLIER_INDEX, INDEX, COUNT]`.
+/// The results to take over, as `[EARLIER_INDEX, INDEX, COUNT, JOB]`.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Ranges(Vec<[u64; 3]>);
+pub(crate) struct Ranges(Vec<[u64; 4]>);
 
 impl Ranges {
-    /// Takes result `earlier` for item `index`, which must be greater than that of the last call.
-    pub(crate) fn push(&mut self, earlier: u64, index: u64) {
+    /// Takes result `earlier` of job number `job` for item `index`, which must be greater than that of the last call.
+    pub(crate) fn push(&mut self, job: u64, earlier: u64, index: u64) {
         match self.0.last_mut() {
-            Some([from, to, count]) if (*from + *count, *to + *count) == (earlier, index) => {
+            Some([from, to, count, of])
+                if (*of, *from + *count, *to + *count) == (job, earlier, index) =>
+            {
                 *count += 1;
             }
-            Some(_) | None => self.0.push([earlier, index, 1]),
+            Some(_) | None => self.0.push([earlier, index, 1, job]),
         }
     }
 
     pub(crate) fn has_moved(&self) -> bool {
-        self.0.iter().any(|[from, to, _]| from != to)
+        self.0.iter().any(|[from, to, ..]| from != to)
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
@@ -31,8 +33,11 @@ impl Ranges {
 }
 
 impl Program {
-    /// Makes the next submission take these results of `earlier`, and compute the others with its seed.
-    pub(crate) fn reuse(&mut self, earlier: &JobState, ranges: &Ranges) -> Result<(), Failure> {
+    /// Makes the next submission take these results of `jobs`, and compute the others with the seed of the first.
+    pub(crate) fn reuse(&mut self, jobs: &[JobState], ranges: &Ranges) -> Result<(), Failure> {
+        let [earlier, others @ ..] = jobs else {
+            return Ok(());
+        };
         if let TaskView::RunJs(task) = &earlier.task {
             self.request.seed = Some(task.seed.to_string());
         }
@@ -41,6 +46,7 @@ impl Program {
             true => None,
             false => Some(Reuse {
                 job: earlier.job_id.to_string(),
+                other_jobs: others.iter().map(|it| it.job_id.to_string()).collect(),
                 ranges: self.named_text(&json)?,
             }),
         };
