@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 
-use crate::{clients, cross, lint, tools, wasm};
+use crate::{cross, lint, tools, wasm};
 use listing::Test;
 use prerequisites::Need;
 use tiers::Tier;
@@ -77,9 +77,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         },
         has_short_models: !is_full,
     };
-    // Every tier has tests of the clients, whose tools are mostly downloads.
+    // Every tier has tests of the clients, whose tools and wheels are mostly downloads.
     let build = || wasm::build_beside(plan.pages, || plan.build());
-    let tests = tools::beside(clients::ensure, build)?;
+    let tests = tools::beside(|| Need::Wheels.prepare(plan.pages), build)?;
     let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
     let stale = tiers::stale_modules(&paths);
     ensure!(

@@ -61,6 +61,7 @@ mod programs;
 mod projects;
 mod python_packages;
 mod quiet;
+mod readme;
 mod rejections;
 mod restart;
 mod reuse;

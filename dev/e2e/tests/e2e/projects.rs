@@ -1,4 +1,4 @@
-//! JavaScript projects, npm libraries and a model on two real tabs (`dev/real-programs/projects.test.mjs`).
+//! JavaScript projects, npm libraries and a model on two real tabs (`dev/real-programs/*.test.mjs`).
 
 use std::process::Command;
 
@@ -8,12 +8,23 @@ use testkit::artifacts;
 use crate::cluster::{Cluster, KEY};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn projects_run_with_their_libraries_and_models() -> Result<()> {
+async fn npm_packages_give_the_results_of_node() -> Result<()> {
+    pass("packages.test.mjs").await
+}
+
+mod models {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn projects_run_with_their_libraries_and_models() -> anyhow::Result<()> {
+        super::pass("projects.test.mjs").await
+    }
+}
+
+async fn pass(tests: &str) -> Result<()> {
     let net = Cluster::start().await?;
     net.join_two().await?;
     let program = artifacts::program("cluster")?;
     let mut node = Command::new("node");
-    node.arg(artifacts::root().join("dev/real-programs/projects.test.mjs"))
+    node.arg(artifacts::root().join("dev/real-programs").join(tests))
         .env("CLUSTER_BIN_DIR", program.parent().context("a directory")?)
         .env("CLUSTER_HOST", net.server.base())
         .env("CLIENT_API_KEY", KEY);

@@ -27,6 +27,7 @@ const ROWS: &[Row] = {
         (&["e2e"], Default, &[Pages, Chromium, Axe]),
         (&["server", "contract", "deploy", "proxy"], Default, &[Pages]),
         (&["e2e::clients"], Default, &[ClientTools]),
+        (&["e2e::readme"], Default, &[Wheels]),
 
         (&["*::slow", "affinity"], Extended, &[]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
@@ -51,7 +52,7 @@ const ROWS: &[Row] = {
 };
 
 /// The browser tests of the default tier. All other modules of `e2e` start at the extended tier.
-const MAIN_PATHS: [&str; 11] = [
+const MAIN_PATHS: [&str; 12] = [
     "e2e::battery",
     "e2e::clients",
     "e2e::command_line",
@@ -59,6 +60,7 @@ const MAIN_PATHS: [&str; 11] = [
     "e2e::languages",
     "e2e::pi",
     "e2e::programs",
+    "e2e::readme",
     "e2e::rejections",
     "e2e::restart",
     "e2e::tutorial",
@@ -91,7 +93,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::odd_devices",
     "e2e::plain_pages",
     "e2e::politeness",
-    "e2e::projects",
+    "e2e::projects::models",
     "e2e::python_packages::builders",
     "e2e::restart::slow",
     "e2e::translated",

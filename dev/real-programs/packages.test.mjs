@@ -1,0 +1,71 @@
+// npm packages and local times on devices, against Node on this machine. The end-to-end test `projects` runs this.
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+
+import { Harness } from './harness.mjs';
+import { startMirror } from './models.mjs';
+
+const harness = new Harness();
+const { cluster, exec, write } = harness;
+let mirror;
+
+const valuesOf = ({ stdout }) => stdout.trim().split('\n').map((line) => JSON.parse(line).value);
+
+async function assertSameAsNode(code, items) {
+  write('p.mjs', code);
+  write('in.json', JSON.stringify(items));
+  write('local.mjs', `import f from './p.mjs';
+    for (const item of ${JSON.stringify(items)}) console.log(JSON.stringify({ value: await f(item) }));`);
+  assert.deepEqual(valuesOf(await cluster('map', 'p.mjs', '--input', 'in.json')), valuesOf(await exec('node', 'local.mjs')));
+}
+
+before(async () => {
+  await harness.npmInstall('esbuild@0.28.2', 'tiktoken@1.0.22', 'xml2js@0.6.2');
+  await exec('npm', 'pack', '@jspm/core@2.1.0');
+  mirror = await startMirror({ '/@jspm/core/-/core-2.1.0.tgz': harness.path('jspm-core-2.1.0.tgz') });
+  Object.assign(harness.env, { npm_config_registry: mirror.url, XDG_CACHE_HOME: harness.path('.cache'), TZ: 'Asia/Kathmandu' });
+  await harness.connect();
+});
+
+after(async () => {
+  mirror?.close();
+  await harness.close();
+});
+
+test("a package's .wasm import is linked", () => assertSameAsNode(`
+  import { get_encoding } from 'tiktoken';
+  export default (line) => [...get_encoding('gpt2').encode(line)];`, ['How many tokens is this?']));
+
+test("a package's default import of a .wasm file is an address and bytes, and the user's own is bytes", async () => {
+  for (const name of ['node_modules/located/a.wasm', 'own.wasm']) write(name, Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0));
+  write('node_modules/located/lib/index.js', "export default (await import('../a.wasm')).default;");
+  write('wasm.mjs', `import located from 'located/lib';
+    import own from './own.wasm';
+    export default async () => [(await (await fetch(located)).arrayBuffer()).byteLength, located.length, String(own)];`);
+  assert.deepEqual(JSON.parse((await cluster('run', 'wasm.mjs')).stdout), [8, 8, '0,97,115,109,1,0,0,0']);
+});
+
+test("pure built-in modules give Node's results in shard after shard", () => assertSameAsNode(`
+  import { Buffer } from 'node:buffer';
+  import path from 'node:path';
+  import { Readable } from 'node:stream';
+  import { format, inspect, promisify } from 'node:util';
+  import { gunzipSync, gzip } from 'node:zlib';
+  import xml2js from 'xml2js';
+  export default async (line) => [
+    await xml2js.parseStringPromise(line), inspect({ a: [1] }), format('%d', 2), path.parse('/a/b.c'),
+    await Readable.from([line]).toArray(), String(gunzipSync(await promisify(gzip)(Buffer.from(line)))),
+  ];`, Array.from({ length: 8 }, (_, id) => `<order id="${id}"/>`)));
+
+test("JavaScript has this machine's time zone", () => assertSameAsNode(
+  'export default (time) => [new Date(time).toISOString(), new Date(2024, 2, 1).getTime()];', ['2024-07-01T00:30:00']));
+
+test('Python has the time zone, a file under its name, and one from a pipe', async () => {
+  write('in/a.txt', 'a');
+  write('p.py', `import datetime, time
+def run(item):
+    summer = datetime.datetime(2024, 7, 1).astimezone()
+    return [f'{summer:%z %Z}', time.timezone, item['file'].name, open('/data/piped').read()]`);
+  const line = '"$CLUSTER_BIN_DIR/cluster" map p.py --input in --time-zone Europe/Berlin --file piped=<(printf b)';
+  assert.deepEqual(valuesOf(await exec('bash', '-c', line)), [['+0200 CEST', -3600, 'a.txt', 'b']]);
+});
