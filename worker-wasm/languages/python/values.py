@@ -12,7 +12,7 @@ import numbers
 import os
 
 
-class Special(Exception):
+class NotPlainJson(Exception):
     """A value that JSON has no form for by itself."""
 
 
@@ -29,7 +29,7 @@ def give_up(value):
     if isinstance(value, bytes | bytearray | memoryview):
         buffers.append(value)
         return BUFFER
-    raise Special
+    raise NotPlainJson
 
 
 # For most values, in one call of compiled code.
@@ -81,7 +81,7 @@ def text_of(value, place, changes):
     try:
         try:
             text = encode(value)
-        except (Special, TypeError, ValueError):
+        except (NotPlainJson, TypeError, ValueError):
             text = None
         if text is None:
             buffers.clear()
