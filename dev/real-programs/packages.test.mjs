@@ -16,7 +16,9 @@ async function assertSameAsNode(code, items) {
   write('in.json', JSON.stringify(items));
   write('local.mjs', `import f from './p.mjs';
     for (const item of ${JSON.stringify(items)}) console.log(JSON.stringify({ value: await f(item) }));`);
-  assert.deepEqual(valuesOf(await cluster('map', 'p.mjs', '--input', 'in.json')), valuesOf(await exec('node', 'local.mjs')));
+  const mapped = await cluster('map', 'p.mjs', '--input', 'in.json');
+  assert.doesNotMatch(mapped.stderr, /The job lacks/);
+  assert.deepEqual(valuesOf(mapped), valuesOf(await exec('node', 'local.mjs')));
 }
 
 before(async () => {

@@ -114,12 +114,12 @@ impl Project {
             (format!("{}.positions", project.bundle_name), origins),
             (project.bundle_name.clone(), bundle.code),
         ];
-        files.extend(
-            bundle
-                .wasm
-                .iter()
-                .map(|it| (format!("{}.mjs", it.name), it.loader())),
-        );
+        for wasm in &bundle.wasm {
+            // The sandbox looks for the positions of every generated module, and would report them as missing.
+            let positions = r#"{"sources":[],"positions":[]}"#.to_owned();
+            files.push((format!("{}.mjs.positions", wasm.name), positions));
+            files.push((format!("{}.mjs", wasm.name), wasm.loader()));
+        }
         Ok(Some((project, files)))
     }
 
