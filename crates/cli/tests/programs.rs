@@ -24,6 +24,7 @@ fn command(directory: &Path, args: &[&str]) -> Command {
         .current_dir(directory)
         .env_clear()
         .env("HOME", directory)
+        .env("TZ", "Asia/Tokyo")
         .stdin(Stdio::null());
     command
 }
@@ -289,7 +290,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
         serde_json::from_slice(&server.requests("post /api/jobs/run")[0].body).unwrap();
     assert_eq!(
         run,
-        json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js"})
+        json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js", "timeZone": "Asia/Tokyo"})
     );
 }
 

@@ -18,7 +18,7 @@ const fileItem = (name) => JSON.stringify({ name, file: { $file: A } });
 function jobOf(command, { files = {}, args = '{}', seed = 7 } = {}) {
   const given = Object.fromEntries(Object.entries(files).map(([name, text]) => [name, stored(text)]));
   const itemFiles = () => ({ [A]: stored('own'), [B]: stored('other') });
-  return wasi.readJob({ code: `title\n${JSON.stringify(command)}\n`, args, seed, files: given }, itemFiles);
+  return wasi.readJob({ code: `title\n${JSON.stringify(command)}\n`, args, seed, files: given }, { itemFiles });
 }
 
 const invocationOf = (job, item = null, shard = {}) =>
