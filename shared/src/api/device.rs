@@ -33,7 +33,7 @@ pub struct DeviceSummary {
 pub struct DeviceContribution {
     /// Shards whose results counted.
     pub shards: u64,
-    /// Their run time, as the device reported it.
+    /// Total run time of the counted shards, as the device reported it.
     pub compute_seconds: JsNumber,
 }
 
@@ -51,7 +51,6 @@ impl From<Totals> for DeviceContribution {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct UnusedCores {
-    /// Their number.
     pub count: u16,
     /// The tightest limit.
     pub reason: CoreLimit,
