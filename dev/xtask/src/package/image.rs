@@ -13,8 +13,8 @@ const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
 const MADE: &str = "--from=build";
 const MADE_IN: &str = " /image/";
 
-/// The Debian releases that have base images, each with the minor version of its glibc.
-const BASES: [(u32, u32); 2] = [(12, 36), (13, 41)];
+/// The base image, and the minor version of its glibc.
+const BASE: (&str, u32) = ("-debian13:", 41);
 
 /// Packs a container build context: the server, an empty data directory and a Dockerfile.
 pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
@@ -26,23 +26,21 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     compress(staging, ".", &file_name("cluster-server-image"))
 }
 
-/// Returns the Dockerfile's last stage, changed to copy from the context, on a base image with at least this glibc.
+/// Returns the Dockerfile's last stage, changed to copy from the context. Fails if its image has an older glibc.
 fn last_stage(dockerfile: &str, glibc: u32) -> Result<String> {
     let begin = dockerfile.rfind("\nFROM ").context("it has stages")? + 1;
     let stage = dockerfile[begin..]
         .replace(&format!("{MADE} "), "")
         .replace(MADE_IN, " ");
-    let (usual, _) = BASES[0];
-    let usual = format!("-debian{usual}:");
     ensure!(
-        stage.contains(&usual) && !stage.contains("--from"),
-        "deploy/Dockerfile has changed: its last stage does not stand alone"
+        stage.contains(BASE.0) && !stage.contains("--from"),
+        "the last stage of deploy/Dockerfile has another base image, or does not stand alone"
     );
-    let base = BASES.iter().find(|(_, has)| *has >= glibc);
-    let (release, _) = base.with_context(|| {
-        format!("the programs need glibc 2.{glibc}, which no base image has: build them on an older system")
-    })?;
-    Ok(stage.replace(&usual, &format!("-debian{release}:")))
+    ensure!(
+        glibc <= BASE.1,
+        "the programs need glibc 2.{glibc}, which the base image lacks: build them on an older system"
+    );
+    Ok(stage)
 }
 
 #[cfg(test)]
