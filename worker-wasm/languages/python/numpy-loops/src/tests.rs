@@ -1,5 +1,6 @@
 //! The kernels against naive references. All devices would agree on a fault here, so redundancy cannot find it.
 
+mod integers;
 mod loops;
 mod routines;
 
