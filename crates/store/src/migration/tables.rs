@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// The tables to copy, with the targets of foreign keys first.
-const TABLES: [Table; 22] = [
+const TABLES: [Table; 25] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -113,6 +113,25 @@ const TABLES: [Table; 22] = [
     table(
         "job_logs",
         &["job", "after_seq", "last_seq", "owner", "data"],
+    ),
+    table("job_timelines", &["job", "part", "used_ms", "data"]),
+    table(
+        "session_timelines",
+        &["session", "part", "owner", "private", "used_ms", "data"],
+    ),
+    table(
+        "session_reports",
+        &[
+            "session",
+            "client",
+            "owner",
+            "private",
+            "cancelled",
+            "created_ms",
+            "updated_ms",
+            "used_ms",
+            "data",
+        ],
     ),
 ];
 
@@ -217,7 +236,7 @@ fn without_removed(table: &str) -> &'static str {
             "WHERE (hash, owner) IN (SELECT program, owner FROM jobs \
              WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5))"
         }
-        "job_receipts" | "result_files" | "checkpoints" | "job_logs" => {
+        "job_receipts" | "result_files" | "checkpoints" | "job_logs" | "job_timelines" => {
             "WHERE job NOT IN (SELECT job FROM job_states WHERE outcome = 5)"
         }
         _ => "",

@@ -28,6 +28,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/5.sql")),
     Migration::of(include_str!("schema/6.sql")),
     Migration::of(include_str!("schema/7.sql")),
+    Migration::of(include_str!("schema/8.sql")),
 ];
 
 /// The schema version that this program writes.

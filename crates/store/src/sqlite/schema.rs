@@ -337,6 +337,38 @@ const MIGRATIONS: &[&str] = &[
         compute_us    INTEGER NOT NULL DEFAULT 0
     ) STRICT, WITHOUT ROWID;
     ",
+    "
+    CREATE TABLE job_timelines (
+        job     BLOB NOT NULL REFERENCES jobs (id) ON DELETE CASCADE,
+        part    BLOB NOT NULL,
+        used_ms INTEGER NOT NULL,
+        data    BLOB NOT NULL,
+        PRIMARY KEY (job, part)
+    ) STRICT;
+
+    CREATE TABLE session_timelines (
+        session BLOB NOT NULL,
+        part    BLOB NOT NULL,
+        owner   TEXT NOT NULL,
+        private INTEGER NOT NULL,
+        used_ms INTEGER NOT NULL,
+        data    BLOB NOT NULL,
+        PRIMARY KEY (session, part)
+    ) STRICT;
+
+    CREATE TABLE session_reports (
+        session    BLOB NOT NULL,
+        client     TEXT NOT NULL,
+        owner      TEXT NOT NULL,
+        private    INTEGER NOT NULL,
+        cancelled  INTEGER NOT NULL DEFAULT 0,
+        created_ms INTEGER NOT NULL,
+        updated_ms INTEGER NOT NULL,
+        used_ms    INTEGER NOT NULL,        -- `updated_ms` in running time
+        data       BLOB NOT NULL,           -- JSON: the body of POST /api/sessions
+        PRIMARY KEY (session, client)
+    ) STRICT;
+    ",
 ];
 
 /// Creates the tables, or migrates them to the current version.
