@@ -30,8 +30,11 @@ mod route;
 pub(crate) mod router;
 mod routes;
 mod secure;
+mod session_view;
+mod sessions;
 pub(crate) mod stream_permit;
 pub(crate) mod throttle;
+pub(crate) mod timelines;
 mod upload;
 pub(crate) mod workers;
 

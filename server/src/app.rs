@@ -4,7 +4,7 @@ pub(crate) mod feeds;
 pub(crate) mod settings;
 pub(crate) mod updates;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -18,7 +18,7 @@ use shared::mnemonic::ClientKey;
 use store::blobs::BlobStore;
 use store::blobs::slices::Slices;
 use store::clock::Clock;
-use store::{IdempotencyKey, Store};
+use store::{IdempotencyKey, Store, TimelineKey};
 use tokio::sync::Semaphore;
 
 use crate::app::feeds::Feeds;
@@ -73,6 +73,8 @@ pub(crate) struct AppParts {
     pub requests_in_progress: Mutex<HashSet<IdempotencyKey>>,
     /// Held while the output of shards is being stored.
     pub log_writes: tokio::sync::Mutex<()>,
+    /// The encoded timelines that are being stored, or whose write has failed.
+    pub unsaved_timelines: tokio::sync::Mutex<BTreeMap<TimelineKey, Vec<u8>>>,
     /// One permit for each byte of the checkpoints in transfer.
     pub checkpoint_memory: Arc<Semaphore>,
     /// The listening address.

@@ -112,6 +112,17 @@ impl Devices {
         }
     }
 
+    pub(crate) fn name(&self, worker: &WorkerId) -> Option<String> {
+        let known = self.known();
+        let worker = known.workers.get(worker)?;
+        let chosen = known.records.get(&worker.secret)?.name.as_ref();
+        Some(chosen.or(worker.name.as_ref())?.as_str().into())
+    }
+
+    pub(crate) fn cores(&self, worker: &WorkerId) -> Option<CoreUse> {
+        self.known().workers.get(worker)?.cores
+    }
+
     pub(crate) fn summary(&self, worker: &WorkerId) -> Option<DeviceSummary> {
         let known = self.known();
         let worker = known.workers.get(worker)?;

@@ -18,6 +18,7 @@ mod moment;
 pub(crate) mod outbox;
 mod preparation;
 mod ready;
+mod recorder;
 mod running;
 mod sessions;
 pub(crate) mod settings;
@@ -35,11 +36,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use store::nodes::NodeId;
-use store::{ListedCheckpoint, NewLines};
+use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, SessionId, WorkerId};
+use shared::ids::{ClientSessionId, Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -52,6 +53,7 @@ use crate::dispatch::capacity::{FrameBudget, JobQuota, in_time};
 use crate::dispatch::effects::EffectRunner;
 use crate::dispatch::mailbox::Message;
 use crate::limits::sockets::MAX_MAILBOX_MESSAGES;
+use crate::timeline::Part;
 use backlog::Backlog;
 use dispatcher::Dispatcher;
 use worker::device_of;
@@ -68,6 +70,7 @@ pub(crate) use event_log::{
 };
 pub(crate) use long_shards::Refreshed;
 pub(crate) use ready::ReadyJob;
+pub(crate) use recorder::Due;
 pub(crate) use stats::ClusterSnapshot;
 pub(crate) use stats::contribution_rank;
 pub(crate) use stats::jobs::MAX_LISTED;
@@ -116,6 +119,8 @@ impl Dispatch {
         let clock = parts.clock;
         let dispatcher = Dispatcher {
             scheduler,
+            recorder: Default::default(),
+            devices: Arc::clone(&parts.devices),
             effects: EffectRunner::new(parts, commits, ended),
             clock,
             backlog: sent_backlog,
@@ -222,9 +227,14 @@ impl Dispatch {
         self.backlog.borrow().stuck.is_some()
     }
 
-    /// Cancels all unfinished jobs, or those of one key, and returns them.
-    pub(crate) async fn cancel_all(&self, owner: Option<String>) -> Result<Vec<JobId>, Overloaded> {
-        self.ask(|reply| Message::CancelAll(owner, reply)).await
+    /// Cancels all unfinished jobs, or those of one key or session, and returns them.
+    pub(crate) async fn cancel_all(
+        &self,
+        owner: Option<String>,
+        session: Option<ClientSessionId>,
+    ) -> Result<Vec<JobId>, Overloaded> {
+        self.ask(|reply| Message::CancelAll(owner, session, reply))
+            .await
     }
 
     /// Returns the capacity of the workers, including those in their grace period.
@@ -356,6 +366,14 @@ impl Dispatch {
     /// Takes the lines that shards have printed since the last call; the caller must store them.
     pub(crate) async fn take_logs(&self) -> Result<BTreeMap<JobId, NewLines>, Overloaded> {
         self.ask(Message::TakeLogs).await
+    }
+
+    /// Takes the timelines that are due; the caller must store them.
+    pub(crate) async fn take_timelines(
+        &self,
+        due: Due,
+    ) -> Result<Vec<(TimelineKey, Part)>, Overloaded> {
+        self.ask(|reply| Message::TakeTimelines(due, reply)).await
     }
 
     /// Returns the number of workers and the bytes left of their daily limits; `None` if a worker has no limit, or

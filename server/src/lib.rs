@@ -21,6 +21,7 @@ pub mod secrets;
 mod server;
 mod settings;
 mod telemetry;
+mod timeline;
 mod tls;
 
 #[cfg(unix)]

@@ -13,6 +13,7 @@ mod startup;
 pub mod stop_requests;
 #[cfg(target_os = "linux")]
 pub(crate) mod systemd;
+mod timelines;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,10 +26,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api::jobs::logs;
 use crate::api::router::router;
+use crate::api::timelines::save as save_timelines;
 use crate::app::App;
 use crate::auth::invites::InviteTerms;
 use crate::cluster::reputation::ReputationKeeper;
 use crate::config::Config;
+use crate::dispatch::Due;
 use crate::http::listener;
 use crate::net::reach;
 use crate::tls::CertificateSource;
@@ -65,6 +68,7 @@ pub struct Server {
     dispatch_task: JoinHandle<()>,
     reputation: ReputationKeeper,
     shutdown_grace: Duration,
+    retention: Option<Duration>,
 }
 
 impl Server {
@@ -121,6 +125,7 @@ impl Server {
             mut dispatch_task,
             reputation,
             shutdown_grace,
+            retention,
             ..
         } = self;
         let store = Arc::clone(&app.store);
@@ -138,6 +143,7 @@ impl Server {
         let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
         long_shards::refresh(&app).await;
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
+        let timelines = tokio::spawn(timelines::run(app.clone(), retention));
         let quota_watch = tokio::spawn(result_quota::watch(app.clone()));
         let mut renewal = JoinSet::new();
         if let Some(certificate) = certificate {
@@ -193,6 +199,7 @@ impl Server {
         visits.abort();
         abandoned.abort();
         long_shards.abort();
+        timelines.abort();
         quota_watch.abort();
         expiry.abort();
         // A lost node can serve no requests, and its workers should move to other nodes quickly.
@@ -209,7 +216,7 @@ impl Server {
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), app.gateway.closed()).await;
         last_results.cancel();
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), logs::store_pending(&app)).await;
-        let saved = async { tokio::join!(reputation, totals) };
+        let saved = async { tokio::join!(reputation, totals, save_timelines(&app, Due::All)) };
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), saved).await;
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;

@@ -29,10 +29,12 @@ mod run;
 #[cfg(feature = "schema")]
 mod schema;
 mod service;
+mod sessions;
 mod shards;
 pub(crate) mod submit;
 mod text;
 mod time;
+mod timeline;
 mod workers;
 
 pub use crate::features::Feature;
@@ -76,12 +78,17 @@ pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reus
 pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };
+pub use sessions::{
+    CallCounts, CallException, FunctionCalls, MAX_SESSION_ENTRIES, SessionList, SessionReport,
+    SessionReported, SessionRow, SessionStatus, SessionView,
+};
 pub use shards::{
     JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
     ShardWorker,
 };
 pub use submit::{Args, ExecutionModel, RunJsRequest};
 pub use time::{IsoTime, NotIsoTime};
+pub use timeline::{Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict};
 pub use workers::{
     BannedWorker, WorkerActivity, WorkerCondition, WorkerControlled, WorkerList, WorkerRow,
     WorkerState,

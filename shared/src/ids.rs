@@ -81,6 +81,11 @@ byte_id!(
     /// SHA-256 of a content (code or args) or of a public key.
     Digest32, 32, "SHA-256 digest"
 );
+byte_id!(
+    /// The jobs of one key that have the same `session`.
+    ClientSessionId, 16, "session id"
+);
+hex_text!(ClientSessionId, 16, "session id");
 hex_text!(DatasetId, 16, "dataset id");
 hex_text!(SessionId, 16, "session id");
 hex_text!(Nonce, 16, "nonce");
@@ -112,20 +117,19 @@ impl JobId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScriptId([u8; 6]);
 
-impl ScriptId {
-    /// Ignores a final `-NUMBER`, with which a client asks for fresh executors in the middle of a script.
-    pub fn of_session(owner: &str, session: &str) -> Self {
-        let numbered = session
-            .rsplit_once('-')
-            .filter(|(_, it)| it.parse::<u64>().is_ok());
-        let stem = numbered.map_or(session, |(stem, _)| stem);
+impl ClientSessionId {
+    /// Ignores a `-SUFFIX` after 32 hex digits, with which a client asks for fresh executors in the middle of a script.
+    pub fn of(owner: &str, session: &str) -> Self {
+        let suffixed = session
+            .split_once('-')
+            .filter(|(it, _)| hex_bytes::<16>(it).is_some());
+        let stem = suffixed.map_or(session, |(stem, _)| stem);
         let digest = Digest32::of([owner, stem].join("\0").as_bytes());
-        Self(
-            *digest
-                .as_bytes()
-                .first_chunk()
-                .expect("a SHA-256 has 32 bytes"),
-        )
+        Self(*digest.0.first_chunk().expect("a SHA-256 has 32 bytes"))
+    }
+
+    pub fn script(self) -> ScriptId {
+        ScriptId(*self.0.first_chunk().expect("the id has 16 bytes"))
     }
 }
 

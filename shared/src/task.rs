@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Digest32, JobId};
+use crate::ids::{ClientSessionId, Digest32, JobId};
 use crate::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
@@ -217,6 +217,16 @@ impl JobSpec {
     pub fn is_calls(&self) -> bool {
         self.program()
             .is_some_and(|program| program.inline_items.is_some())
+    }
+
+    /// Returns the session of a job of calls, whose client may report it as a script.
+    pub fn calls_session(&self, owner: &str) -> Option<ClientSessionId> {
+        let name = self
+            .program()?
+            .session
+            .as_ref()
+            .filter(|_| self.is_calls())?;
+        Some(ClientSessionId::of(owner, name))
     }
 
     /// Returns whether workers may upload parts of its results as files. A reducer would see only their hashes.

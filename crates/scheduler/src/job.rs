@@ -462,7 +462,11 @@ impl Job {
     }
 
     pub(crate) const fn is_open(&self) -> bool {
-        !self.is_ending && !self.is_paused && !self.is_over_quota
+        !self.is_ending && !self.is_held_back()
+    }
+
+    pub(crate) const fn is_held_back(&self) -> bool {
+        self.is_paused || self.is_over_quota
     }
 
     pub(crate) const fn sends_items(&self) -> bool {

@@ -50,5 +50,6 @@ pub use event::{
 };
 pub use group::Group;
 pub use resources::Resources;
-pub use scheduler::{CheckpointAccess, Scheduler};
+pub use scheduler::{CheckpointAccess, Demand, Scheduler};
+pub use session::SlotUse;
 pub use trust::{Reputation, Strikes, TrustEvidence, TrustScope};

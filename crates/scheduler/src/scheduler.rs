@@ -46,7 +46,7 @@ use crate::nonces::Nonces;
 use crate::outbox::Outbox;
 use crate::pace::RunModel;
 use crate::rounds::Round;
-use crate::session::Session;
+use crate::session::{Session, SlotUse};
 use crate::timers::{Timer, Timers};
 use crate::trust::{Reputation, Trust};
 use crate::watched::Watched;
@@ -55,6 +55,7 @@ use membership::SessionEnd;
 use queues::Queues;
 
 pub use long_shards::CheckpointAccess;
+pub use runs::Demand;
 
 /// A deadline missed by more than this means that the process was stalled, in milliseconds.
 const STALL_MS: u64 = 3_000;
@@ -102,6 +103,8 @@ pub struct Scheduler {
     /// Draining sessions that may have become empty in this step.
     draining: BTreeSet<SessionId>,
     outbox: Outbox,
+    /// The attempts that have ended in this step.
+    slot_uses: Vec<SlotUse>,
 }
 
 impl Scheduler {
@@ -134,6 +137,7 @@ impl Scheduler {
             trust: Trust::new(seed),
             draining: BTreeSet::new(),
             outbox: Outbox::default(),
+            slot_uses: Vec::new(),
         }
     }
 
@@ -155,6 +159,7 @@ impl Scheduler {
         self.now = self.now.max(now);
         self.queues.usage.set_time(self.now);
         self.first_serial = self.nonces.peek().1;
+        self.slot_uses.clear();
         self.note_stall();
         let new_job = if let Event::JobReady(outline) = &event {
             Some(outline.job)

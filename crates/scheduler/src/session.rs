@@ -3,6 +3,7 @@
 //! Change an attempt's state through [`Session::set_state`], which keeps the counters consistent.
 
 mod runs;
+mod slot_use;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,6 +23,8 @@ use crate::status::Status;
 use crate::usage::UsageKey;
 
 pub(crate) use runs::Run;
+use runs::Started;
+pub use slot_use::SlotUse;
 
 /// Maximum revoked attempts whose results may still count; the oldest are dropped first. A worker keeps no
 /// more results than this.
@@ -169,7 +172,9 @@ pub(crate) struct Session {
     /// Scan cursors for jobs that it may run.
     pub(crate) jobs_round: JobsRound,
     /// The attempts that have a slot, with their start times (see `runs`).
-    started: Vec<(AttemptId, Millis)>,
+    started: Vec<Started>,
+    /// Those that have just lost it without a result.
+    stopped: Vec<Started>,
     held: u32,
     taken: u32,
     rejections: u32,
@@ -211,6 +216,7 @@ impl Session {
             positions: QueuePositions::default(),
             jobs_round: JobsRound::default(),
             started: Vec::new(),
+            stopped: Vec::new(),
             held: 0,
             taken: 0,
             rejections: 0,

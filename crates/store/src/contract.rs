@@ -10,6 +10,7 @@ pub(super) mod long_shards;
 pub(super) mod reputation;
 pub(super) mod reuse;
 pub(super) mod samples;
+pub(super) mod timelines;
 pub(super) mod workers;
 
 pub(super) use samples::StoreLocation;
@@ -67,6 +68,9 @@ macro_rules! with_contract {
             long_shards:
                 latest_checkpoint_is_kept_while_job_runs,
                 job_log_keeps_newest_lines_with_sequence_numbers;
+            timelines:
+                timeline_is_replaced_and_deleted_with_its_job,
+                sessions_are_paged_hidden_cancelled_and_expired;
             blob_index:
                 blobs_of_unfinished_jobs_cannot_be_removed,
                 unused_blobs_are_evicted_least_recently_used_first,

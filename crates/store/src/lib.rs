@@ -40,6 +40,7 @@ mod sql;
 pub mod sqlite;
 mod sweeper;
 mod tables;
+mod timelines;
 mod viewer;
 mod workers;
 mod write_health;
@@ -64,6 +65,9 @@ pub use ranges::between as shards_between;
 pub use receipts::Receipt;
 pub use records::state_bytes;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
+pub use timelines::{
+    MAX_TIMELINE_PARTS, NewReport, StoredReport, StoredSession, TimelineKey, TimelineSubject,
+};
 pub use viewer::Viewer;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
@@ -82,6 +86,7 @@ use nodes::NodeStore;
 use receipts::ReceiptStore;
 use reputation::ReputationStore;
 use reuse::ReuseStore;
+use timelines::TimelineStore;
 use workers::WorkerStore;
 
 /// The database. Its methods queue work and return at once; writes fail with [`StoreError::Busy`] if the queue is full.
@@ -98,6 +103,7 @@ pub trait Store:
     + BlobIndex
     + CheckpointStore
     + LogStore
+    + TimelineStore
     + KeyStore
     + IdempotencyStore
     + NodeStore

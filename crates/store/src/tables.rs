@@ -19,6 +19,7 @@ pub(crate) mod programs;
 pub(crate) mod receipts;
 mod reputation;
 pub(crate) mod reuse;
+mod timelines;
 mod worker_ids;
 mod workers;
 

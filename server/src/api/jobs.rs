@@ -21,9 +21,9 @@ mod stored_file;
 mod stream;
 mod submit;
 
-pub(crate) use archive::{list, remove, retry};
+pub(crate) use archive::{list, page_size, remove, retry};
 pub(crate) use calls::calls;
-pub(crate) use control::{cancel, pause, resume, stop_all};
+pub(crate) use control::{cancel, cancel_all, pause, resume, stop_all};
 pub(crate) use events::{Events, events};
 pub(crate) use logs::logs;
 pub(crate) use request::request;

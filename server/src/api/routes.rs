@@ -6,14 +6,15 @@ use shared::api::{
     Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, FileList, FileStored,
     GroupList, Health, InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated,
     JobList, JobShards, JobState, KeyCreated, KeyList, KeyRequest, NodeList, PackageList,
-    PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest, Stopped, WorkerControlled, WorkerList,
+    PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest, SessionList, SessionReport,
+    SessionReported, SessionView, Stopped, Timeline, WorkerControlled, WorkerList,
 };
 use shared::job::Operands;
 
 use super::route::{Operation, Route, at};
 use super::{
     connection, datasets, docs, files, groups, health, invites, jobs, keys, metrics, nodes,
-    packages, workers,
+    packages, sessions, timelines, workers,
 };
 
 const UNKNOWN_JOB: &str = "no such job, or it is private to another key";
@@ -39,6 +40,7 @@ fn one_of(names: &str) -> Value {
 
 pub(crate) fn routes() -> Vec<Route> {
     let mut routes = jobs_and_results();
+    routes.extend(scripts_and_timelines());
     routes.extend(data());
     routes.extend(devices());
     routes.extend(server());
@@ -100,6 +102,11 @@ fn jobs_and_results() -> Vec<Route> {
                         "filter by status",
                     )
                     .query("q", text(), "filter by a substring of the name")
+                    .query(
+                        "session",
+                        text(),
+                        "the id of a script for its jobs, or 'none' for those of no listed script",
+                    )
                     .query("limit", count(), "page size, at most 500")
                     .query("after", text(), "the 'next' value of the previous response")
                     .gives::<JobList>(200)
@@ -237,6 +244,51 @@ fn jobs_and_results() -> Vec<Route> {
             jobs::stop_all,
             Operation::submit("Cancels all unfinished jobs").gives::<Stopped>(200),
         ),
+    ]
+}
+
+fn scripts_and_timelines() -> Vec<Route> {
+    let unknown = "no such session, or it is private to another key";
+    let change = |description| {
+        Operation::submit(description)
+            .error(403, "another key runs the script")
+            .error(404, unknown)
+    };
+    let timeline = |description| {
+        Operation::read(description)
+            .query("spans", flag(), "0 omits the spans")
+            .gives::<Timeline>(200)
+            .error(400, "a parameter is invalid")
+    };
+    let trace = |description| Operation::read(description).gives::<Value>(200);
+    let functions = json!([{"name": "fit()", "calls": {"submitted": 2, "done": 2}}]);
+    vec![
+        at("/api/sessions")
+            .get(
+                sessions::list,
+                Operation::read("Lists scripts with their calls, newest first")
+                    .query("status", one_of("running, done, failed, cancelled"), "filter by status")
+                    .query("q", text(), "filter by a substring of the name")
+                    .query("limit", count(), "page size, at most 500")
+                    .query("after", text(), "the 'next' value of the previous response")
+                    .gives::<SessionList>(200)
+                    .error(400, "a parameter is invalid"),
+            )
+            .post(
+                sessions::report,
+                Operation::submit("Reports the calls of a script")
+                    .takes::<SessionReport>(json!({"session": "a", "client": "1", "name": "fit.py", "functions": functions}))
+                    .gives::<SessionReported>(200)
+                    .error(400, "a field is invalid"),
+            ),
+        at("/api/sessions/{session}")
+            .get(sessions::show, Operation::read("Returns a script's functions and exceptions").gives::<SessionView>(200).error(404, unknown))
+            .delete(sessions::remove, change("Deletes a script's counts and timeline").gives_nothing(204).error(409, "the script has open calls")),
+        at("/api/sessions/{session}/cancel").post(sessions::cancel, change("Cancels a script").gives::<Stopped>(200)),
+        at("/api/sessions/{session}/timeline").get(timelines::of_session, timeline("Returns a script's timeline and verdict").error(404, unknown)),
+        at("/api/sessions/{session}/trace").get(timelines::session_trace, trace("Returns a script's timeline as trace events").error(404, unknown)),
+        at("/api/jobs/{job}/timeline").get(timelines::of_job, timeline("Returns a job's timeline and verdict").error(404, UNKNOWN_JOB)),
+        at("/api/jobs/{job}/trace").get(timelines::job_trace, trace("Returns a job's timeline as trace events").error(404, UNKNOWN_JOB)),
     ]
 }
 

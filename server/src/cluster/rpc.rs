@@ -15,7 +15,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use shared::ids::{Digest32, JobId, SessionId, WorkerId};
 use shared::job::Capacity;
 use store::nodes::{Node, NodeId};
-use store::{Store, Viewer};
+use store::{Store, TimelineSubject, Viewer};
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::cluster::reputation_update::ReputationUpdate;
@@ -55,6 +55,8 @@ pub(crate) enum RpcRequest {
     Checkpoint(CheckpointRequest),
     /// Response: `Vec<JobId>`, the call jobs that no client follows on the responding node.
     Unfollowed,
+    /// Response: none, once the node has stored its part of this timeline.
+    SaveTimeline(TimelineSubject),
 }
 
 #[derive(Debug, Serialize, Deserialize)]

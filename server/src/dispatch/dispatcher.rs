@@ -2,6 +2,7 @@
 //! before the next.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use scheduler::{Command, Effect, Event, Scheduler};
 use shared::ids::{JobId, SessionId};
@@ -14,10 +15,13 @@ use tokio::sync::{mpsc, watch};
 
 use super::backlog::Backlog;
 use super::long_shards::PendingLogs;
+use super::moment::Moment;
 use super::ready::ReadyJob;
+use super::recorder::{RecordedJob, Recorder};
 use super::silence::{Signs, SilenceDetector};
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
+use crate::devices::Devices;
 use crate::dispatch::effects::{Commit, EffectRunner};
 use crate::dispatch::mailbox::{LiveJob, Message, Unsettled};
 
@@ -27,6 +31,8 @@ pub(super) struct Dispatcher {
     pub(super) clock: Clock,
     pub(super) backlog: watch::Sender<Backlog>,
     pub(super) logs: PendingLogs,
+    pub(super) recorder: Recorder,
+    pub(super) devices: Arc<Devices>,
     pub(super) silence: SilenceDetector,
 }
 
@@ -113,7 +119,11 @@ impl Dispatcher {
     /// Runs one scheduler step and its effects. Returns the sessions that finished draining.
     async fn step_once(&mut self, event: Event) -> Vec<SessionId> {
         let mut drained = Vec::new();
-        for effect in self.scheduler.step(self.clock.mono(), event) {
+        let now = self.clock.mono();
+        let effects = self.scheduler.step(now, event);
+        self.recorder
+            .record(&self.scheduler, &effects, &*self.devices, now);
+        for effect in effects {
             if let Effect::Drained { session } = &effect {
                 drained.push(*session);
             }
@@ -150,8 +160,9 @@ impl Dispatcher {
                 self.step(Event::Control { job, command }).await;
                 let _ = reply.send(self.scheduler.last_seq(job));
             }
-            Message::CancelAll(owner, reply) => {
-                let jobs = self.effects.jobs(owner.as_deref());
+            Message::CancelAll(owner, session, reply) => {
+                let mut jobs = self.effects.jobs(owner.as_deref());
+                jobs.retain(|job| session.is_none_or(|it| it.script() == job.script()));
                 for job in jobs.iter().copied() {
                     let command = Command::Cancel;
                     self.step(Event::Control { job, command }).await;
@@ -160,6 +171,7 @@ impl Dispatcher {
             }
             Message::Forget(ended, reply) => {
                 self.effects.forget(&ended);
+                self.recorder.forget(ended.job);
                 let _ = reply.send(());
             }
             Message::DropEvents(job) => self.effects.drop_events(job),
@@ -209,6 +221,13 @@ impl Dispatcher {
                 let logs = self.logs.take(|job| self.effects.submitted(job).is_some());
                 self.effects.count_logs(&logs);
                 let _ = reply.send(logs);
+            }
+            Message::TakeTimelines(due, reply) => {
+                let now = self.clock.mono();
+                let _ = reply.send(
+                    self.recorder
+                        .take(due, &self.scheduler, &*self.devices, now),
+                );
             }
             Message::DataLeft(reply) => {
                 let _ = reply.send(self.scheduler.data_left());
@@ -305,6 +324,7 @@ impl Dispatcher {
 
     async fn apply_changes(&mut self, changes: ChangeFeed, seen: Millis) -> Unsettled {
         let workers = changes.others.iter().map(|node| node.figures.workers);
+        self.recorder.has_remote_workers = workers.clone().any(|it| it > 0);
         self.effects.note_others(workers.sum(), changes.ended);
         for (job, mut elsewhere) in changes.changed {
             if let Some((spec, _)) = self.effects.submitted(job)
@@ -340,8 +360,22 @@ impl Dispatcher {
         if self.effects.submitted(job.outline.job).is_some() {
             return;
         }
+        let (id, spec) = (job.outline.job, &job.spec);
+        if spec.script().is_some() {
+            let recorded = RecordedJob {
+                job: id,
+                name: spec.program().map_or("script", |it| &it.name),
+                owner: &job.owner,
+                session: spec.calls_session(&job.owner),
+                is_private: spec.access().is_private,
+                is_calls: spec.is_calls(),
+            };
+            self.recorder.add_job(&recorded, Moment::now(&self.clock));
+        }
         let outline = self.effects.add_job(job);
         self.step(Event::JobReady(Box::new(outline))).await;
+        self.recorder
+            .observe(id, &self.scheduler, self.clock.mono());
     }
 
     fn live_job(&self, job: JobId) -> Option<LiveJob> {

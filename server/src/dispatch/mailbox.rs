@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use store::nodes::NodeId;
-use store::{ListedCheckpoint, NewLines};
+use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation};
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, SessionId, WorkerId};
+use shared::ids::{ClientSessionId, Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -21,11 +21,13 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::event_log::EventPage;
 use super::ready::ReadyJob;
+use super::recorder::Due;
 use super::stats::ClusterSnapshot;
 use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, Report};
 use crate::auth::admin_actions::Dismissed;
 use crate::dispatch::shard_stats::ShardsSnapshot;
+use crate::timeline::Part;
 
 /// A message to the dispatcher.
 pub(super) enum Message {
@@ -35,7 +37,11 @@ pub(super) enum Message {
     Events(JobId, u64, usize, oneshot::Sender<Option<EventPage>>),
     Shards(JobId, oneshot::Sender<ShardsSnapshot>),
     Control(JobId, Command, oneshot::Sender<Option<u64>>),
-    CancelAll(Option<String>, oneshot::Sender<Vec<JobId>>),
+    CancelAll(
+        Option<String>,
+        Option<ClientSessionId>,
+        oneshot::Sender<Vec<JobId>>,
+    ),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
     DropEvents(JobId),
     Workers(oneshot::Sender<Vec<LiveWorker>>),
@@ -51,6 +57,7 @@ pub(super) enum Message {
     RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),
     TakeLogs(oneshot::Sender<BTreeMap<JobId, NewLines>>),
+    TakeTimelines(Due, oneshot::Sender<Vec<(TimelineKey, Part)>>),
     DataLeft(oneshot::Sender<Option<(usize, u64)>>),
     Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
     SessionOf(WorkerId, oneshot::Sender<Option<SessionId>>),

@@ -203,6 +203,7 @@ impl ShardStats {
             in_flight: progress.in_flight,
             running: running.map(run).collect(),
             tally: Some(self.view()),
+            exceptions: Vec::new(),
         })
     }
 

@@ -56,6 +56,7 @@ pub(crate) enum ApiError {
     /// No such route.
     NotFound,
     UnknownJob,
+    UnknownSession,
     /// No running job has this content.
     UnknownContent,
     /// The caller has no such file.
@@ -224,6 +225,12 @@ impl ApiError {
                 "urn:cluster:problem:unknown-job",
                 "Unknown job",
                 "Job not found.".into(),
+            ),
+            Self::UnknownSession => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:not-found",
+                "Not found",
+                "Session not found.".into(),
             ),
             Self::UnknownContent => (
                 StatusCode::NOT_FOUND,

@@ -26,7 +26,7 @@ const DEAD_LINKS: RateLimit = RateLimit {
 /// client uploads a directory file by file.
 const CONTENT_FACTOR: u64 = 10;
 
-/// Multiplier for `POST /api/calls`, which a loop sends for every call.
+/// Multiplier for `POST /api/calls`, which a loop sends for every call, and for the reports of scripts.
 const CALLS_FACTOR: u64 = 50;
 
 /// All per-address request limits.
@@ -35,7 +35,7 @@ pub(crate) struct Limits {
     api_prefix: String,
     /// Path prefixes of content and file requests, which have their own limit.
     content_prefixes: [String; 2],
-    calls_path: String,
+    calls_paths: [String; 2],
     api: FixedWindows,
     calls: FixedWindows,
     contents: FixedWindows,
@@ -70,7 +70,7 @@ impl Limits {
         Self {
             api_prefix: format!("{base_path}/api/"),
             content_prefixes: ["content", "files"].map(|it| format!("{base_path}/api/{it}/")),
-            calls_path: format!("{base_path}/api/calls"),
+            calls_paths: ["calls", "sessions"].map(|it| format!("{base_path}/api/{it}")),
             calls: FixedWindows::new(RateLimit {
                 max: api.max.saturating_mul(CALLS_FACTOR),
                 ..api
@@ -101,7 +101,7 @@ impl Limits {
         let is_content = |prefix: &String| path.starts_with(prefix);
         if self.content_prefixes.iter().any(is_content) {
             Some(&self.contents)
-        } else if path == self.calls_path {
+        } else if self.calls_paths.iter().any(|it| it == path) {
             Some(&self.calls)
         } else if path.starts_with(&self.api_prefix) {
             Some(&self.api)

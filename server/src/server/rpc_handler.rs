@@ -5,9 +5,10 @@ use std::time::Duration;
 use serde_json::value::RawValue;
 use store::nodes::{MessageCursor, NodeId};
 
-use crate::api::{checkpoints, contents, jobs, metrics, result_files, workers};
+use crate::api::{checkpoints, contents, jobs, metrics, result_files, timelines, workers};
 use crate::app::App;
 use crate::cluster::rpc::{Message, RpcRequest, to_json};
+use crate::dispatch::Due;
 use crate::http::problem::ApiError;
 
 /// Polling interval for messages if no notification arrives.
@@ -78,6 +79,9 @@ async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>,
             to_json(&result_files::may_upload(app, session, job).await?)
         }
         RpcRequest::Checkpoint(request) => to_json(&checkpoints::grant_here(app, request).await?),
+        RpcRequest::SaveTimeline(subject) => {
+            to_json(&timelines::save(app, Due::Read(subject)).await?)
+        }
         RpcRequest::Unfollowed => {
             to_json(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
         }

@@ -237,6 +237,7 @@ impl Server {
                 store.keys().await?,
             ),
             log_writes: Default::default(),
+            unsaved_timelines: Default::default(),
             checkpoint_memory: Arc::new(Semaphore::new(CHECKPOINT_MEMORY_BYTES)),
             requests_in_progress: Default::default(),
             invites,
@@ -276,6 +277,7 @@ impl Server {
             dispatch_task,
             reputation,
             shutdown_grace,
+            retention: config.store.retention,
         })
     }
 }

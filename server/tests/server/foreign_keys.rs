@@ -6,6 +6,7 @@ use shared::ids::{Digest32, JobId};
 
 use crate::groups::{as_worker, credential, invite_to};
 use crate::keys::holder;
+use crate::scripts::report;
 use crate::support::{Client, TestServer, Worker, returned};
 
 /// Part of all the private content.
@@ -14,6 +15,7 @@ const SECRET: &str = "confidential";
 /// The identifiers that a request can name.
 struct Names {
     job: String,
+    session: String,
     dataset: String,
     hash: String,
 }
@@ -22,14 +24,16 @@ impl Names {
     fn unknown() -> Self {
         Self {
             job: JobId::from_random([7; 16]).to_string(),
+            session: "8".repeat(32),
             dataset: "7".repeat(32),
             hash: Digest32::of(b"unknown").to_string(),
         }
     }
 
-    fn placeholders(&self) -> [(&str, &str); 3] {
+    fn placeholders(&self) -> [(&str, &str); 4] {
         [
             ("{job}", &self.job),
+            ("{session}", &self.session),
             ("{dataset}", &self.dataset),
             ("{hash}", &self.hash),
         ]
@@ -138,6 +142,13 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         | "GET /jobs/{job}/shards"
         | "GET /jobs/{job}/logs"
         | "GET /jobs/{job}/events"
+        | "GET /jobs/{job}/timeline"
+        | "GET /jobs/{job}/trace"
+        | "GET /sessions/{session}"
+        | "DELETE /sessions/{session}"
+        | "POST /sessions/{session}/cancel"
+        | "GET /sessions/{session}/timeline"
+        | "GET /sessions/{session}/trace"
         | "DELETE /files/{hash}"
         | "GET /datasets/{dataset}"
         | "DELETE /datasets/{dataset}"
@@ -147,6 +158,10 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         }
         "POST /jobs" => vec![with(201, &json!({"a": 1, "b": 2}))],
         "POST /jobs/run-js" => vec![with(201, &json!({"code": "return 1"}))],
+        "POST /sessions" => vec![with(
+            200,
+            &json!({"session": "a", "client": "1", "name": "", "functions": []}),
+        )],
         "POST /files" => vec![with(201, &json!("other bytes"))],
         "POST /invites/worker"
         | "GET /invites"
@@ -161,6 +176,7 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         | "DELETE /keys/{name}" => vec![bare(403)],
         "GET /jobs"
         | "POST /jobs/stop-all"
+        | "GET /sessions"
         | "GET /files"
         | "GET /packages"
         | "GET /datasets"
@@ -247,6 +263,7 @@ async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) 
     worker.all_disposed(1).await;
     let running = owner.submit("/api/jobs/run", &body).await;
     worker.assigned().await;
+    let session = report(owner, json!({"name": SECRET, "private": true})).await;
     [
         (&running, of_job),
         (&running, of_item),
@@ -254,6 +271,7 @@ async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) 
     ]
     .map(|(job, hash)| Names {
         job: job.clone(),
+        session: session.replace("/api/sessions/", ""),
         dataset: dataset.clone(),
         hash,
     })

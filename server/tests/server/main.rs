@@ -44,6 +44,7 @@ mod rejected_uploads;
 mod released;
 mod restart;
 mod retention;
+mod scripts;
 mod secrets;
 mod sessions;
 mod shares;

@@ -163,6 +163,9 @@ pub struct JobState {
     /// Name of the key that submitted it; `None` for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// For a job of calls with a `session`: the id under which its client may report the script.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session_id: Option<String>,
     /// Submission time; only in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<IsoTime>,
@@ -483,6 +486,7 @@ mod tests {
             progress: None,
             checks: None,
             key: None,
+            session_id: None,
             created_at: None,
             updated_at: None,
             workers: None,

@@ -26,6 +26,9 @@ pub struct JobShards {
     pub running: Vec<ShardRun>,
     /// Shard statistics; kept only for running and recently finished jobs, otherwise null.
     pub tally: Option<ShardStatistics>,
+    /// The exceptions that a script has reported for this job. Their counts are those of the whole script.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exceptions: Vec<super::CallException>,
 }
 
 /// A shard that a worker runs.

@@ -19,6 +19,7 @@ impl Scheduler {
             self.is_balanced = false;
             session.is_resting = false;
             session.start_next(self.now);
+            session.take_stopped(false, self.now, &mut self.slot_uses);
             self.queues.reposition_session(id, session, false);
             if session.is_draining {
                 self.draining.insert(id);

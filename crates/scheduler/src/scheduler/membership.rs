@@ -159,9 +159,11 @@ impl Scheduler {
         for holder in held {
             self.take_from_lost(holder, running.contains(&holder.attempt));
         }
-        let Some(session) = self.sessions.remove(id) else {
+        let Some(mut session) = self.sessions.remove(id) else {
             return false;
         };
+        session.start_next(self.now);
+        session.take_stopped(true, self.now, &mut self.slot_uses);
         for job in session.shares.keys() {
             if let Some(job) = self.jobs.change(*job) {
                 job.members.remove(&id);

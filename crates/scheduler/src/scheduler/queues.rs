@@ -45,6 +45,8 @@ pub(crate) struct Queues {
     pub(super) slots: u64,
     /// The part of `slots` that each group has.
     group_slots: BTreeMap<Group, u64>,
+    /// The same by memory and group.
+    memory_slots: BTreeMap<(u32, Option<Group>), u64>,
     /// The workers that may be given work.
     pub(super) active: Active,
     pub(super) affinity: Affinity,
@@ -71,12 +73,31 @@ impl Queues {
         job.exclusions.required.group.map_or(self.slots, of_group)
     }
 
-    fn replace_slots(&mut self, group: Option<Group>, old: u32, new: u32) {
-        let replace = |sum: &mut u64| *sum = *sum + u64::from(new) - u64::from(old);
-        replace(&mut self.slots);
-        if let Some(group) = group.filter(|_| old != new) {
-            replace(self.group_slots.entry(group).or_default());
-            self.group_slots.retain(|_, slots| *slots > 0);
+    /// Returns the slots of the workers that are in the required group, but lack the memory.
+    pub(super) fn slots_below(&self, required: Resources) -> u64 {
+        let small = self.memory_slots.range(..(required.memory_mb, None));
+        small
+            .filter(|((_, group), _)| required.admits(*group))
+            .map(|(_, slots)| slots)
+            .sum()
+    }
+
+    fn replace_slots(&mut self, old: &QueuePositions, new: &QueuePositions) {
+        let [old, new] =
+            [old, new].map(|it| Some((it.limits?.resources, i64::from(it.counted_slots))));
+        if old == new {
+            return;
+        }
+        for (resources, slots) in new.into_iter().chain(old.map(|(it, slots)| (it, -slots))) {
+            self.slots = self.slots.saturating_add_signed(slots);
+            add_slots(
+                &mut self.memory_slots,
+                (resources.memory_mb, resources.group),
+                slots,
+            );
+            if let Some(group) = resources.group {
+                add_slots(&mut self.group_slots, group, slots);
+            }
         }
     }
 
@@ -99,7 +120,7 @@ impl Queues {
         self.note_clearing(id, false);
         self.jobs.replace_loads(&positions.loads, &[]);
         self.reserved -= usize::from(positions.is_reserved);
-        self.replace_slots(session.device.group, positions.counted_slots, 0);
+        self.replace_slots(positions, &QueuePositions::default());
         if positions.limits.is_some() {
             self.active.remove(&session.worker);
         }
@@ -180,7 +201,7 @@ impl Queues {
         self.note_clearing(id, session.is_clearing);
         self.reserved += usize::from(new.is_reserved);
         self.reserved -= usize::from(old.is_reserved);
-        self.replace_slots(session.device.group, old.counted_slots, new.counted_slots);
+        self.replace_slots(&old, &new);
         match new.limits {
             _ if new.limits == old.limits => {}
             Some(limits) => self
@@ -205,6 +226,11 @@ impl Queues {
         self.stamps += 1;
         self.stamps
     }
+}
+
+fn add_slots<K: Ord>(sums: &mut BTreeMap<K, u64>, key: K, slots: i64) {
+    let sum = sums.remove(&key).unwrap_or(0).saturating_add_signed(slots);
+    sums.extend((sum > 0).then_some((key, sum)));
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use shared::wire::{AttemptRange, Disposition, ResultBatch, ResultRow};
 
 use super::Scheduler;
 use super::copies::Race;
+use super::runs::kind_of_run;
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState, attempt};
 use crate::candidates::Active;
 use crate::checks::ResultSource;
@@ -33,6 +34,10 @@ impl Scheduler {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
+        let uses = session.result_uses(&result_batches, self.now, |job, attempt, shard| {
+            kind_of_run(self.jobs.get(&job), attempt, shard)
+        });
+        self.slot_uses.extend(uses);
         let mut intake = IncomingResults {
             id,
             now: self.now,

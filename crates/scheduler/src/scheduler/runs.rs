@@ -1,14 +1,69 @@
-//! Snapshot of a job's running shards, for display.
+//! Views of a job's attempts and slots, for display.
 
-use shared::ids::{JobId, ShardIndex};
+use shared::api::SpanKind;
+use shared::ids::{AttemptId, JobId, ShardIndex};
+use shared::time::Millis;
 
 use super::Scheduler;
 use crate::event::RunningShard;
+use crate::job::Job;
+use crate::session::SlotUse;
 
 /// Maximum workers examined per query, so that its cost is bounded.
 const MAX_LOOKED_AT: usize = 100;
 
+/// A job's unfinished shards, beside the slots that this node has for them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Demand {
+    pub shards: u64,
+    /// The slots of the job's group, or all.
+    pub slots: u64,
+    /// Those on workers with too little memory for the job.
+    pub small_slots: u64,
+    /// An estimate of those on workers that load the job.
+    pub loading_slots: u64,
+    /// The owner or the storage quota holds the job back.
+    pub is_paused: bool,
+}
+
+pub(super) fn kind_of_run(job: Option<&Job>, attempt: AttemptId, shard: u64) -> SpanKind {
+    let copied = job
+        .map(|it| &it.pending_shards)
+        .filter(|it| it.copies_of(shard) > 0);
+    match copied.map(|it| it.holders(shard)) {
+        Some([_, .., copy]) if copy.attempt == attempt => SpanKind::Copy,
+        _ => SpanKind::Computing,
+    }
+}
+
 impl Scheduler {
+    /// The attempts that ended in the last step.
+    pub fn slot_uses(&self) -> &[SlotUse] {
+        &self.slot_uses
+    }
+
+    /// The running attempts of a job, as if they ended at `now`.
+    pub fn open_slot_uses(&self, id: JobId, now: Millis) -> impl Iterator<Item = SlotUse> {
+        let job = self.jobs.get(&id);
+        let members = job.into_iter().flat_map(|it| &it.members);
+        let kind = move |attempt, shard| kind_of_run(job, attempt, shard);
+        members
+            .filter_map(|it| self.sessions.get(it))
+            .flat_map(move |it| it.open_uses(id, now.max(self.now), kind))
+    }
+
+    pub fn demand(&self, job: JobId) -> Option<Demand> {
+        let (job, queues) = (self.jobs.get(&job)?, &self.queues);
+        let loading = queues.affinity.loading(job.environment) as u64;
+        Some(Demand {
+            shards: job.pending_shards.remaining() + job.pending_shards.in_flight(),
+            slots: queues.slots_for(job),
+            small_slots: queues.slots_below(job.exclusions.required),
+            loading_slots: loading * queues.slots / queues.active.len().max(1) as u64,
+            is_paused: job.is_held_back(),
+        })
+    }
+
     /// Up to `most` running shards of a job, longest-running first.
     pub fn running(&self, job: JobId, most: usize) -> Vec<RunningShard> {
         let Some(known) = self.jobs.get(&job) else {

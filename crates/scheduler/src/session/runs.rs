@@ -11,6 +11,28 @@ use shared::time::Millis;
 use super::Session;
 use crate::assignment_batch::{AssignmentBatch, Slot, attempt};
 
+/// An attempt that has got a slot.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Started {
+    pub(super) attempt: AttemptId,
+    pub(super) job: JobId,
+    pub(super) shard: u64,
+    pub(super) since: Millis,
+    pub(super) has_result: bool,
+}
+
+impl Started {
+    pub(super) const fn new(attempt: AttemptId, job: JobId, shard: u64, since: Millis) -> Self {
+        Self {
+            attempt,
+            job,
+            shard,
+            since,
+            has_result: false,
+        }
+    }
+}
+
 /// A held attempt.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Run {
@@ -39,14 +61,18 @@ impl Session {
     /// Gives the slots that have become free to the oldest waiting attempts.
     pub(crate) fn start_next(&mut self, now: Millis) {
         let mut started = std::mem::take(&mut self.started);
-        started.retain(|(attempt, _)| self.held_shard(*attempt).is_some());
+        let ended = started.extract_if(.., |it| self.held_shard(it.attempt).is_none());
+        let stopped: Vec<_> = ended
+            .filter(|it| !it.has_result && it.since < now)
+            .collect();
+        self.stopped.extend(stopped);
         self.started = started;
         let free = (self.busy_slots() as usize).saturating_sub(self.started.len());
         if free > 0 {
             let next: Vec<_> = self
                 .waiting()
                 .take(free)
-                .map(|it| (it.attempt, now))
+                .map(|it| Started::new(it.attempt, it.job, it.slot.shard, now))
                 .collect();
             self.started.extend(next);
         }
@@ -58,11 +84,13 @@ impl Session {
             .waiting()
             .filter(|it| it.slot.running_since().is_some());
         let reported = reported.take(self.slots as usize);
-        let reported: Vec<_> = reported.map(|it| (it.attempt, now)).collect();
+        let reported: Vec<_> = reported
+            .map(|it| Started::new(it.attempt, it.job, it.slot.shard, now))
+            .collect();
         if !reported.is_empty() {
             let mut started = std::mem::take(&mut self.started);
             started.extend(reported);
-            started.sort_by_key(|(it, _)| {
+            started.sort_by_key(|Started { attempt: it, .. }| {
                 let slot = self.batches.get(&it.nonce).and_then(|of| of.slot(it.index));
                 slot.and_then(|it| it.running_since()).is_none()
             });
@@ -74,8 +102,8 @@ impl Session {
     /// Discards the time that has passed for all attempts, after the worker was away.
     pub(crate) fn restart_clocks(&mut self, now: Millis) {
         self.busy_since = now;
-        for (_, since) in &mut self.started {
-            *since = now;
+        for started in &mut self.started {
+            started.since = now;
         }
         for batch in self.batches.values_mut() {
             batch.measures_latency = false;
@@ -96,30 +124,31 @@ impl Session {
                 Run::of(batch, attempt(*nonce, index), batch.sent, batch.sent)
             })
         });
-        held.filter(|run| self.started.iter().all(|(it, _)| *it != run.attempt))
+        held.filter(|run| self.started.iter().all(|it| it.attempt != run.attempt))
     }
 
     pub(crate) fn running(&self) -> BTreeSet<AttemptId> {
-        self.started.iter().map(|(attempt, _)| *attempt).collect()
+        self.started.iter().map(|it| it.attempt).collect()
     }
 
     /// The attempts that have a slot.
     pub(crate) fn runs(&self, now: Millis) -> Vec<Run> {
         let started = self.started.iter();
-        let runs = started.filter_map(|it| self.run(self.batches.get(&it.0.nonce)?, *it, now));
+        let runs =
+            started.filter_map(|it| self.run(self.batches.get(&it.attempt.nonce)?, *it, now));
         runs.collect()
     }
 
     /// Like [`Session::runs`], for a batch that was taken out of the session.
     pub(crate) fn runs_in(&self, nonce: Nonce, batch: &AssignmentBatch, now: Millis) -> Vec<Run> {
-        let started = self.started.iter().filter(|(it, _)| it.nonce == nonce);
+        let started = self.started.iter().filter(|it| it.attempt.nonce == nonce);
         started.filter_map(|it| self.run(batch, *it, now)).collect()
     }
 
     fn run(
         &self,
         batch: &AssignmentBatch,
-        (attempt, since): (AttemptId, Millis),
+        Started { attempt, since, .. }: Started,
         now: Millis,
     ) -> Option<Run> {
         let arrival = batch.sent.plus(self.latency.delay_ms() as u64);
@@ -128,9 +157,9 @@ impl Session {
 
     /// Returns the time since an attempt got a slot, less a round trip; 0 if it has none.
     pub(crate) fn elapsed_ms(&self, attempt: AttemptId, now: Millis) -> u64 {
-        let found = self.started.iter().find(|(it, _)| *it == attempt);
-        found.map_or(0, |(_, since)| {
-            now.since(since.plus(self.latency.delay_ms() as u64))
+        let found = self.started.iter().find(|it| it.attempt == attempt);
+        found.map_or(0, |it| {
+            now.since(it.since.plus(self.latency.delay_ms() as u64))
         })
     }
 

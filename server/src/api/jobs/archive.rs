@@ -1,6 +1,7 @@
 //! Routes that list, delete and retry jobs.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -60,20 +61,11 @@ impl ListQuery {
                 ));
             }
         };
-        let limit = match query.get("limit") {
-            None => LIMITS.0,
-            Some(text) => {
-                let limit = text.parse().ok().filter(|limit| *limit > 0);
-                let limit: usize =
-                    limit.ok_or_else(|| bad_request("limit must be a positive integer."))?;
-                limit.min(LIMITS.1)
-            }
-        };
         let after = query.get("after").map(|job| job.parse());
         Ok(Self {
             status,
             text: query.get("q").map(|text| text.trim().to_lowercase()),
-            limit,
+            limit: page_size(query)?,
             after: after.transpose().map_err(|_| {
                 bad_request("after must be the 'next' value of a previous response.")
             })?,
@@ -93,6 +85,16 @@ impl ListQuery {
     }
 }
 
+pub(crate) fn page_size(query: &HashMap<String, String>) -> Result<usize, ApiError> {
+    match query.get("limit").map(|text| text.parse::<usize>()) {
+        None => Ok(LIMITS.0),
+        Some(Ok(limit @ 1..)) => Ok(limit.min(LIMITS.1)),
+        Some(_) => Err(ApiError::BadRequest(
+            "limit must be a positive integer.".into(),
+        )),
+    }
+}
+
 /// `GET /api/jobs`
 pub(crate) async fn list(
     State(app): State<App>,
@@ -101,6 +103,7 @@ pub(crate) async fn list(
 ) -> Result<Json<JobList>, ApiError> {
     let params = ListQuery::read(&query)?;
     let (mut jobs, mut after, mut looked_at) = (Vec::new(), params.after, 0);
+    let mut is_unlisted = HashMap::new();
     loop {
         let most = params.limit.min(READ_AT_ONCE);
         let page = app.store.jobs(client.viewer(), after, most).await?;
@@ -114,6 +117,20 @@ pub(crate) async fn list(
                 }));
             }
             after = Some(stored.job);
+            let session = stored.spec.calls_session(&stored.owner);
+            let is_wanted = match (query.get("session").map(String::as_str), session) {
+                (None, _) | (Some("none"), None) => true,
+                (Some("none"), Some(id)) => match is_unlisted.entry(id) {
+                    Entry::Occupied(known) => *known.get(),
+                    Entry::Vacant(new) => {
+                        *new.insert(app.store.session(client.viewer(), id).await?.is_none())
+                    }
+                },
+                (Some(wanted), id) => id.is_some_and(|it| it.to_string() == wanted),
+            };
+            if !is_wanted {
+                continue;
+            }
             let state = shown(&app, &stored).await?;
             let name = stored.spec.program().map_or("", |program| &program.name);
             if params.wants(&state, name) {

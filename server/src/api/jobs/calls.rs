@@ -1,6 +1,6 @@
 //! Route for function calls: one request submits a job with inline items, and its response streams the results.
 //!
-//! The server keeps no state for a session. A client that reconnects names the jobs to follow, and where it stopped.
+//! The server keeps no cursor for a client. One that reconnects names the jobs to follow, and where it stopped.
 
 mod cleanup;
 mod results;
@@ -82,6 +82,7 @@ pub(crate) async fn calls(
         }
         if acknowledges {
             line["acknowledge"] = true.into();
+            line["reports"] = true.into();
         }
         accepted = Some(Ok(format!("{line}\n").into()));
         follow.entry(job_id).or_insert(0);

@@ -7,7 +7,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use scheduler::Command;
 use shared::api::{ControlState, Controlled, JobState, Stopped};
-use shared::ids::JobId;
+use shared::ids::{ClientSessionId, JobId};
 use store::StoreError;
 
 use super::lookup;
@@ -52,11 +52,25 @@ pub(crate) async fn stop_all(
     client: Submitter,
 ) -> Result<Json<Stopped>, ApiError> {
     let owner = (!client.is_admin()).then(|| client.owner());
-    let jobs = app.dispatch.cancel_all(owner).await?;
+    cancel_all(&app, owner, None).await
+}
+
+/// Cancels the unfinished jobs of all keys, of one, or of one of its sessions.
+pub(crate) async fn cancel_all(
+    app: &App,
+    owner: Option<String>,
+    session: Option<ClientSessionId>,
+) -> Result<Json<Stopped>, ApiError> {
+    let jobs = app.dispatch.cancel_all(owner, session).await?;
     let mut stopped = 0;
     for job in jobs {
-        let ended = settled(&app, job, u64::MAX).await?;
-        stopped += u64::from(ended.is_some_and(|it| it.control_state == ControlState::Cancelled));
+        stopped += match settled(app, job, u64::MAX).await {
+            // A client deletes its job of calls as soon as that is cancelled.
+            Err(ApiError::UnknownJob) => 1,
+            ended => {
+                u64::from(ended?.is_some_and(|it| it.control_state == ControlState::Cancelled))
+            }
+        };
     }
     Ok(Json(Stopped { ok: true, stopped }))
 }

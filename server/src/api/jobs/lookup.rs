@@ -19,7 +19,7 @@ pub(in crate::api) fn job_id(job: Result<Path<String>, PathRejection>) -> Result
 }
 
 /// Parses the job id in a path, and treats another key's private job as unknown.
-pub(super) async fn visible_job(
+pub(in crate::api) async fn visible_job(
     app: &App,
     client: &ApiClient,
     job: Result<Path<String>, PathRejection>,
@@ -54,7 +54,7 @@ pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Re
 }
 
 /// A job, from the scheduler or the database.
-pub(super) enum Found {
+pub(in crate::api) enum Found {
     /// An unfinished job in the scheduler.
     Live(Box<LiveJob>),
     /// A job that only the database has.
@@ -62,7 +62,7 @@ pub(super) enum Found {
 }
 
 /// Asks the scheduler first: a job that it no longer has is finished in the database.
-pub(super) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
+pub(in crate::api) async fn find(app: &App, job: JobId) -> Result<Found, ApiError> {
     if let Some(live) = app.dispatch.job(job).await? {
         return Ok(Found::Live(Box::new(live)));
     }

@@ -5,14 +5,15 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
-use shared::api::{IsoTime, JobShards, ShardCounts};
+use shared::api::{CallException, IsoTime, JobShards, ShardCounts};
 use shared::ids::JobId;
 use shared::plan::Plan;
-use store::shards_between;
+use store::{Viewer, shards_between};
 
-use super::lookup;
+use super::lookup::{self, Found};
 use crate::api::extract::ApiClient;
 use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
+use crate::api::session_view;
 use crate::app::App;
 use crate::cluster::merge;
 use crate::cluster::rpc::RpcRequest;
@@ -45,6 +46,7 @@ pub(crate) async fn shards(
 /// Returns the job's shard statistics, merged across all nodes.
 async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let mut shards = here(app, job).await?;
+    shards.exceptions = exceptions(app, job).await;
     if !app.store.may_be_shared() {
         return Ok(shards);
     }
@@ -60,6 +62,28 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
         tally.map.done = done_cells(total, &completed);
     }
     Ok(shards)
+}
+
+/// Returns what a script has reported for one of its jobs. Other keys may see a public job of a private script, so that
+/// job shows none. Progress must not depend on the database, whose errors are therefore ignored.
+async fn exceptions(app: &App, job: JobId) -> Vec<CallException> {
+    let reported = async {
+        let (id, is_private) = match lookup::find(app, job).await.ok()? {
+            Found::Live(it) => (
+                it.spec.calls_session(&it.owner)?,
+                it.spec.access().is_private,
+            ),
+            Found::Stored(it) => (
+                it.spec.calls_session(&it.owner)?,
+                it.spec.access().is_private,
+            ),
+        };
+        let session = app.store.session(Viewer::Admin, id).await.ok()??;
+        (is_private || !session.is_private).then(|| session_view::view(&session).exceptions)
+    };
+    let (mut all, id) = (reported.await.unwrap_or_default(), job.to_string());
+    all.retain(|it| it.jobs.iter().any(|job| job.as_str() == id));
+    all
 }
 
 /// Returns this node's shard statistics for the job.
@@ -91,5 +115,6 @@ pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
         in_flight: 0,
         running: Vec::new(),
         tally: tally.map(|it| *it),
+        exceptions: Vec::new(),
     })
 }

@@ -34,6 +34,10 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     let (status, control) = job_status::of_running(plan, &live.view.progress, live.has_workers);
     let mut state = unfinished(job, &live.spec, completed, failed, control);
     state.key = key_name(&live.owner);
+    state.session_id = live
+        .spec
+        .calls_session(&live.owner)
+        .map(|it| it.to_string());
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
@@ -69,6 +73,10 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     };
     let mut state = unfinished(stored.job, &stored.spec, completed, failed_shards, control);
     state.key = key_name(&stored.owner);
+    state.session_id = stored
+        .spec
+        .calls_session(&stored.owner)
+        .map(|it| it.to_string());
     state.status = status;
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
@@ -156,6 +164,7 @@ fn unfinished(
         progress: None,
         checks: None,
         key: None,
+        session_id: None,
         created_at: None,
         updated_at: None,
         workers: None,

@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Serialize;
 use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
-use shared::ids::{JobId, ScriptId};
+use shared::ids::{ClientSessionId, JobId};
 use shared::job::{JobSpec, Program, advice, downgrade, parse_add, parse_run_js};
 use shared::plan::Plan;
 use store::blobs::ReadableFiles;
@@ -125,7 +125,9 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
 fn new_id(owner: &str, spec: &JobSpec) -> JobId {
     let id = JobId::from_random(random::bytes());
     let session = spec.program().and_then(|it| it.session.as_ref());
-    session.map_or(id, |it| id.in_script(ScriptId::of_session(owner, it)))
+    session.map_or(id, |it| {
+        id.in_script(ClientSessionId::of(owner, it).script())
+    })
 }
 
 /// Stores a job. Returns `None` if it has ended already, because all its results were reused.

@@ -74,6 +74,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
     let fill = |name: &str| {
         let path = name.replace("{job}", &known.job).replace("{hash}", &hash);
         let path = path.replace("{dataset}", &hash[..32]);
+        let path = path.replace("{session}", &hash[..32]);
         let path = path.replace("{shard}", "0");
         let path = path.replace("{*name}", "nothing.js");
         let link = if path.starts_with("/j/") {
@@ -173,6 +174,13 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         get("/api/jobs/{job}/shards", 200),
         get("/api/jobs/{job}/logs", 200),
         get("/api/jobs/{job}/request", 200),
+        get("/api/jobs/{job}/timeline", 200),
+        get("/api/jobs/{job}/trace", 200),
+        with(&["POST"], get("/api/sessions", 200)),
+        with(&["DELETE"], get("/api/sessions/{session}", 404)),
+        order("/api/sessions/{session}/cancel", 404),
+        get("/api/sessions/{session}/timeline", 404),
+        get("/api/sessions/{session}/trace", 404),
         with(&["POST"], get("/api/files", 200)),
         with(&["PUT", "DELETE"], get("/api/files/{hash}", 404)),
         with(&["POST"], get("/api/datasets", 200)),

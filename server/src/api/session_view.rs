@@ -1,0 +1,83 @@
+//! A script as clients see it: the sum of the last reports of its session's clients.
+
+use shared::api::{
+    CallCounts, CallException, IsoTime, MAX_SESSION_ENTRIES, SessionReport, SessionRow,
+    SessionStatus, SessionView,
+};
+use store::{StoredReport, StoredSession, key_name};
+
+/// Clients report every 10 s while they have open calls. In milliseconds.
+const LOST_MS: u64 = 60_000;
+/// A client without open calls counts as ended after this many milliseconds, until it reports again.
+const IDLE_MS: u64 = 600_000;
+
+pub(super) fn view(session: &StoredSession) -> SessionView {
+    let mut view = SessionView {
+        row: SessionRow {
+            id: session.id,
+            name: String::new(),
+            status: SessionStatus::Done,
+            calls: CallCounts::default(),
+            key: key_name(&session.owner),
+            created_at: IsoTime(session.created_at),
+            updated_at: IsoTime(session.created_at),
+        },
+        functions: Vec::new(),
+        exceptions: Vec::new(),
+    };
+    for stored in &session.reports {
+        if let Ok(report) = serde_json::from_slice(&stored.data) {
+            add(&mut view, stored, report);
+        }
+    }
+    view.functions.truncate(MAX_SESSION_ENTRIES);
+    view.exceptions.truncate(MAX_SESSION_ENTRIES);
+    view
+}
+
+fn add(view: &mut SessionView, stored: &StoredReport, report: SessionReport) {
+    let (row, status) = (&mut view.row, status(stored, &report));
+    if row.status != SessionStatus::Running {
+        row.status = status;
+    }
+    row.name = report.name.as_str().into();
+    row.updated_at.0 = row.updated_at.0.max(stored.updated_at);
+    for mut function in report.functions {
+        if status != SessionStatus::Running {
+            function.calls.running = 0;
+            function.calls.cancelled += function.calls.open();
+        }
+        row.calls.add(function.calls);
+        match view
+            .functions
+            .iter_mut()
+            .find(|it| it.name == function.name)
+        {
+            Some(known) => known.calls.add(function.calls),
+            None => view.functions.push(function),
+        }
+    }
+    for new in report.exceptions {
+        let is_same = |it: &&mut CallException| {
+            (&it.function, &it.kind, &it.file, it.line)
+                == (&new.function, &new.kind, &new.file, new.line)
+        };
+        match view.exceptions.iter_mut().find(is_same) {
+            Some(known) => {
+                known.count = known.count.saturating_add(new.count);
+                known.jobs.extend(new.jobs);
+            }
+            None => view.exceptions.push(new),
+        }
+    }
+}
+
+fn status(stored: &StoredReport, report: &SessionReport) -> SessionStatus {
+    match report.functions.iter().any(|it| it.calls.open() > 0) {
+        _ if stored.is_cancelled => SessionStatus::Cancelled,
+        true if stored.age_ms < LOST_MS => SessionStatus::Running,
+        true => SessionStatus::Lost,
+        false if stored.age_ms < IDLE_MS && !report.closed => SessionStatus::Idle,
+        false => SessionStatus::Done,
+    }
+}

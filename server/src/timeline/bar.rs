@@ -1,0 +1,57 @@
+//! The stored unit of a lane: one attempt, or the sum of neighbouring ones.
+
+use serde::{Deserialize, Serialize};
+use shared::api::SpanKind;
+
+/// Microseconds for each of [`SpanKind::ALL`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Times(pub(super) [u64; 7]);
+
+impl Times {
+    pub(super) const fn of(&self, kind: SpanKind) -> u64 {
+        self.0[kind as usize]
+    }
+
+    pub(super) const fn useful(&self) -> u64 {
+        self.of(SpanKind::Computing) + self.of(SpanKind::Copy)
+    }
+
+    pub(super) fn total(&self) -> u64 {
+        self.0.iter().sum()
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        for (own, other) in self.0.iter_mut().zip(other.0) {
+            *own += other;
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Bar {
+    /// Microseconds after the start of the timeline.
+    pub(super) start: u64,
+    pub(super) length: u64,
+    pub(super) times: Times,
+    pub(super) attempts: u64,
+    /// The first shard, and the index of its job's name.
+    pub(super) shard: u64,
+    pub(super) name: u8,
+}
+
+impl Bar {
+    pub(super) const fn end(&self) -> u64 {
+        self.start + self.length
+    }
+
+    /// Adds the next bar of the lane if both fit into `resolution` microseconds, so that a long attempt stays apart.
+    pub(super) fn absorb(&mut self, next: &Self, resolution: u64) -> bool {
+        let length = next.end().max(self.end()) - self.start;
+        if length < resolution {
+            self.length = length;
+            self.times.add(&next.times);
+            self.attempts += next.attempts;
+        }
+        length < resolution
+    }
+}

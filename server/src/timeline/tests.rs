@@ -1,0 +1,90 @@
+//! The bounds of a part, its stored form, and the merging of parts.
+
+use scheduler::SlotUse;
+use shared::api::{LossCause, SpanKind};
+use shared::ids::JobId;
+use shared::time::UnixMillis;
+
+use super::*;
+
+/// Every slot of every device runs `rounds` attempts of a second.
+fn part(started_at: u64, (devices, slots): (u64, u32), rounds: u64) -> Part {
+    let mut part = Part::new(UnixMillis(started_at), true);
+    let mut load = Load {
+        jobs: 1,
+        peak_shards: u64::MAX,
+        ..Load::default()
+    };
+    (load.demand.slots, load.demand.shards) = (devices * u64::from(slots), u64::MAX);
+    let name = part.intern(&format!("f{started_at}"));
+    let workers: Vec<_> = (0..devices)
+        .map(|it| format!("worker-{it}").parse().unwrap())
+        .collect();
+    for round in 1..=rounds {
+        part.extend(round * 1_000_000, &load);
+        for worker in workers.iter().cloned() {
+            let used = SlotUse {
+                job: JobId::from_random([0; 16]),
+                worker,
+                slots,
+                first_shard: round * load.demand.slots,
+                attempts: 1,
+                kind: SpanKind::Computing,
+                elapsed_us: 1_000_000,
+                loading_us: 0,
+                run_us: 950_000,
+            };
+            (0..slots).for_each(|_| part.add(&used, name, None, MAX_BARS));
+        }
+    }
+    part
+}
+
+#[test]
+fn million_shards_on_a_thousand_devices_fit_two_megabytes_and_keep_their_totals() {
+    let mut part = part(0, (1_000, 8), 125);
+    part.name_devices(|_| Some("💻".repeat(40)));
+    assert!(part.encode().len() < 2_000_000 && part.bars() <= MAX_BARS);
+    let timeline = view(&part, true);
+    assert!(timeline.note.unwrap().ends_with("are summarised."));
+    let spans = timeline.devices.iter().flat_map(|it| &it.slots).flatten();
+    let computing = spans.filter(|it| it.kind == SpanKind::Computing);
+    let sums = computing.fold((0, 0), |sum, it| {
+        (sum.0 + it.attempts, sum.1 + it.ms as u64)
+    });
+    assert_eq!(sums, (1_000_000, 950_000_000));
+}
+
+#[test]
+fn devices_beyond_the_limit_still_count_in_the_verdict() {
+    let timeline = view(&part(0, (3_000, 1), 1), false);
+    assert_eq!(timeline.devices.len(), 2_000);
+    assert!(timeline.note.unwrap().contains("left out"));
+    assert!(timeline.verdict.text.starts_with("Used 95 % of 3000 slots"));
+}
+
+#[test]
+fn merged_parts_keep_their_times_and_names_and_the_gap_is_the_callers() {
+    let parts = vec![part(9_000, (1, 1), 1), part(0, (1, 1), 1)];
+    let timeline = view(&Part::merged(parts, true).unwrap(), true);
+    let last = timeline.devices[0].slots[0].last().unwrap();
+    assert_eq!(
+        (last.at as u64, &*timeline.names[usize::from(last.name)]),
+        (9_050, "f9000")
+    );
+    assert_eq!(timeline.verdict.losses[0].cause, LossCause::Caller);
+}
+
+#[test]
+fn stored_format_is_unchanged() {
+    use base64::prelude::{BASE64_STANDARD, Engine};
+    let (part, stored) = (
+        part(5, (1, 1), 1),
+        "AQXAhD0AAcCEPQAAAAAAAADAhD0AANCGA/D9OQAAAAABAAECZjUBCHdvcmtlci0wAAEBAMCEPQDQhgPw/TkAAAAAAQEAANCGA/D9OQAAAAABAQHw/TkB8P05AgEAAAABAQ==",
+    );
+    assert_eq!(BASE64_STANDARD.encode(part.encode()), stored);
+    assert_eq!(
+        Part::decode(&BASE64_STANDARD.decode(stored).unwrap()),
+        Some(part)
+    );
+}

@@ -1,0 +1,251 @@
+//! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
+
+use shared::api::{Loss, LossCause, SpanKind, Verdict};
+use shared::ids::WorkerId;
+
+use super::part::{Attempt, Part};
+
+/// A smaller share is not worth a remedy.
+const MIN_LOSS: f64 = 0.1;
+/// Factors over the mean run time from which a device is slow, and a shard long.
+const SLOW_DEVICE: u64 = 2;
+const LONG_SHARD: u64 = 3;
+
+/// The longest attempt, which explains the slots that were idle at the end.
+struct Straggler<'p> {
+    cause: LossCause,
+    worker: &'p WorkerId,
+    device: &'p str,
+    attempt: Attempt,
+    usual_us: u64,
+}
+
+pub(super) fn verdict(part: &Part) -> Verdict {
+    let straggler = straggler(part);
+    let times = loss_times(
+        part,
+        straggler
+            .as_ref()
+            .map_or(LossCause::TooFewCalls, |it| it.cause),
+    );
+    let whole = (part.times.useful() + times.iter().map(|(_, us)| us).sum::<u64>()).max(1) as f64;
+    let losses: Vec<_> = times
+        .into_iter()
+        .map(|(cause, us)| Loss {
+            cause,
+            share: us as f64 / whole,
+        })
+        .collect();
+    let used = part.times.useful() as f64 / whole;
+    let largest = losses.first().filter(|it| it.share >= MIN_LOSS);
+    let straggler = straggler.filter(|it| largest.is_some_and(|loss| loss.cause == it.cause));
+    let usage = format!(
+        "Used {:.0} % of {} for {}.",
+        100.0 * used,
+        slots(part),
+        duration(part.duration_us)
+    );
+    let text = match largest {
+        _ if part.names.is_empty() => "No timeline was recorded for this job or script.".into(),
+        _ if part.fleet.capacity == 0 && part.times.total() == 0 => {
+            "No device has worked on this yet. Check `cluster workers`, or add some with `cluster invite`.".into()
+        }
+        None => format!("{usage} Little was lost, so only more devices or faster code would help."),
+        Some(loss) => {
+            let (reason, remedy) = explanation(part, loss.cause, straggler.as_ref());
+            format!("{usage} The largest loss, {:.0} %, was {reason}: {remedy}.", 100.0 * loss.share)
+        }
+    };
+    Verdict {
+        text,
+        used,
+        losses,
+        worker_id: straggler.map(|it| it.worker.clone()),
+    }
+}
+
+/// Returns the slot microseconds of each cause, largest first.
+fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
+    let (fleet, times) = (&part.fleet, &part.times);
+    let mut losses = vec![
+        (LossCause::Loading, times.of(SpanKind::Loading)),
+        (
+            LossCause::Transfer,
+            times.of(SpanKind::Transfer).saturating_sub(part.overlap_us),
+        ),
+        (LossCause::LostDevices, times.of(SpanKind::Lost)),
+        (LossCause::Failures, times.of(SpanKind::Failed)),
+    ];
+    // Overtaken attempts count as idle: only a slot without other work runs a copy.
+    let busy = times.useful() + losses.iter().map(|(_, us)| us).sum::<u64>();
+    let mut idle = fleet.capacity.saturating_sub(busy);
+    for (cause, at_most) in [
+        (LossCause::Caller, fleet.caller),
+        (LossCause::TooFewCalls, fleet.surplus),
+        (LossCause::Paused, fleet.paused),
+        (LossCause::Memory, fleet.memory),
+        (
+            LossCause::Loading,
+            fleet.loading.saturating_sub(times.of(SpanKind::Loading)),
+        ),
+        (tail_cause, fleet.tail + times.of(SpanKind::Overtaken)),
+        (LossCause::OtherJobs, fleet.other_jobs),
+        (LossCause::Unassigned, u64::MAX),
+    ] {
+        let us = at_most.min(idle);
+        idle -= us;
+        match losses.iter_mut().find(|(it, _)| *it == cause) {
+            Some((_, sum)) => *sum += us,
+            None => losses.push((cause, us)),
+        }
+    }
+    losses.push((
+        LossCause::NoDevices,
+        (fleet.without_devices as f64 * fleet.mean_slots()) as u64,
+    ));
+    losses.retain(|(_, us)| *us > 0);
+    losses.sort_by_key(|(_, us)| std::cmp::Reverse(*us));
+    losses
+}
+
+fn straggler(part: &Part) -> Option<Straggler<'_>> {
+    let (worker, device) = part.devices.iter().max_by_key(|(_, it)| it.longest)?;
+    let attempt = device.longest?;
+    let mean_without = |us, results| {
+        part.times
+            .useful()
+            .saturating_sub(us)
+            .checked_div(part.results.saturating_sub(results))
+    };
+    let elsewhere_us = mean_without(device.times.useful(), device.results);
+    let is_slow = |us: u64| elsewhere_us.is_some_and(|usual| us >= SLOW_DEVICE * usual);
+    let (cause, usual_us) = match attempt.kind {
+        SpanKind::Lost => (LossCause::LostDevices, 0),
+        SpanKind::Failed => (LossCause::Failures, 0),
+        SpanKind::Overtaken => {
+            is_slow(attempt.run_us).then_some((LossCause::SlowDevice, elsewhere_us?))?
+        }
+        SpanKind::Computing if device.results > 1 && is_slow(device.shortest_us?) => {
+            (LossCause::SlowDevice, elsewhere_us?)
+        }
+        SpanKind::Loading | SpanKind::Transfer | SpanKind::Computing | SpanKind::Copy => {
+            let usual_us = mean_without(attempt.run_us, 1)?;
+            (attempt.run_us >= LONG_SHARD * usual_us).then_some((LossCause::LongCall, usual_us))?
+        }
+    };
+    let device = device.name.as_deref().unwrap_or(worker.as_str());
+    Some(Straggler {
+        cause,
+        worker,
+        device,
+        attempt,
+        usual_us,
+    })
+}
+
+fn explanation(
+    part: &Part,
+    cause: LossCause,
+    straggler: Option<&Straggler<'_>>,
+) -> (String, String) {
+    let unit = if part.is_calls { "call" } else { "shard" };
+    let fixed = |reason: &str, remedy: &str| (reason.to_owned(), remedy.to_owned());
+    let device = straggler.map_or("a device", |it| it.device);
+    let took = straggler.map_or_else(String::new, |it| {
+        format!(
+            "{} against a usual {}",
+            duration(it.attempt.run_us),
+            duration(it.usual_us)
+        )
+    });
+    let such_as = |word| straggler.map_or_else(String::new, |_| format!(", {word} {device}"));
+    match cause {
+        LossCause::TooFewCalls => (
+            format!("having too few {unit}s for the slots"),
+            format!(
+                "submit at least {:.0} at a time, by splitting the work more finely",
+                4.0 * part.fleet.mean_slots()
+            ),
+        ),
+        LossCause::Caller => fixed(
+            "waiting for the caller",
+            "submit the next calls before handling the last results, or move that work into the calls",
+        ),
+        LossCause::Loading => (
+            "loading the runtime, packages and files".into(),
+            format!(
+                "use fewer packages, or {} so that devices load them once",
+                match part.is_calls {
+                    true => "make more calls with one client",
+                    false => "give your jobs one --session",
+                }
+            ),
+        ),
+        LossCause::Transfer => (
+            "transferring inputs and results".into(),
+            format!("send and return less data, or give each {unit} more to compute"),
+        ),
+        LossCause::LongCall => {
+            let which = straggler.map_or_else(String::new, |it| {
+                match part.names.get(usize::from(it.attempt.name)) {
+                    Some(name) if part.is_calls => format!(" of {name}"),
+                    _ => format!(", number {},", it.attempt.shard),
+                }
+            });
+            (
+                format!("waiting for one long {unit}{which} on {device} ({took})"),
+                "split it, or start it first".into(),
+            )
+        }
+        LossCause::SlowDevice => (
+            format!("waiting for the slow device {device} ({took})"),
+            format!("use more and shorter {unit}s, or drain that device"),
+        ),
+        LossCause::Memory => fixed(
+            "the memory limit of devices",
+            "ask for less with --memory-mb or requires.memoryMb, or allow more in the devices' settings",
+        ),
+        LossCause::LostDevices => (
+            format!("devices that fell silent or left{}", such_as("above all")),
+            format!("use shorter {unit}s, or save checkpoints"),
+        ),
+        LossCause::Failures => (
+            format!("attempts that failed{}", such_as("the longest on")),
+            "fix the errors, or raise the timeout".into(),
+        ),
+        LossCause::OtherJobs => fixed(
+            "sharing the devices with other jobs",
+            "raise the priority, or add devices",
+        ),
+        LossCause::Paused => fixed(
+            "a pause",
+            "resume the job sooner, or free storage if its quota was full",
+        ),
+        LossCause::NoDevices => fixed(
+            "waiting without any device",
+            "connect devices before you submit",
+        ),
+        LossCause::Unassigned => fixed(
+            "devices that were too slow to help, or declined the work",
+            "submit more at a time, and check their limits with `cluster workers`",
+        ),
+    }
+}
+
+fn slots(part: &Part) -> String {
+    match part.fleet.mean_slots().round() as u64 {
+        1 => "1 slot".into(),
+        slots => format!("{slots} slots"),
+    }
+}
+
+pub(super) fn duration(us: u64) -> String {
+    let seconds = us as f64 / 1e6;
+    match us / 1000 {
+        ..10 => format!("{:.1} ms", seconds * 1e3),
+        10..1000 => format!("{:.0} ms", seconds * 1e3),
+        1000..120_000 => format!("{seconds:.1} s"),
+        120_000..7_200_000 => format!("{:.0} min", seconds / 60.0),
+        _ => format!("{:.1} h", seconds / 3600.0),
+    }
+}

@@ -1,0 +1,165 @@
+//! Tests of the routes for scripts and timelines.
+
+use serde_json::{Value, json};
+
+use crate::keys::holder;
+use crate::support::{Client, Process, TestServer, Worker, returned};
+
+/// Returns the session's path.
+pub(crate) async fn report(client: &Client, fields: Value) -> String {
+    let mut body = json!({
+        "session": "a", "client": "1", "name": "fit.py",
+        "functions": [{"name": "fit()", "calls": {"submitted": 9, "done": 5, "raised": 1}}],
+    });
+    body.as_object_mut()
+        .unwrap()
+        .extend(fields.as_object().unwrap().clone());
+    let response = client.post("/api/sessions", &body).await;
+    format!(
+        "/api/sessions/{}",
+        response.json()["id"].as_str().expect(&response.text)
+    )
+}
+
+fn calls(is_private: bool) -> Value {
+    json!({"job": {"code": "return 1", "name": "fit()", "session": "a", "items": [1], "private": is_private}})
+}
+
+/// Runs one call, and returns its job.
+async fn call(client: &Client, worker: &mut Worker, is_private: bool) -> String {
+    let body = calls(is_private);
+    let work = async {
+        let assigned = worker.assigned().await;
+        worker.finish(&assigned, |_| returned("1")).await;
+        assigned.leaf.jobs[0].job.to_string()
+    };
+    tokio::join!(client.post("/api/calls", &body), work).1
+}
+
+#[tokio::test]
+async fn counts_and_traces_survive_a_crash_and_the_deletion_of_jobs() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
+    let client = &server.client;
+    let mut worker = Worker::join(&server.url, &client.invite().await).await;
+    let job = call(client, &mut worker, false).await;
+    let exception = json!({"function": "fit()", "type": "KeyError", "message": "\u{1b}[2Ja", "count": 1, "jobs": [job]});
+    let session = report(client, json!({"exceptions": [exception]})).await;
+    report(client, json!({"client": "2"})).await;
+    let shards = client.get(&format!("/api/jobs/{job}/shards")).await.json();
+    assert_eq!(shards["exceptions"][0]["message"], "[2Ja");
+    assert_eq!(
+        client.get("/api/jobs?session=none").await.json()["jobs"],
+        json!([])
+    );
+    let paths = [
+        format!("/api/jobs/{job}/trace"),
+        format!("{session}/trace"),
+        session,
+    ];
+    let mut before = Vec::new();
+    for path in &paths {
+        before.push(client.get(path).await.json());
+    }
+    assert_eq!(
+        before[1]["traceEvents"].as_array().unwrap().last().unwrap()["name"],
+        "fit()"
+    );
+    assert_eq!(
+        before[2]["calls"],
+        json!({"submitted": 18, "running": 0, "done": 10, "raised": 2, "cancelled": 0})
+    );
+
+    server.kill();
+    let server = Process::start(directory.path(), &[]);
+    for (path, before) in paths.iter().zip(before) {
+        assert_eq!(server.client.get(path).await.json(), before, "{path}");
+        server
+            .client
+            .post("/api/calls", &json!({"release": [job]}))
+            .await;
+    }
+    assert_eq!(server.client.get(&paths[0]).await.status, 404);
+}
+
+#[tokio::test]
+async fn private_job_hides_its_session_even_if_the_client_does_not() {
+    let server = TestServer::start().await;
+    let other = holder(&server, "ben", "submit").await;
+    let session = report(&server.client, json!({})).await;
+    assert_eq!(
+        other
+            .post(&format!("{session}/cancel"), &json!({}))
+            .await
+            .status,
+        403
+    );
+    call(&server.client, &mut server.worker().await, true).await;
+    assert_eq!(other.get(&format!("{session}/trace")).await.status, 404);
+    assert_eq!(
+        other.get("/api/sessions").await.json()["sessions"],
+        json!([])
+    );
+}
+
+#[tokio::test]
+async fn cancelling_a_script_stops_only_its_jobs() {
+    let server = TestServer::start().await;
+    let (client, body) = (&server.client, calls(false));
+    let (mut worker, session) = (server.worker().await, report(client, json!({})).await);
+    let (response, other) = tokio::join!(client.post("/api/calls", &body), async {
+        worker.assigned().await;
+        let other = client
+            .submit("/api/jobs/run", &json!({"code": "return 1"}))
+            .await;
+        assert_eq!(
+            client
+                .send("DELETE", &session, &[], Vec::new())
+                .await
+                .status,
+            409
+        );
+        assert_eq!(
+            client
+                .post(&format!("{session}/cancel"), &json!({}))
+                .await
+                .json()["stopped"],
+            1
+        );
+        other
+    });
+    assert!(response.text.contains(r#""status":"cancelled""#));
+    assert_eq!(client.job(&other).await["controlState"], "running");
+    assert_eq!(client.get(&session).await.json()["calls"]["cancelled"], 3);
+    assert_eq!(
+        client
+            .send("DELETE", &session, &[], Vec::new())
+            .await
+            .status,
+        204
+    );
+    assert_eq!(client.get(&session).await.status, 404);
+}
+
+#[tokio::test]
+async fn pages_list_each_script_once() {
+    let server = TestServer::start().await;
+    for number in 0..3 {
+        report(&server.client, json!({"session": format!("run-{number}")})).await;
+    }
+    let first = server
+        .client
+        .get("/api/sessions?limit=2&status=failed&q=FIT")
+        .await
+        .json();
+    let path = format!("/api/sessions?after={}", first["next"].as_str().unwrap());
+    let (rest, all) = (
+        server.client.get(&path).await.json(),
+        server.client.get("/api/sessions").await.json(),
+    );
+    assert_eq!(
+        rest,
+        json!({"sessions": [all["sessions"][2]], "next": null})
+    );
+    assert_eq!(server.client.get("/api/sessions?after=x").await.status, 400);
+}
