@@ -13,6 +13,7 @@ mod login;
 mod logs;
 mod manual;
 mod map;
+mod report;
 mod results;
 mod retry;
 mod run;
@@ -53,6 +54,9 @@ pub(crate) enum Command {
     /// Print the console output of a job's shards, also while they run
     #[command(after_help = "Example: cluster logs 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013 --follow")]
     Logs(logs::LogsArgs),
+    /// Explain where the time of a job or script went, and what to change
+    #[command(after_help = "Example: cluster report 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    Report(report::ReportArgs),
     /// Retry the failed items or shards of a job
     #[command(after_help = "Example: cluster retry 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
     Retry(JobArgs),
@@ -82,7 +86,7 @@ pub(crate) enum Command {
         after_help = "Example: cluster run-js --file examples/pi-sharded.js --execution-model sharded --total-units 1000000000 --units-per-shard 10000000"
     )]
     RunJs(run_js::RunJsArgs),
-    /// List jobs, most recently updated first
+    /// List jobs, most recently updated first, and then scripts
     #[command(after_help = "Example: cluster jobs --status failed")]
     Jobs(jobs::JobsArgs),
     /// Follow a submitted job and print its result
@@ -94,7 +98,7 @@ pub(crate) enum Command {
     /// Resume a paused job
     #[command(after_help = "Example: cluster resume 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
     Resume(jobs::ControlArgs),
-    /// Cancel a job
+    /// Cancel a job or a script
     #[command(after_help = "Example: cluster cancel 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
     Cancel(jobs::ControlArgs),
     /// Cancel all unfinished jobs
@@ -158,6 +162,7 @@ impl Command {
             Self::Run(args) => run::run(*args),
             Self::Results(args) => results::run(&args),
             Self::Logs(args) => logs::run(&args),
+            Self::Report(args) => report::run(&args),
             Self::Retry(args) => retry::run(&args),
             Self::Bundle(args) => bundle::run(args),
             Self::Login(args) => login::run(&args),

@@ -17,6 +17,7 @@ mod listing;
 mod local;
 #[cfg(test)]
 mod reference;
+mod scripts;
 mod terminal;
 mod user_dirs;
 

@@ -10,8 +10,10 @@ use serde_json::{Value, json};
 use shared::api::{
     AuthCheck, ClusterMetrics, Controlled, DeviceNaming, GroupList, InviteCreated, InviteList,
     InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole,
-    MissingFiles, PackageList, RunJsRequest, RunRequest, Stopped, WorkerControlled,
+    MissingFiles, PackageList, RunJsRequest, RunRequest, SessionList, SessionRow, SessionView,
+    Stopped, WorkerControlled,
 };
+use shared::ids::ClientSessionId;
 use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{Method, StatusCode};
@@ -217,6 +219,26 @@ impl Client {
 
     pub fn control_job(&self, job: &str, action: JobAction) -> Result<Controlled, CallError> {
         self.post(&format!("/api/jobs/{job}/{action}"), &json!({}))
+    }
+
+    /// Lists the newest scripts; none for an earlier release. Call another route first, which finds the base path.
+    pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<Vec<SessionRow>, CallError> {
+        let response = self.ask(
+            Method::GET,
+            &format!("/api/sessions?{}", query(filters)),
+            None,
+        )?;
+        Ok(if_found::<SessionList>(self.read(response))?
+            .unwrap_or_default()
+            .sessions)
+    }
+
+    pub fn session(&self, id: ClientSessionId) -> Result<Option<SessionView>, CallError> {
+        if_found(self.get(&format!("/api/sessions/{id}")))
+    }
+
+    pub fn cancel_session(&self, id: ClientSessionId) -> Result<Stopped, CallError> {
+        self.post(&format!("/api/sessions/{id}/cancel"), &json!({}))
     }
 
     /// Runs a job's failed shards or items again.
@@ -496,5 +518,15 @@ impl Client {
                 retry_after,
             },
         }
+    }
+}
+
+fn if_found<T>(response: Result<T, CallError>) -> Result<Option<T>, CallError> {
+    match response {
+        Err(CallError::Rejected {
+            status: StatusCode::NOT_FOUND,
+            ..
+        }) => Ok(None),
+        other => other.map(Some),
     }
 }

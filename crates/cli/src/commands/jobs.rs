@@ -2,13 +2,14 @@
 
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{ControlState, IsoTime, JobStatus};
+use shared::api::{ControlState, IsoTime, JobStatus, SessionStatus};
 
 use crate::connection::settings;
 use crate::connection::settings::{JobArgs, ServerArgs};
 use crate::flags;
 use crate::job::waiting::{self, Wait};
 use crate::listing::{self, ListArgs};
+use crate::scripts;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -60,6 +61,12 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         listing::show(&args.list, "jobs", &list.json, jobs, list_columns);
         if list.parsed.next.is_some() {
             output::err("Note: only the newest are listed; --status and --search narrow them down");
+        }
+    }
+    if !args.list.is_json() {
+        let lines = scripts::table(&client.sessions(&filters)?);
+        if !lines.is_empty() {
+            output::out(&format!("\n{}", lines.join("\n")));
         }
     }
     Ok(())
@@ -122,7 +129,21 @@ fn since_cell(created_at: Option<IsoTime>) -> String {
 
 pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failure> {
     let job = settings::job_id(args.target.job.as_deref().or(args.job_id.as_deref()))?;
-    let response = args.target.server.client()?.control_job(job, action);
+    let client = args.target.server.client()?;
+    if let Some(script) = scripts::find(&client, job)? {
+        return match (action, script.row.status) {
+            (_, SessionStatus::Done) => Err(Failure::message("The script has ended already")),
+            (JobAction::Pause | JobAction::Resume, _) => Err(Failure::message(
+                "A script cannot be paused; `cluster cancel` ends it",
+            )),
+            (JobAction::Cancel, _) => {
+                client.cancel_session(script.row.id)?;
+                output::out(&format!("Script {job}: cancelled"));
+                Ok(())
+            }
+        };
+    }
+    let response = client.control_job(job, action);
     let response = response.map_err(|error| explained(error, job))?;
     let state = output::api_name(response.control_state);
     output::out(&format!("Job {job}: {state}"));

@@ -5,11 +5,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use sdk::views::JobView;
-use shared::api::{ClusterMetrics, ControlState, WorkerMetrics};
+use shared::api::{ClusterMetrics, ControlState, SessionRow, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
 use crate::listing::aligned;
+use crate::scripts;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -23,15 +24,25 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let (mut outage, progress) = (Outage::default(), Progress::new());
     let mut before: Option<(Instant, u64)> = None;
     loop {
-        let (metrics, jobs) = outage.retry(&client, &progress, || {
-            Ok((client.metrics()?, client.jobs(&FILTERS)?.parsed.jobs))
+        let (metrics, jobs, scripts) = outage.retry(&client, &progress, || {
+            Ok((
+                client.metrics()?,
+                client.jobs(&FILTERS)?.parsed.jobs,
+                client.sessions(&FILTERS)?,
+            ))
         })?;
         let (now, done) = (Instant::now(), metrics.workers.totals.completed_jobs);
         let rate = before.map(|(then, had)| {
             done.saturating_sub(had) as f64 / now.duration_since(then).as_secs_f64()
         });
         before = Some((now, done));
-        let shown = output::screen(&page(client.host().as_str(), &metrics, &jobs, rate));
+        let shown = output::screen(&page(
+            client.host().as_str(),
+            &metrics,
+            &jobs,
+            &scripts,
+            rate,
+        ));
         if shown.is_err() || !std::io::stdout().is_terminal() {
             return Ok(());
         }
@@ -40,7 +51,13 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
 }
 
 /// Returns the lines of one screen. `rate` is in shards per second.
-fn page(host: &str, metrics: &ClusterMetrics, jobs: &[JobView], rate: Option<f64>) -> Vec<String> {
+fn page(
+    host: &str,
+    metrics: &ClusterMetrics,
+    jobs: &[JobView],
+    scripts: &[SessionRow],
+    rate: Option<f64>,
+) -> Vec<String> {
     let workers = metrics
         .workers
         .workers
@@ -64,7 +81,19 @@ fn page(host: &str, metrics: &ClusterMetrics, jobs: &[JobView], rate: Option<f64
             .map(str::to_owned)
             .to_vec(),
     ];
-    rows.extend(jobs.iter().map(job_row));
+    // A job that waits keeps its row, which has the reason.
+    let is_in_script = |job: &JobView| {
+        job.job_id
+            .parse()
+            .is_ok_and(|id| scripts.iter().any(|it| it.has_job(id)))
+    };
+    rows.extend(
+        jobs.iter()
+            .filter(|it| it.waiting.is_some() || !is_in_script(it))
+            .map(job_row),
+    );
+    page.extend(scripts::table(scripts));
+    page.extend(scripts.first().map(|_| String::new()));
     page.extend(aligned(&rows));
     page.push(String::new());
     let mut rows = vec![

@@ -1,0 +1,43 @@
+//! The scripts of the Python and JavaScript clients, for the commands that list, cancel or explain jobs.
+
+use sdk::{CallError, Client};
+use shared::api::{CallCounts, SessionRow, SessionView};
+use shared::ids::ClientSessionId;
+
+use crate::listing::aligned;
+use crate::terminal::output;
+
+pub(crate) const COUNT_HEADERS: [&str; 5] = ["CALLS", "RUNNING", "DONE", "RAISED", "CANCELLED"];
+
+/// Returns `None` if `id` is not that of a script. It may then be a job's.
+pub(crate) fn find(client: &Client, id: &str) -> Result<Option<SessionView>, CallError> {
+    id.parse::<ClientSessionId>()
+        .map_or(Ok(None), |id| client.session(id))
+}
+
+pub(crate) fn count_cells(calls: CallCounts) -> Vec<String> {
+    [
+        calls.submitted,
+        calls.running,
+        calls.done,
+        calls.raised,
+        calls.cancelled,
+    ]
+    .map(|it| it.to_string())
+    .into()
+}
+
+/// Returns no lines if there are no scripts.
+pub(crate) fn table(scripts: &[SessionRow]) -> Vec<String> {
+    let header = ["SCRIPT", "NAME", "STATE"].into_iter().chain(COUNT_HEADERS);
+    let header = scripts.first().map(|_| header.map(str::to_owned).collect());
+    let rows = scripts.iter().map(|it| {
+        let cells = vec![
+            it.id.to_string(),
+            output::one_line(&it.name),
+            output::api_name(it.status),
+        ];
+        [cells, count_cells(it.calls)].concat()
+    });
+    aligned(&header.into_iter().chain(rows).collect::<Vec<_>>())
+}
