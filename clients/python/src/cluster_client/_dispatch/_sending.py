@@ -31,13 +31,15 @@ Files = Mapping[str, bytes | str | Path]
 # The size limit for the items of one request. The server allows 8 MiB in all.
 _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
-# Upload limits of one batch, so that devices start while the files of later calls are still uploading.
-_MAX_UPLOAD_BYTES, _MAX_UPLOADS = 4 << 20, 64
-# The byte limit while devices have nothing else to do. Seeded results depend on where a job ends, and keep the other.
-_FIRST_UPLOAD_BYTES = 512 << 10
+# Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
+_MAX_UPLOADS = 4 << 20, 64
+# The limits while devices have nothing else to do. Seeded results depend on where a job ends, and keep the others.
+_FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
 _ARGS_RESERVE, _ENTRY_BYTES = 256, 80
+# Every interpreter has these. Naming them would make a new program, which each device must fetch and load.
+_ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os", "pathlib", "re", "sys", "time"}
 
 
 @dataclass(frozen=True)
@@ -174,7 +176,8 @@ class Batch:
 
     def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
         self.sending = sending
-        self._max_upload_bytes = _FIRST_UPLOAD_BYTES if is_first and sending.may_split else _MAX_UPLOAD_BYTES
+        is_hurried = is_first and sending.may_split
+        self._max_upload_bytes, self._max_uploads = _FIRST_UPLOADS if is_hurried else _MAX_UPLOADS
         self.tasks: list[Task] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
@@ -208,7 +211,7 @@ class Batch:
             or (task.state and task.state.key) != (self._state and self._state[0])
             or len(self.tasks) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
-            or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= _MAX_UPLOADS))
+            or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
             or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
             or (is_new and self._remaining < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
@@ -259,7 +262,7 @@ class Batch:
         variables = self._variables if self._needs.modules else ()
         for task in self.tasks if packages.get("offered") else ():
             task.may_run_again = True
-        imports, uses_job = frozenset(self._needs.imports), self._needs.uses_job
+        imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
         code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
         names = list(dict.fromkeys(task.name for task in self.tasks))
         calls: dict[str, Any] = {
