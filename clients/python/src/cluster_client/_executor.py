@@ -17,9 +17,11 @@ from . import _unread
 from ._adapters import UNPICKLING
 from ._codec import _registry
 from ._comparison import Comparison, compared
+from ._device._batches import run_batch
 from ._dispatch._globals import lookups_of
 from ._dispatch._outcomes import SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer
+from ._dispatch._script import stem_of
 from ._dispatch._sending import Call, Files, Options, Sending, Task
 from ._errors import CannotTravel
 from ._files._paths import Paths
@@ -106,11 +108,12 @@ class ClusterExecutor(Session):
         variables, initargs = variables_of(env), tuple(initargs)
         self._sharing = Sharing(share, outputs, initargs)
         prepared = None if initializer is None else packed_initializer(initializer, initargs)
-        super().__init__(
-            url, key, packages or (), files or {}, progress, submission_fields, max_workers, prepared, variables
-        )
+        stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
+        self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
+        fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
+        super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
         self._max_tasks, self._chunksize = max_tasks_per_child, max_tasks_per_child and 1
-        self._task_numbers, self._session_prefix = itertools.count(), uuid.uuid4().hex
+        self._task_numbers = itertools.count()
         self._notices = Notices()
         self._statements = Statements()
         # The `warnings` registry that suppresses repeated warnings from devices.
@@ -122,7 +125,8 @@ class ClusterExecutor(Session):
         try:
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
-            future: Call = self._submit(self._packer(fn), args, kwargs, finish)
+            calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
+            future: Call = self._submit(self._packer(fn), args, kwargs, finish, calls)
         except CannotTravel as error:
             future = Call()
             future.set_exception(error)

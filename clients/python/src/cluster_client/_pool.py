@@ -146,6 +146,10 @@ class Pool(standard.Pool):
         """Like `imap`, but in the order in which the calls end."""
         return self._start_imap(func, iterable, chunksize, is_ordered=False)
 
+    def report(self) -> str:
+        """See `ClusterExecutor.report`."""
+        return self._executor.report()
+
     def close(self) -> None:
         """Takes no more tasks."""
         with self._changed:

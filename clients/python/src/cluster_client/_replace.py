@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ._device._import_hooks import when_imported
+from ._dispatch._script import stem_of
 from ._executor import ClusterExecutor
 from ._files._paths import roots_of
 from ._pickling._program import Packed
@@ -92,7 +93,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
         try:
             session = self._warm.pop()
         except IndexError:
-            session = uuid.uuid4().hex
+            session = f"{stem_of(block.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
         super().__init__(**options | {"session": options.get("session", session)})
         self._generation, block.has_pools = next(_generations), True
         first = block.executor

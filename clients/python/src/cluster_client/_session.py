@@ -14,9 +14,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
+from ._codec._exceptions import printable
 from ._dispatch._dispatcher import Dispatcher
 from ._dispatch._map import Mapped, Plan
 from ._dispatch._packing import Packer
+from ._dispatch._script import script_of
 from ._dispatch._sending import Files, Options, Sending, Task
 from ._errors import ClusterError
 from ._groups import Guard, merged
@@ -74,7 +76,10 @@ class Session(Executor, ABC):
         self._guard.check(fields)
         self._finder = Finder(self._calls, sends_installed=self._sends_installed)
         self._uploads = Uploads(self._calls)
-        self._dispatcher = Dispatcher(self._calls, self._uploads, max_in_flight, shows_output=self._shows_output)
+        script = script_of(self._calls, found.key, fields["session"])
+        self._dispatcher = Dispatcher(
+            self._calls, self._uploads, script, max_in_flight, shows_output=self._shows_output
+        )
         self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The kinds of warning that were given, and the functions that were mapped.
@@ -107,6 +112,10 @@ class Session(Executor, ABC):
             self._slots = slots, time.monotonic()
         # Twice the slots, so that a device has its next call while a result travels.
         return max(2 * self._slots[0], _MIN_PARALLELISM)
+
+    def report(self) -> str:
+        """Returns the server's verdict on the calls so far: the fleet's use, the largest loss, and its remedy."""
+        return printable(self._dispatcher.script.verdict())
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls, and waits for those that were submitted. Ctrl-C cancels them."""
@@ -174,12 +183,14 @@ class Session(Executor, ABC):
         arguments: tuple[Any, ...],
         named: Mapping[str, Any],
         finish: Callable[[Any], Any] | None = None,
+        calls: int = 1,
     ) -> Task:
         call = packer.call(arguments, named)
         definitions = packer.definitions()
         self._check(self._options, definitions)
         task = self._tasks(self._submitting)(packer.name, definitions, (packer.callee, call))
         task.read = partial(_only_value, task.read, finish)
+        task.calls, task.is_chunk = calls, False
         self._dispatcher.submit([task])
         return task
 

@@ -24,6 +24,7 @@ from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
 from ._releases import CLEANUP_SECONDS, Releases
+from ._script import Script
 from ._sending import Batch, Sending, Task
 from ._streams import Follower, Streams
 from ._waiting import wait_for
@@ -42,7 +43,9 @@ _ALL_RESULTS = 2**31 - 1
 class Dispatcher:
     """Gives each task exactly one outcome, through lost connections and server restarts."""
 
-    def __init__(self, calls: Calls, uploads: Uploads, max_in_flight: int | None, *, shows_output: bool) -> None:
+    def __init__(
+        self, calls: Calls, uploads: Uploads, script: Script, max_in_flight: int | None, *, shows_output: bool
+    ) -> None:
         self._calls, self._uploads, self._max_in_flight = calls, uploads, max_in_flight
         self._lock = threading.RLock()
         self._has_work = threading.Condition(self._lock)
@@ -58,12 +61,19 @@ class Dispatcher:
         self._streams = Streams(calls, self._lock, self._releases)
         self._watcher = Watcher(calls, self._lock, self._jobs, shows_output=shows_output)
         self._notes: set[str] = set()
+        self.script = script
+        script.open(self)
         _exit.register(self)
 
     # Methods that the caller's threads use
 
     def submit(self, tasks: Iterable[Task]) -> None:
         _exit.check_running()
+        self.script.check_not_cancelled()
+        tasks = [it for it in tasks if not it.done()]
+        for task in tasks:
+            task.script = self.script
+            self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
         self._enqueue(tasks)
 
     def _enqueue(self, tasks: Iterable[Task]) -> None:
@@ -111,6 +121,16 @@ class Dispatcher:
             # The id of a job that is being submitted is needed to stop it.
             self._changed.wait_for(lambda: self._open or not self._is_sending, CLEANUP_SECONDS)
         self._releases.flush()
+        self.script.close(self)
+
+    def running(self) -> Counter[str]:
+        """The calls that devices have, by function."""
+        counts = Counter[str]()
+        with self._lock:
+            for task in (job.tasks.get(index) for job in self._jobs.values() for index in job.running):
+                if task and not task.done():
+                    counts[task.name] += task.calls
+        return counts
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
         """The sum of the fractions that running tasks have reported, and the reason why none runs."""
@@ -278,6 +298,8 @@ class Dispatcher:
                 self._ended(job, line["end"])
 
     def _accepted(self, follower: Follower, line: Line) -> None:
+        if line.get("reports"):
+            self.script.accepted()
         with self._lock:
             batch, follower.batch = follower.batch, None
             if batch is None:
@@ -285,7 +307,7 @@ class Dispatcher:
             job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
             self._jobs[job.id] = follower.jobs[job.id] = job
             for task in batch.tasks:
-                task.is_accepted = True
+                task.is_accepted, task.job = True, job.id
                 if not task.may_run_again:
                     task.drop_input()
                 if task in self._open:

@@ -10,6 +10,8 @@ import threading
 import weakref
 from typing import Protocol
 
+from . import _script
+
 
 class _Client(Protocol):
     def wait(self) -> None: ...
@@ -50,6 +52,7 @@ def _clean_up() -> None:
     for client in list(_clients):
         client.abandon()
         client.clean_up()
+    _script.close_all()
 
 
 # Unlike `atexit`, this hook runs while threads can still be started. `concurrent.futures` uses it too.

@@ -264,6 +264,7 @@ class Mapped:
         if error is not None and again and (is_of_argument or not isinstance(error, _JOB_ERRORS)):
             # One call has failed the whole item, so repeat its calls one by one to save the others.
             definitions, (callee, *calls) = again
+            self._dispatcher.script.retract(task.name, task.calls, error)
             chunks = [self._chunk(definitions, (callee, call)) for call in calls]
             self._chunks.extendleft(reversed(chunks))
             self._dispatcher.submit(it.task for it in chunks if isinstance(it.task, Task))

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from .._files._directories import expanded
+from .._groups import group_of
 from .._packages._finder import Finder
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
@@ -23,6 +24,7 @@ from .._state._environment import Variables
 from .._state._snapshot import Snapshot
 from .._storage import Blob, Uploads
 from .._task import Part
+from ._script import Script
 from ._waiting import wait_for
 
 #: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
@@ -73,6 +75,7 @@ class Sending:
 
     def __init__(self, finder: Finder, uploads: Uploads, options: Options) -> None:
         self.finder, self.uploads, self.options = finder, uploads, options
+        self.is_private = bool(options.fields.get("private") or group_of(options.fields))
         #: Whether the next job stays in the server's job list.
         self.is_kept = False
         #: Whether `shutdown` and the end of the program wait for the tasks.
@@ -139,11 +142,29 @@ class Task(Call):
         self.failed_upload: str | None = None
         #: Creates a task for the call at a position of a chunk that may be split.
         self.single: Callable[[int], Task] | None = None
+        #: Its number of calls, and whether its result is the list of their outcomes. One of joblib's batches is not.
+        self.calls, self.is_chunk = len(parts) - 1, True
+        #: The script that has yet to count its end, and its last job.
+        self.script: Script | None = None
+        self.job: str | None = None
         self._is_started = False
+
+    def set_result(self, result: Any) -> None:
+        errors = [(it, 1) for _, it in result if it is not None] if self.is_chunk else []
+        self._count(self.calls - len(errors), errors)
+        super().set_result(result)
+
+    def _count(self, done: int, errors: Sequence[tuple[BaseException, int]]) -> None:
+        """Counts the calls once, before a waiting thread can end the program."""
+        with self._condition:
+            script, self.script = self.script, None
+        if script:
+            script.ended(self.name, self.job, done, errors, self.calls - done - sum(it for _, it in errors))
 
     def cancel(self) -> bool:
         is_cancelled = super().cancel()
         if is_cancelled:
+            self._count(0, ())
             self.start()  # `wait` and `as_completed` count a cancelled future only after this.
         return is_cancelled
 
@@ -158,6 +179,7 @@ class Task(Call):
     def fail(self, error: BaseException) -> None:
         """Sets the future's exception, unless it is done."""
         if self.start():
+            self._count(0, [(error, self.calls if self.is_chunk else 1)])
             with contextlib.suppress(InvalidStateError):
                 self.set_exception(error)
 
