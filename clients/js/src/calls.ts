@@ -129,9 +129,12 @@ export class Batch {
       const { index, value, error } = await outcomeOf(this.#http, row, signal).finally(() => {
         job.acknowledge(row);
       });
-      // The error names its job, so one job with an error stays for inspection.
-      if (error !== undefined) listedAs = `error ${String(part.submission.fields['name'])}`;
-      if (error !== undefined) throw errorOf(error, job.id, index);
+      if (error !== undefined) {
+        // The error names its job, so one job with an error stays for inspection.
+        listedAs = `error ${String(part.submission.fields['name'])}`;
+        await this.#session.script.reportExceptions();
+        throw errorOf(error, job.id, index);
+      }
       if (this.#settle(call)) call.resolve(value);
     };
     const job = await this.#session.start({

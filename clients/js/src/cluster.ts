@@ -97,8 +97,8 @@ export class Cluster {
     const { key, signal, session, purpose } = given;
     const found = account(isAddress ? String(from) : undefined, key);
     this.#http = new Http(found.host, found.key);
-    this.#session = new Session(this.#http);
-    this.#options = { signal, session: session ?? this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
+    this.#session = new Session(this.#http, session);
+    this.#options = { signal, session: this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();
   }
 
@@ -203,6 +203,11 @@ export class Cluster {
     if (content instanceof Blob) return createDataset(this.#http, content, reading, signal);
     if (!isItems(content)) throw new TypeError('Items must be the path of a file, a Blob, or a list');
     return createDataset(this.#http, ndjson(content), { ...reading, format: 'ndjson' }, signal);
+  }
+
+  /** Returns the server's verdict on the calls so far: the fleet's use, the largest loss, and its remedy. */
+  async report(): Promise<string> {
+    return this.#session.script.verdict();
   }
 
   /** Returns the job with this id, which may have been submitted earlier or by another client. */

@@ -10,7 +10,9 @@ export interface Frame extends Row {
   readonly accepted?: boolean;
   /** With `accepted`: whether the server frees results that are acknowledged. */
   readonly acknowledge?: boolean;
-  readonly progress?: Blocked;
+  /** With `accepted`: whether the server takes the reports of scripts. */
+  readonly reports?: boolean;
+  readonly progress?: Blocked & { readonly started?: number };
   readonly note?: string | null;
   readonly end?: Ending;
 }

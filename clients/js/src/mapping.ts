@@ -202,5 +202,6 @@ export async function* mapped<Result>(
     stop.release();
     await Promise.allSettled(ahead);
     await Promise.allSettled(open.map((job, index) => job.close(index === 0 ? listedAs : undefined)));
+    if (listedAs !== source) await session.script.reportExceptions();
   }
 }

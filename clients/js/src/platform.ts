@@ -31,17 +31,32 @@ function runExitTasks(): void {
   for (const task of exitTasks) task();
 }
 
-/** Calls `task` after `ms`, or earlier if the process has nothing else to do. The returned function cancels both. */
-export function beforeExit(ms: number, task: () => void): () => void {
+/** Calls `task` whenever the process has nothing else to do, until the returned function is called. */
+export function untilExit(task: () => void): () => void {
   const { process } = globalThis as { process?: Partial<NodeJS.Process> };
-  const timer = backgroundTimeout(ms, task);
   if (exitTasks.size === 0) process?.on?.('beforeExit', runExitTasks);
   exitTasks.add(task);
   return () => {
-    clearTimeout(timer);
     exitTasks.delete(task);
     if (exitTasks.size === 0) process?.off?.('beforeExit', runExitTasks);
   };
+}
+
+/** Calls `task` after `ms`, or earlier if the process has nothing else to do. The returned function cancels both. */
+export function beforeExit(ms: number, task: () => void): () => void {
+  const [timer, cancel] = [backgroundTimeout(ms, task), untilExit(task)];
+  return () => {
+    clearTimeout(timer);
+    cancel();
+  };
+}
+
+/** Returns the name of the main file or the page, without its directory, because other keys see it. */
+export function scriptName(): string {
+  const { process, location } = globalThis as { process?: Partial<NodeJS.Process>; location?: Location };
+  const path = process?.argv?.[1] ?? location?.pathname ?? '';
+  // With `node -e`, that argument is the user's own, and may be a secret.
+  return /[^\\/]+\.(?:[cm]?[jt]sx?|html)$/.exec(path)?.[0] ?? 'JavaScript session';
 }
 
 /** Opens a file by its path, or in browsers by its URL relative to the page. A local file is read lazily. */

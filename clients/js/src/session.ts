@@ -12,6 +12,7 @@ import { Job, type Submission, withFiles } from './jobs.js';
 import { Receipts } from './receipts.js';
 import { Releases, URGENT_BYTES } from './releases.js';
 import type { Row } from './results.js';
+import { type JobCounter, Script } from './script.js';
 import { jsonBody } from './storage.js';
 import { Backoff, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
@@ -53,6 +54,7 @@ export interface CallJob {
 interface Followed {
   readonly request: CallRequest;
   readonly handle: CallJob;
+  readonly counter: JobCounter | undefined;
   readonly startedAt: number;
   /** Whether this client has paused the job, in which case its waiting gets no warning. */
   isPaused: boolean;
@@ -69,7 +71,8 @@ interface Stream {
 
 export class Session {
   /** The default `session` of this client's jobs. */
-  readonly id = randomId();
+  readonly id: string;
+  readonly script: Script;
   readonly #http: Http;
   readonly #releases: Releases;
   readonly #jobs = new Map<string, Followed>();
@@ -78,7 +81,9 @@ export class Session {
   readonly #listed = new Set<string>();
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(http: Http) {
+  constructor(http: Http, id?: string) {
+    this.id = id ?? randomId();
+    this.script = new Script(http, this.id);
     this.#http = http;
     this.#releases = new Releases(http, () => this.#jobs.size > 0);
   }
@@ -86,6 +91,7 @@ export class Session {
   /** Resolves when the server has committed the job. */
   async start(request: CallRequest): Promise<CallJob> {
     const { submission, signal } = request;
+    this.script.throwIfCancelled();
     const previous = this.#queue;
     const job = unlessAborted(previous, signal).then(() =>
       withFiles(this.#http, submission, signal, () => this.#submit(request)),
@@ -151,8 +157,9 @@ export class Session {
     return framesOf(this.#http.chunks({ method: 'POST', path, ...content, ...options }, connection.signal));
   }
 
-  #add({ jobId: id, acknowledge }: Frame, request: CallRequest, stream: Stream): CallJob {
+  #add({ jobId: id, acknowledge, reports }: Frame, request: CallRequest, stream: Stream): CallJob {
     const receipts = new Receipts();
+    const counter = reports === true ? this.script.add(request.submission.fields, request.items.length) : undefined;
     const free = (seq: number, bytes?: number): void => {
       if (acknowledge === true && seq > 0) this.#releases.add({ release: [], received: { [id]: seq } }, bytes);
     };
@@ -175,6 +182,7 @@ export class Session {
         if (this.#jobs.has(id)) job.stream.connection.abort();
       },
       close: async (isFinished, listedAs) => {
+        counter?.end(isFinished ? 'done' : 'cancelled');
         this.#http.notices.clear(id);
         this.#remove(id, isFinished && job.stream.isConnected ? job.stream : undefined);
         if (!isFinished) await new Job(this.#http, id).abandon();
@@ -183,7 +191,7 @@ export class Session {
         else if (isFinished) free(Math.max(job.seq, receipts.arrived));
       },
     };
-    const job: Followed = { request, handle, stream, seq: 0, startedAt: Date.now(), isPaused: false };
+    const job: Followed = { request, handle, counter, stream, seq: 0, startedAt: Date.now(), isPaused: false };
     this.#jobs.set(id, job);
     this.#streams.add(stream);
     stream.jobs.add(id);
@@ -240,10 +248,13 @@ export class Session {
     const { jobId: id, seq = 0, end, progress } = frame;
     const job = this.#jobs.get(id);
     if (job === undefined) return;
+    if (end?.status === 'failed') job.counter?.end({ type: 'ClusterError', message: end.error ?? '' });
+    job.counter?.start(progress?.started ?? 0);
     if (end !== undefined) this.#end(id, stream, failureOf(id, end));
     if (progress !== undefined) this.#http.notices.set(id, job.isPaused ? {} : progress);
     if (seq <= job.seq) return;
     job.seq = seq;
+    job.counter?.end(frame.error ?? 'done', 1);
     job.handle.receipts.arrive(seq);
     job.request.onRow(frame, job.handle);
   }
