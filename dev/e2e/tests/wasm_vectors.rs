@@ -1,35 +1,27 @@
-//! The verifier as wasm32, run by an interpreter: golden vectors hold there as they do natively.
+//! The verifier as wasm32, run by Node: golden vectors hold there as they do natively.
 //!
 //! The two programs are in `shared/wasm-check`. They need no imports, and a trap is a failure.
 
+use std::process::Command;
+
 use testkit::artifacts;
-use wasmi::{Engine, Instance, Linker, Module, Store};
 
-fn program(name: &str) -> Vec<u8> {
+const RUN: &str = "WebAssembly.instantiate(fs.readFileSync(process.argv[1])) \
+    .then(({ instance }) => instance.exports.main(0, 0)).catch(String).then((it) => process.stdout.write(`${it}`))";
+
+/// Returns the program's exit code or its trap.
+fn run(name: &str) -> String {
     let path = artifacts::wasm_program(name).expect("it is built");
-    std::fs::read(path).expect("it can be read")
-}
-
-fn run(name: &str) -> Result<i32, wasmi::Error> {
-    let engine = Engine::default();
-    let module = Module::new(&engine, program(name))?;
-    let mut store = Store::new(&engine, ());
-    let instance: Instance = Linker::new(&engine).instantiate_and_start(&mut store, &module)?;
-    let main = instance.get_typed_func::<(i32, i32), i32>(&store, "main")?;
-    main.call(&mut store, (0, 0))
+    let output = Command::new("node").args(["-e", RUN]).arg(path).output();
+    String::from_utf8_lossy(&output.expect("Node starts").stdout).into()
 }
 
 #[test]
 fn golden_vectors_hold_as_wasm32() {
-    assert_eq!(run("vectors_hold").expect("no trap"), 0);
+    assert_eq!(run("vectors_hold"), "0");
 }
 
 #[test]
 fn tampered_vector_traps() {
-    let error = run("vectors_tampered").expect_err("the check must notice");
-    assert_eq!(
-        error.as_trap_code(),
-        Some(wasmi::TrapCode::UnreachableCodeReached),
-        "{error}"
-    );
+    assert_eq!(run("vectors_tampered"), "RuntimeError: unreachable");
 }
