@@ -19,6 +19,8 @@ const FLAGS: &[&str] = &[
     "--disable-component-update",
     "--disable-default-apps",
     "--disable-extensions",
+    // Even a headless window renders these as web pages, which doubles the CPU time of a start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
     "--disable-sync",
     "--no-default-browser-check",
     "--no-first-run",

@@ -43,6 +43,8 @@ const CHROMIUM_FLAGS: &[&str] = &[
     "--disable-default-apps",
     "--disable-dev-shm-usage",
     "--disable-extensions",
+    // Even a headless window renders these as web pages, which doubles the CPU time of a start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
     "--disable-gpu",
     "--disable-sync",
     // Chrome in a Windows administrator's terminal, and Edge, would otherwise start a copy of themselves and exit.
