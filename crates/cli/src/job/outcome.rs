@@ -71,15 +71,11 @@ fn fetch_results(
     mut screening: Screening<'_>,
 ) -> Result<(), Failure> {
     let destination = &options.destination;
+    let renames = options.renames.as_ref();
+    let deliver =
+        |screening| delivery::deliver(client, job, destination, options.csv, renames, screening);
     if keeps_results(state) {
-        let delivered = delivery::deliver(
-            client,
-            job,
-            destination,
-            options.csv,
-            options.renames.as_ref(),
-            screening,
-        );
+        let delivered = deliver(screening);
         if matches!(delivered, Err(Failure::Superseded(_))) {
             return delivered;
         }
@@ -124,14 +120,7 @@ fn fetch_results(
         }
     }
     match returned? {
-        _ if writes_files => delivery::deliver(
-            client,
-            job,
-            destination,
-            options.csv,
-            options.renames.as_ref(),
-            screening,
-        ),
+        _ if writes_files => deliver(screening),
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
     }
