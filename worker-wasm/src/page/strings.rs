@@ -182,7 +182,7 @@ pub(super) fn core_use(cores: CoreUse) -> String {
         ),
     };
     fill(
-        tr("Processor cores for jobs: {} of {}. {}"),
+        tr("CPU cores for jobs: {} of {}. {}"),
         &[&cores.used, &cores.total, &why],
     )
 }
