@@ -63,7 +63,7 @@ class Script:
         self._lock, self._sending, self._is_urgent = threading.RLock(), threading.Lock(), threading.Event()
         self._clients: weakref.WeakSet[Client] = weakref.WeakSet()
         self._counts, self._client_id, self._name = Counts(), uuid.uuid4().hex, ""
-        self._is_supported = self._is_private = self._is_running = False
+        self._is_supported = self._is_private = self._is_running = self._is_closed = False
         #: The last report that the server has accepted.
         self._sent, self._sent_at = b"", 0.0
         self._cancelled_at: float | None = None
@@ -72,13 +72,15 @@ class Script:
     def open(self, client: Client) -> None:
         with self._lock:
             self._clients.add(client)
+            self._is_closed = False
 
     def close(self, client: Client | None) -> None:
-        """Sends the final report once no client is left. None stands for all."""
+        """Tries the final report once, when no client is left. None stands for all."""
         with self._lock:
             self._clients = weakref.WeakSet(it for it in self._clients if client and it is not client)
-            if self._clients:
+            if self._clients or self._is_closed:
                 return
+            self._is_closed = True
         self._send()
         self._is_urgent.set()
 
