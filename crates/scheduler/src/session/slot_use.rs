@@ -9,6 +9,9 @@ use super::Session;
 use super::runs::Started;
 use crate::assignment_batch::attempt;
 
+/// Results below this run time are summed without a look at their attempts, which would cost 5 % of the throughput.
+const TINY_US: u64 = 1_000;
+
 /// Consecutive attempts of one job in one slot, which end now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotUse {
@@ -92,11 +95,18 @@ impl Session {
                 continue;
             };
             let possible_us = (now.since(batch.sent) + 1) * 1000;
-            for row in &results.rows {
+            let own = self
+                .started
+                .iter()
+                .filter(|it| it.attempt.nonce == results.nonce);
+            let last_known = own.map(|it| it.attempt.index).max();
+            let per_slot = results.rows.len().div_ceil(self.slots as usize);
+            let mut rows = &results.rows[..];
+            while let Some(row) = rows.split_off_first() {
                 let slot = batch
                     .slot(row.index)
                     .filter(|it| it.is_held() || it.is_taken());
-                let Some((slot, (job, _))) = slot.zip(batch.segment(row.index)) else {
+                let Some((slot, (job, indices))) = slot.zip(batch.segment(row.index)) else {
                     continue;
                 };
                 let attempt = attempt(results.nonce, row.index);
@@ -105,7 +115,19 @@ impl Session {
                     true if slot.is_tracked => kind_of_tracked(job, attempt, slot.shard),
                     true => SpanKind::Computing,
                 };
-                let run_us = row.result.duration_us.min(possible_us);
+                let (mut attempts, mut run_us) = (1, row.result.duration_us.min(possible_us));
+                if kind == SpanKind::Computing && run_us < TINY_US {
+                    let tiny = rows.iter().take(per_slot - 1).take_while(|it| {
+                        it.result.duration_us < TINY_US
+                            && it.result.has_returned()
+                            && Some(it.index) > last_known
+                            && indices.contains(&it.index)
+                    });
+                    tiny.for_each(|it| {
+                        (attempts, run_us) = (attempts + 1, run_us + it.result.duration_us)
+                    });
+                    (rows, run_us) = (&rows[attempts as usize - 1..], run_us.min(possible_us));
+                }
                 let known = self
                     .started
                     .iter_mut()
@@ -119,13 +141,14 @@ impl Session {
                 let alike = recent.filter(|it| known.is_none() && it.kind == kind && it.job == job);
                 let emptiest = alike.min_by_key(|it| it.run_us as i64 - it.elapsed_us as i64);
                 if let Some(earlier) = emptiest.filter(|it| is_full || it.spare_us() >= run_us) {
-                    earlier.attempts += 1;
+                    earlier.attempts += attempts;
                     earlier.run_us =
                         (earlier.run_us + run_us).min(possible_us.max(earlier.elapsed_us));
                 } else {
                     let started =
                         known.unwrap_or_else(|| Started::new(attempt, job, slot.shard, now));
                     uses.push(SlotUse {
+                        attempts,
                         run_us,
                         ..self.slot_use(&started, kind, now)
                     });

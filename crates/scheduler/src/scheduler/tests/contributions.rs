@@ -140,3 +140,23 @@ fn held_shards_lists_a_bounded_number_of_attempts() {
     };
     assert_eq!(bench.scheduler.held_shards(bob, 1), [again]);
 }
+
+#[test]
+fn slot_uses_count_each_short_attempt_once() {
+    for run_us in [100, 2_000] {
+        let mut bench = Bench::new();
+        bench.run_us = run_us;
+        let session = bench.join(1, 4);
+        bench.submit(1, 10_000);
+        for _ in 0..3 {
+            let given = bench.given(session);
+            bench.now += 2_000;
+            bench.results(session, &given);
+            let (uses, count) = (bench.scheduler.slot_uses(), given.len() as u64);
+            let sums = uses
+                .iter()
+                .fold((0, 0), |sum, it| (sum.0 + it.attempts, sum.1 + it.run_us));
+            assert_eq!((uses.len(), sums), (4, (count, count * run_us)));
+        }
+    }
+}
