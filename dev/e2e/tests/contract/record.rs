@@ -57,6 +57,8 @@ impl Player {
         let setting = |name: &str| stage.settings.iter().find(|(given, _)| *given == name);
         let key = setting("CLIENT_API_KEY").map_or(crate::table::KEY, |(_, key)| key);
         let mut setup = ServerSetup::new(artifacts::program("cluster-server")?, data.path(), key)?;
+        // Starting a server blocks the thread that answers the pings of another stage.
+        setup = setup.env("WORKER_SILENCE_MS", "3600000");
         for (name, value) in &stage.settings {
             setup = setup.env(*name, value);
         }

@@ -165,7 +165,8 @@ fn work() -> Vec<Row> {
         done("many"),
         ends(
             "one that is held after two shards",
-            sharded(HALF, 40, 10, sum),
+            // An idle worker would get a copy once the held shards are overdue.
+            with(sharded(HALF, 40, 10, sum), json!({"speculation": false})),
             "half",
         ),
     ]
