@@ -749,13 +749,17 @@ fn invites_are_listed_in_lines_and_revoked_by_their_id() {
 
 #[test]
 fn job_list_shows_status_and_shards() {
-    let server = Server::responding(&[(
-        200,
-        r#"{"runtime":{"jobs":[
+    let server = Server::responding(&[
+        (
+            200,
+            r#"{"runtime":{"jobs":[
            {"jobId":"j2","status":"running","controlState":"paused","createdAt":"2026-01-01T01:00:00.000Z",
             "totalShards":10,"completedShards":4},
            {"jobId":"j1","status":"done","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z"}]}}"#,
-    )]);
+        ),
+        // An earlier release has no scripts.
+        (404, r#"{"error":"Not found."}"#),
+    ]);
     assert_output(
         &with_server(&server, &["jobs"]),
         0,

@@ -226,7 +226,7 @@ fn headers(route: &Route) -> Vec<Case> {
     };
     let of_odd_query = match route.name {
         // These routes reject a bad query, because ignoring it would silently return other results.
-        "/api/jobs/{job}/results" | "/api/jobs/{job}/logs" => 400,
+        "/api/jobs/{job}/results" | "/api/jobs/{job}/logs" | "/api/sessions" => 400,
         _ => route.good,
     };
     vec![

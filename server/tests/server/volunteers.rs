@@ -142,7 +142,7 @@ async fn purpose_reaches_only_devices_that_were_given_the_job() {
     crate::groups::invite_to(&server.client, "lab").await;
     let mut jobs: Vec<JobId> = Vec::new();
     for (session, group) in [("a-1", None), ("a-2", Some("lab")), ("b", Some("lab"))] {
-        let body = json!({"code": "1", "purpose": session, "session": session, "requires": {"group": group}});
+        let body = json!({"code": "1", "purpose": session, "session": session.replace('a', &"a".repeat(32)), "requires": {"group": group}});
         jobs.push(
             server
                 .client
