@@ -349,10 +349,12 @@ impl Dispatcher {
             .filter(|(job, is_own)| !is_own && !is_known(job));
         let mut gone = self.effects.jobs(None);
         gone.retain(|job| !changes.others.is_empty() && !unfinished.contains(job));
-        Unsettled {
-            unknown: unknown.map(|(job, _)| job).collect(),
-            gone,
+        let unknown = unknown.map(|(job, _)| job).collect();
+        // Their last results are stored, so followers need not wait for the end.
+        for job in gone.iter().copied() {
+            self.effects.perform(Effect::JobChanged { job }).await;
         }
+        Unsettled { unknown, gone }
     }
 
     /// Adds a job unless it is already loaded, as it can be if the change feed reported it first.

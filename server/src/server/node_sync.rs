@@ -4,6 +4,7 @@
 //! a change made at one node soon applies at all. `store` records the changes, and `scheduler` decides which node owns
 //! a job's shards.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +23,12 @@ use crate::secrets::previous_key::PreviousKey;
 
 /// Polling interval: a change at another node applies here within twice this time.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The interval for a few seconds after a job has ended. A script's next job follows at once, and each poll delays both
+/// its start on other nodes and its last results.
+const QUICK_INTERVAL: Duration = Duration::from_millis(25);
+const QUICK_PERIOD: Duration = Duration::from_secs(5);
+/// A quick poll waits at least this many times as long as the previous one took.
+const QUICK_BACKOFF: u32 = 4;
 /// Heartbeat interval of a node that writes nothing else.
 const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval for rescanning files and datasets without a notification, in case one was lost.
@@ -90,15 +97,21 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
         leave,
         mark: Mark::default(),
         numbers: None,
-        gone: Vec::new(),
+        gone: BTreeMap::new(),
+        quick_until: Instant::now(),
         beaten: None,
     };
     let polls = async {
         loop {
+            let began = Instant::now();
             if let Err(error) = follower.poll().await {
                 tracing::debug!(%error, "cannot poll for other nodes' changes");
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            let pause = match began < follower.quick_until {
+                true => (QUICK_BACKOFF * began.elapsed()).clamp(QUICK_INTERVAL, POLL_INTERVAL),
+                false => POLL_INTERVAL,
+            };
+            tokio::time::sleep(pause).await;
         }
     };
     // Message handling starts first, because the first heartbeat makes other nodes expect responses.
@@ -137,8 +150,9 @@ struct Follower {
     mark: Mark,
     /// Versions of the admin actions, keys and invites that this node has loaded.
     numbers: Option<[u64; 3]>,
-    /// Jobs that had ended at the last poll, although this node had not received their end.
-    gone: Vec<JobId>,
+    /// Jobs that have ended, although this node has not received their end, and when that was first seen.
+    gone: BTreeMap<JobId, Instant>,
+    quick_until: Instant,
     beaten: Option<Instant>,
 }
 
@@ -153,6 +167,9 @@ impl Follower {
         self.app.node_client.note(changes.others.clone());
         let failed = self.app.limits.take_failed();
         self.app.node_client.broadcast_failures(failed).await;
+        if !changes.others.is_empty() && !changes.ended.is_empty() {
+            self.quick_until = Instant::now() + QUICK_PERIOD;
+        }
         if changes.is_draining {
             self.leave.cancel();
         }
@@ -222,10 +239,19 @@ impl Follower {
                 let _ = app.dispatch.adopt(job).await;
             }
         }
-        // Act only on the second poll: this node may have just ended the job itself, with its commit reply still to
-        // come.
-        let before = std::mem::replace(&mut self.gone, unsettled.gone);
-        for job in self.gone.iter().filter(|job| before.contains(job)) {
+        // Wait a while: this node may have just ended the job itself, with its commit reply still to come.
+        let since = |job| {
+            (
+                job,
+                self.gone.get(&job).copied().unwrap_or_else(Instant::now),
+            )
+        };
+        self.gone = unsettled.gone.into_iter().map(since).collect();
+        for (job, _) in self
+            .gone
+            .iter()
+            .filter(|(_, it)| it.elapsed() >= POLL_INTERVAL)
+        {
             let stored = app.store.job(*job).await?;
             if let Some(over) = over(stored.as_ref()) {
                 let _ = app.dispatch.end(*job, over).await;
