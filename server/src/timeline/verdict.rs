@@ -194,7 +194,11 @@ fn explanation(
             });
             (
                 format!("waiting for one long {unit}{which} on {device} ({took})"),
-                "split it, or start it first".into(),
+                match straggler.is_some_and(|it| part.devices[it.worker].results == 1) {
+                    // One result cannot tell a long shard from a slow device.
+                    true => "split it or start it first, or drain that device if it is slow".into(),
+                    false => "split it, or start it first".into(),
+                },
             )
         }
         LossCause::SlowDevice => (
