@@ -59,7 +59,7 @@ pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
     ShardConfig, ShardCounts, Stopped, TaskView,
 };
-pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow};
+pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 pub use logs::{LogLine, NOTE_PREFIX, is_same_note_kind};
 pub use metrics::{

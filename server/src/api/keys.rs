@@ -22,7 +22,11 @@ const MAX_NAME_CHARS: usize = 64;
 /// `GET /api/keys`
 pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<KeyList>, ApiError> {
     let keys = app.store.keys().await?;
+    let submitters = keys.iter().filter(|it| it.role != KeyRole::Read);
+    let owners = std::iter::once(String::new()).chain(submitters.map(|it| it.owner.clone()));
+    let claims = Vec::from_iter(owners.map(|it| app.client_keys.claim_to_submit(it)));
     Ok(Json(KeyList {
+        storage: app.storage.storage_of(&claims).await?,
         keys: keys.iter().map(row).collect(),
     }))
 }

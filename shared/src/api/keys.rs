@@ -57,6 +57,22 @@ pub struct KeyRequest {
 pub struct KeyList {
     /// The keys. `CLIENT_API_KEY` is not among them.
     pub keys: Vec<KeyRow>,
+    /// The storage of `CLIENT_API_KEY`, and of each key that may submit.
+    #[serde(default)]
+    pub storage: Vec<KeyStorage>,
+}
+
+/// A key's use of the storage quota.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct KeyStorage {
+    /// The key's name; null for `CLIENT_API_KEY`.
+    pub name: Option<String>,
+    /// Files, datasets, jobs and results.
+    pub used_bytes: u64,
+    /// The key's share of the space that other keys leave free now.
+    pub quota_bytes: u64,
 }
 
 /// Response to `POST /api/keys`: the only time that the key itself is shown.

@@ -1,10 +1,14 @@
 //! Lookup of a key's quota account, which loads its usage on first use.
 
+use std::collections::HashMap;
+
 use quota::Claim;
+use shared::api::KeyStorage;
 
 use super::error::BlobError;
 use super::handle::BlobStore;
-use super::usage::{Account, owned};
+use super::usage::{Account, on_disk, owned};
+use crate::{StoreError, key_name};
 
 impl BlobStore {
     /// Returns the quota account that a key's upload is charged to.
@@ -29,5 +33,26 @@ impl BlobStore {
             key_usage: Some(key_usage),
             is_for_copy: false,
         })
+    }
+
+    /// Measures each claim's usage and quota. O(n) in the stored blobs.
+    pub async fn storage_of(&self, claims: &[Claim]) -> Result<Vec<KeyStorage>, StoreError> {
+        let (usage, stored, free) = self.measure_results().await?;
+        let results = self.results.by_key(usage, stored);
+        let inventory = self.store.inventory().await?;
+        let mut blobs = HashMap::new();
+        for blob in &inventory {
+            *blobs.entry(blob.owner.as_deref()).or_insert(0) += on_disk(blob).1;
+        }
+        let measure = |claim: &Claim| {
+            let key = claim.key.as_str();
+            let used_bytes = results.get(key).unwrap_or(&0) + blobs.get(&Some(key)).unwrap_or(&0);
+            KeyStorage {
+                name: key_name(key),
+                used_bytes,
+                quota_bytes: claim.most_of(used_bytes + free.unwrap_or_default()),
+            }
+        };
+        Ok(claims.iter().map(measure).collect())
     }
 }
