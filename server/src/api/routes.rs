@@ -98,7 +98,9 @@ fn jobs_and_results() -> Vec<Route> {
                 Operation::read("Lists jobs, newest first")
                     .query(
                         "status",
-                        one_of("queued, running, done, failed, paused, cancelled, unfinished"),
+                        one_of(
+                            "queued, running, done, failed, paused, cancelled, unfinished, errors",
+                        ),
                         "filter by status",
                     )
                     .query("q", text(), "filter by a substring of the name")

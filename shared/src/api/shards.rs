@@ -117,6 +117,9 @@ pub struct ShardWorker {
 pub struct ShardError {
     /// The message of the first failure.
     pub message: String,
+    /// The line of the program at which it occurred, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<u32>,
     /// Number of shards.
     pub count: u64,
     /// The lowest shard index.

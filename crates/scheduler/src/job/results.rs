@@ -545,5 +545,7 @@ fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> Strin
     }
     let message = result.error_message().unwrap_or("no message");
     let code = result.status.exit_code();
-    format!(" Shard {shard} had failed with exit code {code}: {message}")
+    let line = ItemError::of(result).and_then(|error| error.line);
+    let line = line.map_or_else(String::new, |line| format!(" (line {line})"));
+    format!(" Shard {shard} had failed with exit code {code}: {message}{line}")
 }

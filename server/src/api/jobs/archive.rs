@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
-use shared::api::{ControlState, IsoTime, JobCreated, JobList, JobState, JobStatus};
+use shared::api::{ControlState, IsoTime, JobCreated, JobList, JobState, JobStatus, TaskView};
 use shared::ids::JobId;
 use store::{JobRemoval, Outcome, Reopening, StoredJob};
 
@@ -41,6 +41,8 @@ enum Wanted {
     Status(JobStatus),
     Control(ControlState),
     Unfinished,
+    /// Failed without being cancelled, or with failed shards.
+    Errors,
 }
 
 impl ListQuery {
@@ -54,10 +56,11 @@ impl ListQuery {
             Some("failed") => Some(Wanted::Status(JobStatus::Failed)),
             Some("paused") => Some(Wanted::Control(ControlState::Paused)),
             Some("cancelled") => Some(Wanted::Control(ControlState::Cancelled)),
+            Some("errors") => Some(Wanted::Errors),
             Some("unfinished") => Some(Wanted::Unfinished),
             Some(_) => {
                 return Err(bad_request(
-                    "status must be one of: queued, running, done, failed, paused, cancelled, unfinished.",
+                    "status must be one of: queued, running, done, failed, paused, cancelled, unfinished, errors.",
                 ));
             }
         };
@@ -77,6 +80,7 @@ impl ListQuery {
             Wanted::Status(status) => state.status == status,
             Wanted::Control(control) => state.control_state == control,
             Wanted::Unfinished => !state.status.is_final(),
+            Wanted::Errors => has_errors(state),
         });
         is_status
             && self.text.as_ref().is_none_or(|text| {
@@ -93,6 +97,13 @@ pub(crate) fn page_size(query: &HashMap<String, String>) -> Result<usize, ApiErr
             "limit must be a positive integer.".into(),
         )),
     }
+}
+
+fn has_errors(state: &JobState) -> bool {
+    let has_failed =
+        state.status == JobStatus::Failed && state.control_state != ControlState::Cancelled;
+    has_failed
+        || matches!(&state.task, TaskView::RunJs(task) if task.shards.is_some_and(|it| it.failed > 0))
 }
 
 /// `GET /api/jobs`

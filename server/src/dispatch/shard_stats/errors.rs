@@ -1,6 +1,6 @@
 //! Shard errors, grouped by message.
 
-use shared::api::ShardError;
+use shared::api::{ItemError, ShardError};
 use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
@@ -22,6 +22,7 @@ impl Errors {
             Some(message) => message.chars().take(MAX_CHARS).collect(),
             None => format!("exit code {}", result.status.exit_code()),
         };
+        let line = || ItemError::of(result)?.line;
         let common = without_digits(&message);
         let known = self.reasons.iter_mut().find(|(it, _)| *it == common);
         if let Some((_, error)) = known {
@@ -29,11 +30,13 @@ impl Errors {
             if shard < error.first_shard {
                 error.first_shard = shard;
                 error.message = message;
+                error.line = line();
                 error.worker_id = Some(worker.clone());
             }
         } else if self.reasons.len() < MAX_REASONS {
             let error = ShardError {
                 message,
+                line: line(),
                 count: 1,
                 first_shard: shard,
                 worker_id: Some(worker.clone()),
