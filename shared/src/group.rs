@@ -19,7 +19,7 @@ const PROOF_SEPARATOR: char = '~';
 pub struct GroupName(Arc<str>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("must be a group name: 1 to {MAX_NAME_CHARS} characters of a-z 0-9 . _ -")]
+#[error("must be 1 to {MAX_NAME_CHARS} characters of a-z 0-9 . _ -")]
 pub struct InvalidGroupName;
 
 impl GroupName {
