@@ -24,10 +24,7 @@ use Shown::{Command, Picture, Text};
 
 /// Every example by its title.
 const EXAMPLES: [(&str, Shown); 18] = [
-    ("Embed texts", Command("cluster map embed.ts")),
-    ("Extract text from PDFs", Command("cluster map extract.js")),
     ("Resize photos", Text("120 × 80")),
-    ("Run a solver", Command("--ok-exit 10,20")),
     ("Ray tracer", Picture(640, 400)),
     ("Mandelbrot set", Picture(960, 640)),
     ("Order and chaos", Picture(800, 640)),
@@ -42,6 +39,9 @@ const EXAMPLES: [(&str, Shown); 18] = [
     ("The long way to 1", Text("596")),
     ("A single run", Text("3.14")),
     ("Scores for customers", Text("advice")),
+    ("Embed texts", Command("cluster map embed.ts")),
+    ("Extract text from PDFs", Command("cluster map extract.js")),
+    ("Run a solver", Command("--ok-exit 10,20")),
 ];
 
 async fn choose(page: &Page, title: &str) -> Result<()> {
