@@ -140,11 +140,11 @@ async fn api_docs_page_searches_routes_and_sends_requests() -> Result<()> {
         ))
     );
 
-    // Two routes, and the types of their responses.
+    // Three routes, and the types of their responses.
     page.fill("#find", "cancel").await?;
     let shown =
         "[...document.querySelectorAll('.route')].filter(it => it.checkVisibility()).length";
-    page.wait_until(&format!("{shown} === 4")).await?;
+    page.wait_until(&format!("{shown} === 5")).await?;
     page.fill("#find", "").await?;
 
     page.fill("#getJobsJob-job", &job).await?;
