@@ -39,6 +39,18 @@ export const ask = async (host, path, more = {}, headers = {}) => {
   throw apiError;
 };
 
+/**
+ * Whether the key that is signed in has at least this role.
+ * @param {'submit' | 'admin'} role
+ */
+export const may = (role) => [role, 'admin'].includes(document.body.dataset.role ?? '');
+
+/**
+ * Whether that key may pause, stop, retry or delete a job.
+ * @param {{ key?: string }} job
+ */
+export const mayControl = ({ key }) => may(key === document.body.dataset.keyName ? 'submit' : 'admin');
+
 /** The server's clock minus this device's, in milliseconds. This device's may be a day off. */
 let ahead = 0;
 

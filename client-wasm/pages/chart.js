@@ -42,11 +42,14 @@ export const chart = (signal) => {
     const margin = (high - low) * 0.08 || Math.abs(high) * 0.01 || 1;
     low = low >= 0 ? Math.max(0, low - margin) : low - margin;
     high += margin;
+    // Counts get whole labels, also the one in the middle.
+    const isCount = values.every(Number.isInteger);
+    if (isCount) [low, high] = [Math.floor(low), Math.floor(low) + 2 * Math.ceil((high - Math.floor(low)) / 2)];
     // The time axis starts at the first value, because the job may have waited long before it.
     const [begin, end] = [known[0][0], Math.max(known[known.length - 1][0], known[0][0] + 1)];
     ink.font = '12px system-ui, sans-serif';
     const scaleAt = [0, 0.5, 1].map((part) => low + (high - low) * part);
-    const labels = scaleAt.map((value) => labelOf(value, high - low));
+    const labels = scaleAt.map((value) => labelOf(value, isCount ? Infinity : high - low));
     const left = Math.max(...labels.map((label) => ink.measureText(label).width)) + GAP;
     const x = (/** @type {number} */ ms) => left + ((width - left - RIGHT) * (ms - begin)) / (end - begin);
     const y = (/** @type {number} */ value) => TOP + ((HEIGHT - TOP - BOTTOM) * (high - value)) / (high - low);

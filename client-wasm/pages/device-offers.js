@@ -31,18 +31,19 @@ export const offerText = ({ group, memoryMb, gpu, dataLimitReached }) =>
 /**
  * Returns a function that finds a worker by its id.
  * @param {import('{{sibling:parts.js}}').Host} host
- * @param {() => void} changed called after each response
+ * @param {(banned: { workerId: string, bannedAt: string }[]) => void} changed called after each response
  * @returns {(workerId: string) => Partial<Offer>}
  */
 export const deviceOffers = (host, changed) => {
   /** @type {Map<string, Offer>} */
   let offers = new Map();
   // The rest of the page says when the server is unreachable.
-  watch(host, make('div'), async () => {
-    const { workers } = await call(host, 'workers');
+  const refresh = watch(host, make('div'), async () => {
+    const { workers, banned = [] } = await call(host, 'workers');
     offers = new Map(workers.map((/** @type {Offer} */ it) => [it.workerId, it]));
-    changed();
+    changed(banned);
     return EVERY_MS;
   });
+  addEventListener('devices-changed', refresh, { signal: host.signal });
   return (workerId) => offers.get(workerId) ?? {};
 };

@@ -100,13 +100,14 @@ const here = document.body.dataset.client ?? location.pathname + location.search
 export const to = (place) => `${here}#${place}`;
 
 /**
- * Shows a confirmation dialog for a destructive action. Resolves with whether the user has confirmed.
+ * Shows a confirmation dialog. Resolves with whether the user has confirmed.
  * @param {string} question
  * @param {string} detail
  * @param {string} action the label of the confirming button
+ * @param {Element} [field] an input for the action; without one, the action counts as destructive
  * @returns {Promise<boolean>}
  */
-export const confirmed = (question, detail, action) =>
+export const confirmed = (question, detail, action, field) =>
   new Promise((resolve) => {
     const dialog = make(
       'dialog',
@@ -114,9 +115,10 @@ export const confirmed = (question, detail, action) =>
       make('form', { method: 'dialog' },
         make('h2', { id: 'question' }, question),
         make('p', {}, detail),
+        field,
         make('div.actions', {},
-          make('button.danger', { value: 'yes' }, action),
-          make('button', { value: 'no', autofocus: true }, 'Keep'))),
+          make(field ? 'button.primary' : 'button.danger', { value: 'yes' }, action),
+          make('button', { value: 'no', autofocus: !field }, field ? 'Cancel' : 'Keep'))),
     );
     document.body.append(dialog);
     dialog.showModal();

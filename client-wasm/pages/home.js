@@ -1,11 +1,13 @@
 // The home view: the cluster's totals and its latest jobs.
 
-import { explain, follow } from '{{sibling:calls.js}}';
+import { explain, follow, may, watch } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, brief, count, counted, left, nameOf, statusOf, waitReason } from '{{sibling:words.js}}';
+import { listRows } from '{{sibling:job-list.js}}';
+import { ago, brief, count, counted, left, nameOf, waitReason } from '{{sibling:words.js}}';
 import { sparkline } from '{{sibling:sparkline.js}}';
 
 const ROWS = 8;
+const EVERY_MS = 1500;
 /** A job's speed is measured over at least `WATCHED_MS`. A new measurement starts every `WINDOW_MS`. */
 const [WATCHED_MS, WINDOW_MS] = [3000, 60000];
 
@@ -22,36 +24,30 @@ const figure = (id, name) => {
 
 /** @type {(job: any) => { element: Element, update: (job: any) => void }} */
 const row = (first) => {
-  const name = make('a', { href: to(`jobs/${first.jobId}`), dir: 'auto' });
+  const name = make('a', { href: to(first.view), dir: 'auto' });
   const state = make('span.state');
-  const bar = make('progress', { 'aria-label': 'Shards done' });
+  const bar = make('progress', { 'aria-label': 'Progress' });
   const said = make('span.hint');
   /** @type {{ at: number, completed: number }[]} the starts of the current and the next speed measurement */
   let marks = [];
-  const timeLeft = (/** @type {any} */ { seenAt, completedShards: completed, totalShards, controlState }) => {
+  const timeLeft = (/** @type {any} */ { seenAt, finished: completed, controlState }) => {
     if (controlState !== 'running') marks = [];
     if (marks.length === 0 || seenAt - marks[marks.length - 1].at > WINDOW_MS) marks.push({ at: seenAt, completed });
     marks = marks.slice(-2);
     const [{ at, completed: before }] = marks;
-    if (seenAt - at < WATCHED_MS || completed === before) return '';
-    return left(((totalShards - completed) * (seenAt - at)) / (completed - before));
+    if (seenAt - at < WATCHED_MS || completed <= before) return '';
+    return left(((1 - completed) * (seenAt - at)) / (completed - before));
   };
   return {
     element: make('li', {}, make('span.first', {}, name, state), bar, said),
     update: (job) => {
       put(name, nameOf(job));
-      put(state, statusOf(job));
-      state.dataset.is = statusOf(job);
-      const has = job.totalShards !== undefined;
-      bar.hidden = !has || job.status === 'done' || job.status === 'failed';
-      if (has) {
-        bar.max = job.totalShards;
-        bar.value = job.completedShards;
-      }
-      const done = has ? `${count(job.completedShards)} of ${counted(job.totalShards, 'shard')}` : '';
-      const failed = job.failedShards > 0 ? `, ${count(job.failedShards)} failed` : '';
-      const isGoing = has && job.status === 'running';
-      put(said, [done + failed, waitReason(job) || (isGoing && timeLeft(job)) || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
+      put(state, job.state);
+      state.dataset.is = job.state;
+      bar.hidden = job.finished === undefined || job.isOver;
+      bar.value = job.finished ?? 0;
+      said.classList.toggle('error', job.calls?.raised > 0);
+      put(said, [job.counts, waitReason(job) || (!bar.hidden && timeLeft(job)) || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
     },
   };
 };
@@ -65,7 +61,7 @@ const firstDevice = async (root, host) => {
   root.prepend(make('section', { id: 'first-devices', 'aria-labelledby': 'first-devices-title' },
     make('h2', { id: 'first-devices-title' }, 'Add the first device'),
     make('p.hint', {}, 'Any device with a browser can compute: a laptop, a phone, a TV. Open the link there and press Start.'),
-    inviting(host, true)));
+    inviting(host, true).element));
 };
 
 /** @type {import('{{sibling:parts.js}}').Part} */
@@ -74,12 +70,15 @@ export default (root, host) => {
   const slots = figure('slots', 'Busy slots');
   const speed = figure('speed', 'Shards/s');
   const jobs = figure('jobs-going', 'Jobs');
+  const raised = make('p.hint.error', { id: 'calls-raised' });
+  jobs.element.append(raised);
   const line = sparkline();
   speed.element.append(line.element);
   const busy = make('progress', { 'aria-label': 'Busy slots' });
   slots.element.append(busy);
   const list = make('ul.jobs', { id: 'recent' });
-  const none = make('p.hint', { hidden: true }, 'No job yet. ', make('a', { href: to('new') }, 'Run the first one'), ': an example is ready.');
+  const none = make('p.hint', { hidden: true }, 'No job yet. ',
+    may('submit') && make('span', {}, make('a', { href: to('new') }, 'Run the first one'), ': an example is ready.'));
   const joinError = make('p.error', { id: 'join-error', role: 'alert', hidden: true });
   const join = async () => {
     joinError.hidden = true;
@@ -92,10 +91,10 @@ export default (root, host) => {
     }
   };
   root.append(
-    make('div.starts', {},
+    make('div.starts', { hidden: !may('submit') },
       make('a.button.primary', { href: to('new') }, 'New job'),
-      make('a.button', { href: to('invites') }, 'Add devices'),
-      make('button', { id: 'join-here', type: 'button', onclick: join }, 'Join this computer')),
+      may('admin') && make('a.button', { href: to('invites') }, 'Add devices'),
+      may('admin') && make('button', { id: 'join-here', type: 'button', onclick: join }, 'Join this computer')),
     joinError,
     make('div.tiles', {}, devices.element, slots.element, speed.element, jobs.element),
     make('section', { 'aria-labelledby': 'recent-title' },
@@ -105,12 +104,12 @@ export default (root, host) => {
       none, list),
   );
   let isFirst = true;
-  const show = keyed(list, (/** @type {any} */ job) => job.jobId, row);
+  const show = keyed(list, (/** @type {any} */ job) => job.id, row);
 
-  follow(host, root, `metrics/cluster?limit=${ROWS}`, ({ now, workers, runtime, activity }) => {
+  follow(host, root, 'metrics/cluster?limit=1', ({ workers, runtime, activity }) => {
     const { totals } = workers;
     // Without devices, the invite comes first. It is only added at the start, so that the layout never shifts later.
-    if (isFirst && totals.workersConnected === 0) firstDevice(root, host);
+    if (isFirst && may('admin') && totals.workersConnected === 0) firstDevice(root, host);
     isFirst = false;
     const { counters } = runtime;
     put(devices.value, count(totals.workersConnected));
@@ -128,8 +127,14 @@ export default (root, host) => {
     put(jobs.value, `${count(counters.running + counters.queued)} active`);
     // The API counts cancelled jobs as failed too.
     put(jobs.more, `${count(counters.done)} done, ${count(counters.failed - counters.cancelledParents)} failed`);
-    const latest = runtime.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt: Date.parse(now) }));
-    show(latest);
-    none.hidden = latest.length > 0;
+  });
+  // The stream above says when the server is unreachable.
+  watch(host, make('div'), async () => {
+    const { rows } = await listRows(host, ROWS);
+    show(rows);
+    none.hidden = rows.length > 0;
+    const exceptions = rows.reduce((sum, it) => sum + (it.calls?.raised ?? 0), 0);
+    put(raised, exceptions > 0 ? `${counted(exceptions, 'recent call')} raised` : '');
+    return EVERY_MS;
   });
 };

@@ -1,6 +1,6 @@
 // The creation and display of an invite: its QR code, links and phrase.
 
-import { ask, call, explain } from '{{sibling:calls.js}}';
+import { ask, call, explain, watch } from '{{sibling:calls.js}}';
 import { copy } from '{{sibling:copying.js}}';
 import { confirmed, make, put, to } from '{{sibling:dom.js}}';
 import { counted } from '{{sibling:words.js}}';
@@ -11,11 +11,21 @@ import { counted } from '{{sibling:words.js}}';
 const KEPT = 'cluster_client_invite';
 /** The highest `maxUses` that the server accepts. */
 const MAX_USES = 10000;
+const EVERY_MS = 3000;
+const DAY_SEC = 86400;
+
+/** The reasons why an invite admits nobody, by its state. @type {Record<string, string>} */
+const CLOSED = {
+  revoked: 'This invite was revoked.',
+  replaced: 'A newer invite has replaced this one.',
+  expired: 'This invite has expired.',
+  'used up': 'This invite has reached its device limit.',
+};
 
 /**
  * The invite made last.
- * @typedef {{ label: string, endsAt: number, created: any }} Made `endsAt` counts from receipt, as this device's clock
- * may be wrong
+ * @typedef {{ label: string, endsAt: number, created: any, state?: string }} Made `endsAt` counts from receipt, as this
+ * device's clock may be wrong
  */
 
 /** @type {Made | null} */
@@ -32,18 +42,44 @@ const recall = () => {
 /**
  * Creates an invite and remembers it. Resolves with false if `onlyIfNone` was set and one is already active.
  * @param {Host} host
- * @param {{ workerLabel?: string, group?: string, ttlSec?: number, maxUses?: number, onlyIfNone?: boolean }} options
+ * @param {{ workerLabel?: string, group?: string, ttlSec?: number, validDays?: number, maxUses?: number, onlyIfNone?: boolean }} options
  */
 const create = async (host, options) => {
   const created = await call(host, 'invites/worker', 'POST', options);
   if (created === null) return false;
   made = { label: options.workerLabel ?? '', endsAt: Date.now() + created.ttlSec * 1000, created };
+  announce();
+  return true;
+};
+
+const announce = () => {
   try {
     sessionStorage.setItem(KEPT, JSON.stringify(made));
   } catch {}
   dispatchEvent(new Event('invited'));
-  return true;
 };
+
+/**
+ * Polls the list of invites, and keeps the state of the latest one current.
+ * @param {Host} host
+ * @param {HTMLElement} root
+ * @param {(list: any, own: any) => void} show gets the response, and the latest invite's row
+ */
+export const watchInvites = (host, root, show) => watch(host, root, async () => {
+  const list = await call(host, 'invites');
+  const claims = made?.created.inviteToken.split('.')[1].replaceAll('-', '+').replaceAll('_', '/');
+  const jti = claims && JSON.parse(atob(claims)).jti;
+  const own = list.invites.find((/** @type {any} */ it) => it.jti === jti);
+  if (made && own && own.state !== (made.state ?? 'open')) {
+    made.state = own.state;
+    announce();
+  }
+  show(list, own);
+  return EVERY_MS;
+});
+
+/** Says why the latest invite admits nobody; undefined while it is open. */
+export const whyClosed = () => CLOSED[made?.state ?? 'open'];
 
 /**
  * Opens the volunteer's page in a new tab. A new invite may end the one that others were sent, so this reuses the last
@@ -85,6 +121,7 @@ const lifetime = (seconds) => {
  * @property {string | null} qr the QR code, as a data URL
  * @property {boolean} isOnlyHere whether the links are on loopback, and so work only on this computer
  * @property {number} endsAt
+ * @property {string} [group]
  */
 
 /**
@@ -106,6 +143,7 @@ const linksOf = ({ created, endsAt }) => {
       qr: links.inviteQrDataUrl,
       isOnlyHere: /^(\[::1\]|127\.[\d.]+|(.*\.)?localhost)$/.test(hostname),
       endsAt,
+      group: created.group,
     };
   });
 };
@@ -136,7 +174,11 @@ const copied = (id, label, text) => {
   return make('div', {}, make('label', { htmlFor: id }, label), make('div.copy', {}, field, button));
 };
 
-const onlyHere = () => make('p.error', { id: 'only-here' },
+/** @param {string} group */
+export const grants = (group) =>
+  make('p', { id: 'invite-grants' }, 'Whoever opens this joins the group ', make('b', {}, group), ' and gets its private jobs.');
+
+export const onlyHere = () => make('p.error', { id: 'only-here' },
   'Only this computer can open this link: the server listens on localhost only, or its network address ' +
   'is not known. Start it with HOST=0.0.0.0, or open this page at an address that the other devices can use.');
 
@@ -150,13 +192,14 @@ const waysOf = ({ handy, short, full, typedAt, words, qr, isOnlyHere }) => [
     make('div', {},
       copied('invite-link', 'Link', handy),
       words && copied('invite-words', 'Words to say aloud', words),
-      words && make('p.hint', { id: 'typed-at' }, 'Typed at ', make('b', {}, typedAt)),
+      words && make('p.hint', { id: 'typed-at' }, 'Volunteers type these words at ', make('b', {}, typedAt)),
       short && copied('invite-short', 'Short link to type', short),
       handy !== full && copied('invite-full', 'Full link', full))),
 ].filter(Boolean);
 
 /** @param {Made} invite */
 const card = (invite) => {
+  if (whyClosed()) return make('p.hint', { id: 'invite-closed', role: 'status' }, `${whyClosed()} Create a new one to add devices.`);
   const all = linksOf(invite);
   const ways = make('div', {}, ...waysOf(all[0]));
   const choice = make('select', { id: 'invite-host', onchange: () => ways.replaceChildren(...waysOf(all[choice.selectedIndex])) },
@@ -166,19 +209,20 @@ const card = (invite) => {
   return make('div.card', { id: 'invite', role: 'group', 'aria-labelledby': 'invite-title' },
     make('div.heading', {}, make('h3', { id: 'invite-title' }, title), make('a.button', { id: 'show-room', href: to('room') }, 'Show to a room')),
     make('p.hint', { id: 'invite-left', role: 'timer' }),
-    group && make('p', { id: 'invite-grants' }, 'Whoever opens this joins the group ', make('b', {}, group), ' and gets its private jobs.'),
+    group && grants(group),
     all.length > 1 && make('label', { htmlFor: 'invite-host' }, 'Address of this computer (try another if a device cannot open the link)'),
     all.length > 1 && choice,
     ways,
-    make('p.hint', {}, `By default, the next invite ${group ? 'to this group' : 'without a group'} replaces this one.`));
+    make('p.hint', {}, `By default, the next ${invite.created.ttlSec > DAY_SEC ? 'long-lived ' : ''}invite ${group ? 'to this group' : 'without a group'} replaces this one.`));
 };
 
 /**
- * Formats a countdown: `59:32`, `1:02:03`.
+ * Formats a countdown: `59:32`, `1:02:03`, `30 days`.
  * @param {number} ms
  */
 const clock = (ms) => {
   const seconds = Math.ceil(ms / 1000);
+  if (seconds > 2 * DAY_SEC) return counted(Math.round(seconds / DAY_SEC), 'day');
   const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60];
   const two = (/** @type {number} */ it) => String(it).padStart(2, '0');
   return hours > 0 ? `${hours}:${two(minutes)}:${two(seconds % 60)}` : `${minutes}:${two(seconds % 60)}`;
@@ -189,13 +233,14 @@ const clock = (ms) => {
  * one is active: a new one might replace the one that others were sent.
  * @param {Host} host
  * @param {boolean} isAtOnce
- * @param {() => void} [onMade] called when one was made
- * @returns {HTMLElement}
+ * @param {(invites: any[]) => void} [onList] gets all invites after each poll
+ * @returns {{ element: HTMLElement, refresh: () => void }}
  */
-export const inviting = (host, isAtOnce, onMade) => {
+export const inviting = (host, isAtOnce, onList) => {
   const label = make('input', { id: 'invite-label', maxLength: 64, autocomplete: 'off' });
   const group = make('input', { id: 'invite-group', maxLength: 64, autocomplete: 'off', autocapitalize: 'none', spellcheck: false });
-  const times = [900, 3600, 28800, 86400].map((value) => make('option', { value }, lifetime(value)));
+  group.value = new URLSearchParams(location.hash.split('?')[1]).get('group') ?? '';
+  const times = [900, 3600, 28800, ...[1, 7, 30, 90, 365].map((days) => days * DAY_SEC)].map((value) => make('option', { value }, lifetime(value)));
   const ttl = make('select', { id: 'invite-ttl' }, make('option', { value: '' }, 'Server default'), ...times);
   const uses = make('input', { id: 'invite-uses', type: 'number', min: 1, max: MAX_USES, placeholder: 'any number', autocomplete: 'off' });
   const wrong = make('p.error.answer', { id: 'invite-error', role: 'alert' });
@@ -221,7 +266,7 @@ export const inviting = (host, isAtOnce, onMade) => {
   const show = () => {
     place.replaceChildren(...(made ? [card(made)] : []));
     // An automatically created invite needs no form.
-    form.hidden = isAtOnce && made !== null;
+    form.hidden = isAtOnce && made !== null && !whyClosed();
     tell();
   };
   const invite = async (onlyIfNone = false) => {
@@ -230,32 +275,38 @@ export const inviting = (host, isAtOnce, onMade) => {
     put(wrong, '');
     try {
       const workerLabel = label.value.trim() || undefined;
+      const seconds = Number(ttl.value);
+      const validity = seconds > DAY_SEC ? { validDays: seconds / DAY_SEC } : { ttlSec: seconds || undefined };
       const options = {
-        workerLabel, group: group.value.trim() || undefined, ttlSec: Number(ttl.value) || undefined, maxUses: Number(uses.value) || undefined, onlyIfNone,
+        workerLabel, group: group.value.trim() || undefined, ...validity, maxUses: Number(uses.value) || undefined, onlyIfNone,
       };
-      if (await create(host, options)) onMade?.();
+      if (await create(host, options)) refresh();
     } catch (thrown) {
-      // An automatic attempt fails silently. A key that may not invite gets the error when the user tries.
+      // An automatic attempt fails silently.
       if (!onlyIfNone) put(wrong, explain(thrown));
     }
     button.ariaDisabled = 'false';
   };
-  // A key that may not list invites may not create one either, and is told so when it tries.
-  call(host, 'invites').then(({ defaultTtlSec }) => put(ttl.options[0], `${lifetime(defaultTtlSec)} (default)`), () => {});
+  const element = make('div', {}, form, place);
+  const refresh = watchInvites(host, element, ({ invites, defaultTtlSec }) => {
+    put(ttl.options[0], `${lifetime(defaultTtlSec)} (default)`);
+    onList?.(invites);
+  });
   addEventListener('invited', show, { signal: host.signal });
   recall();
   const timer = setInterval(tell, 1000);
   host.signal.addEventListener('abort', () => clearInterval(timer), { once: true });
   show();
   if (isAtOnce && made === null) invite(true);
-  return make('div', {}, form, place);
+  return { element, refresh };
 };
 
 /**
- * Describes how long an invite remains valid.
- * @param {number} endsAt
+ * Formats an invite's remaining time: `55 min left`, `30 days left`.
+ * @param {number} ms
  */
-export const openFor = (endsAt) => {
-  const minutes = Math.ceil((endsAt - Date.now()) / 60000);
-  return minutes > 0 ? `Open for another ${counted(minutes, 'minute')}` : 'This invite has expired. Create a new one.';
+export const timeLeft = (ms) => {
+  const minutes = Math.max(0, Math.ceil(ms / 60000));
+  if (minutes < 120) return `${minutes} min left`;
+  return minutes < 2880 ? `${Math.round(minutes / 60)} h left` : `${Math.round(minutes / 1440)} days left`;
 };

@@ -10,6 +10,7 @@ const ROWS = 20;
 /** The most rows that are shown for one generator. */
 const MAX_GENERATED = 5;
 const MAX_COLUMNS = 30;
+const MAX_INPUT_COLUMNS = 4;
 const MAX_CELL_CHARS = 200;
 const POLL_MS = 1000;
 /** A finished job is still polled, because its failed items may be retried. */
@@ -21,9 +22,8 @@ const ENDED_POLL_MS = 3000;
 // Not every browser has `rawJSON`; those show long integers rounded.
 const json = /** @type {any} */ (JSON);
 
-/** @param {string} text
- * @returns {Line} */
-const lineOf = (text) =>
+/** @param {string} text */
+const parsed = (text) =>
   json.parse(text, (/** @type {string} */ _, /** @type {unknown} */ value, /** @type {any} */ context) =>
     typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && context ? json.rawJSON(context.source) : value);
 
@@ -56,22 +56,38 @@ const cellsOf = (host, { index, name, value, error, note }, names) => {
   const wide = { colSpan: Math.max(names.length, 1), dir: 'auto' };
   const content = (/** @type {unknown} */ it) => (isOutput(it) ? preview(host, it, name ?? String(index)) : textOf(it));
   if (note) return [make('td.hint', wide, note)];
-  if (error) return [make('td.mono.error', wide, short(`${error.type}: ${error.message}${error.line ? ` (line ${error.line})` : ''}`))];
+  if (error) return [make('td.failed', wide, 'failed')];
   if (!hasMembers(value) || names.length === 0) return [make('td.mono', wide, isText(value) ? textPreview(value) : content(value ?? null))];
   return names.map((column) => make('td.mono', { dir: 'auto' }, Object.hasOwn(value, column) ? content(value[column]) : ''));
 };
 
 /**
- * The names of a page's items, if they are the files of a directory.
- * @param {import('{{sibling:parts.js}}').Host} host
- * @param {string} dataset
- * @param {number} from
- * @returns {Promise<(string | undefined)[]>}
+ * An error gets a row of its own, so that it is in view however wide the table is.
+ * @param {NonNullable<Line['error']>} error
+ * @param {number} colSpan
  */
-const fileNames = async (host, dataset, from) => {
-  const { items } = await call(host, `datasets/${dataset}/items?from=${from}&limit=${ROWS}`).catch(() => ({ items: [] }));
-  return items.map((/** @type {any} */ item) => (item?.file?.$file && typeof item.name === 'string' ? item.name : undefined));
-};
+const errorRow = ({ type, message, line }, colSpan) =>
+  make('tr', {}, make('td', { colSpan }, make('p.mono.error', { dir: 'auto' }, short(`${type}: ${message}`) + (line ? ` (line ${line})` : ''))));
+
+/**
+ * The name of an item that is a file of a directory.
+ * @param {any} item
+ * @returns {string | undefined}
+ */
+const fileName = (item) => (item?.file?.$file && typeof item.name === 'string' ? item.name : undefined);
+
+/**
+ * The input columns of any other item.
+ * @param {any} item
+ * @returns {Record<string, unknown>}
+ */
+const inputOf = (item) => (item === undefined || fileName(item) ? {} : hasMembers(item) ? item : { Input: item });
+
+/**
+ * Whether an archive would hold the value as a file of its own kind.
+ * @param {any} value
+ */
+const isFileLike = (value) => isOutput(value) || typeof value === 'string' || (hasMembers(value) && Object.values(value).some(isOutput));
 
 /**
  * Returns a function that makes the table of a page. It keeps the rows that have not changed, so that their previews
@@ -81,15 +97,18 @@ const fileNames = async (host, dataset, from) => {
 const tables = (host) => {
   /** @type {Map<string, HTMLElement[]>} */
   let made = new Map();
-  return (/** @type {Line[]} */ lines, /** @type {(index: number) => string | undefined} */ nameOf) => {
+  return (/** @type {Line[]} */ lines, /** @type {(index: number) => unknown} */ itemOf) => {
     const values = lines.flatMap(rowsOf).map(({ value }) => value);
     const names = [...new Set(values.flatMap((value) => (hasMembers(value) ? Object.keys(value) : [])))].slice(0, MAX_COLUMNS);
-    const heads = ['Item', ...(names.length > 0 ? names : ['Result'])];
+    const inputs = [...new Set(lines.flatMap(({ index }) => Object.keys(inputOf(itemOf(index)))))].slice(0, MAX_INPUT_COLUMNS);
+    const heads = ['Item', ...inputs, ...(names.length > 0 ? names : ['Result'])];
     made = new Map(lines.map((line) => {
-      const name = nameOf(line.index);
-      const key = JSON.stringify([line.index, name, line.error, names]);
+      const [name, input] = [fileName(itemOf(line.index)), new Map(Object.entries(inputOf(itemOf(line.index))))];
+      const key = JSON.stringify([line.index, name, line.error, heads]);
       return [key, made.get(key) ?? rowsOf(line).map((row) =>
-        make('tr', {}, make('td.hint', { dir: 'auto' }, name ? short(name) : count(line.index)), ...cellsOf(host, { ...row, name }, names)))];
+        make('tr', {}, make('td.hint', { dir: 'auto' }, name ? short(name) : count(line.index)),
+          ...inputs.map((column) => make('td.input', { dir: 'auto' }, textOf(input.get(column)))),
+          ...cellsOf(host, { ...row, name }, names))).concat(line.error ? errorRow(line.error, heads.length) : [])];
     }));
     return make('table', {},
       make('thead', {}, make('tr', {}, ...heads.map((name) => make('th', { scope: 'col', dir: 'auto' }, short(name) || '""')))),
@@ -104,6 +123,7 @@ export default (root, host) => {
   /** @type {Line[]} */
   let lines = [];
   let known = '';
+  let hasFiles = false;
   const summary = make('p.hint');
   const table = make('div.scroll', { tabIndex: 0, role: 'region', 'aria-label': 'Results of the items' });
   const earlier = make('button', { type: 'button', onclick: () => turn(-1) }, 'Earlier');
@@ -121,16 +141,19 @@ export default (root, host) => {
     const current = `${from} ${isOver} ${shards.failed}`;
     if (current !== known || (lines.length < ROWS && !isOver)) {
       const text = await (await ask(host, `jobs/${host.about}/results?from=${from}&limit=${ROWS}`)).text();
-      lines = text.split('\n').filter(Boolean).map(lineOf);
-      const names = items && lines.length > 0 ? await fileNames(host, items, from) : [];
+      lines = text.split('\n').filter(Boolean).map(parsed);
+      // The dataset may be deleted, or belong to another key.
+      const page = items && lines.length > 0 && await ask(host, `datasets/${items}/items?from=${from}&limit=${ROWS}`).catch(() => undefined);
+      const inputs = page ? parsed(await page.text()).items : [];
       known = current;
-      table.replaceChildren(tableOf(lines, (index) => names[index - from]));
+      hasFiles ||= inputs.some(fileName) || lines.flatMap(rowsOf).some(({ value }) => isFileLike(value));
+      table.replaceChildren(tableOf(lines, (index) => inputs[index - from]));
     }
     const failed = shards.failed > 0 ? `; ${count(shards.failed)} failed` : '';
-    put(summary, `${counted(shards.completed, 'result')}${isOver ? '' : ' so far'}, in the order of the file${failed}.`);
+    put(summary, `${counted(shards.completed - shards.failed, 'result')}${isOver ? '' : ' so far'}, in the order of the file${failed}.`);
     if (items) table.id = isOver ? 'result' : 'results-so-far';
     summary.hidden = !items;
-    archive.hidden = !isOver || shards.failed === shards.total;
+    archive.hidden = !isOver || !hasFiles || shards.failed === shards.total;
     section.hidden = lines.length === 0 && from === 0;
     paging.hidden = shards.total <= ROWS;
     earlier.disabled = from === 0;

@@ -1,8 +1,9 @@
-// The "Jobs" view: a paginated list with filters, search, and actions on the selected jobs.
+// The "Jobs" view: a paginated list of jobs and scripts, with filters, search, and actions on the selected ones.
 
-import { call, explain, now, watch } from '{{sibling:calls.js}}';
+import { call, explain, may, mayControl, watch } from '{{sibling:calls.js}}';
 import { confirmed, keyed, make, put, to } from '{{sibling:dom.js}}';
-import { ago, count, counted, duration, nameOf, statusOf, waitReason } from '{{sibling:words.js}}';
+import { listRows } from '{{sibling:job-list.js}}';
+import { ago, count, counted, duration, nameOf, waitReason } from '{{sibling:words.js}}';
 
 const EVERY_MS = 2000;
 /** A filtered list is polled less often, because the server scans many jobs for it. */
@@ -14,7 +15,7 @@ const FILTERS = [
   ['', 'All'], ['unfinished', 'Active'], ['paused', 'Paused'], ['done', 'Done'], ['failed', 'Failed'], ['cancelled', 'Stopped'],
 ];
 
-const isOver = (/** @type {any} */ job) => job.status === 'done' || job.status === 'failed';
+const isOver = (/** @type {any} */ job) => job.isOver;
 const isSharded = (/** @type {any} */ job) => job.executionModel === 'sharded';
 
 /**
@@ -22,7 +23,7 @@ const isSharded = (/** @type {any} */ job) => job.executionModel === 'sharded';
  * @param {{ type: string, fields?: string[], field?: string } | undefined} reducer
  */
 const reducerOf = (reducer) => {
-  if (!reducer) return '';
+  if (!reducer || reducer.type === 'collect') return '';
   const fields = reducer.fields ?? (reducer.field === undefined ? [] : [reducer.field]);
   return fields.length > 0 ? `${reducer.type} of ${fields.join(', ')}` : reducer.type;
 };
@@ -41,8 +42,8 @@ const ACTIONS = [
       return `A stopped job cannot be resumed.${lost}`;
     },
   },
-  { id: 'retry', name: 'Retry failed shards', can: (/** @type {any} */ job) => isOver(job) && isSharded(job) && job.task.shards?.failed > 0 },
-  { id: 'delete', name: 'Delete', can: isOver, loss: () => 'Their results are deleted as well.' },
+  { id: 'retry', name: 'Retry failed shards', can: (/** @type {any} */ job) => isOver(job) && !job.sessionId && job.task.shards?.failed > 0 },
+  { id: 'delete', name: 'Delete', can: (/** @type {any} */ job) => isOver(job) || job.status === 'idle' || job.status === 'lost', loss: () => 'Their results are deleted as well.' },
 ];
 
 /** @param {{ group?: string, verifyOn?: string, private?: boolean }} task */
@@ -63,13 +64,13 @@ export default (root, host) => {
   const change = make('a.button', { id: 'change-chosen' }, 'Change and run');
   const said = make('p', { role: 'status' });
   const bar = make('div.chosen', { hidden: true }, said, make('div.actions', {}, change, ...actionButtons));
-  const all = make('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
+  const all = make('input', { type: 'checkbox', hidden: !may('submit'), 'aria-label': 'Select all on this page', onchange: () => {
     chosen.clear();
-    if (all.checked) for (const job of shown) chosen.set(job.jobId, job);
+    if (all.checked) for (const job of shown) chosen.set(job.id, job);
     show(shown);
   } });
   const body = make('tbody');
-  const heads = ['Job', 'State', 'Shards', 'Devices', 'Submitted', 'Took'].map((name) => make('th', { scope: 'col' }, name));
+  const heads = ['Job', 'State', 'Progress', 'Devices', 'Submitted', 'Took'].map((name) => make('th', { scope: 'col' }, name));
   const table = make('table.list', { id: 'jobs' }, make('thead', {}, make('tr', {}, make('th', {}, all), ...heads)), body);
   const none = make('p.hint', { id: 'no-jobs', hidden: true });
   const wrong = make('p.error', { role: 'alert' });
@@ -78,7 +79,7 @@ export default (root, host) => {
   root.append(make('section', { 'aria-labelledby': 'jobs-title' },
     make('div.heading', {},
       make('h2', { id: 'jobs-title', tabIndex: -1 }, 'Jobs'),
-      make('a.button.primary', { href: to('new') }, 'New job')),
+      may('submit') && make('a.button.primary', { href: to('new') }, 'New job')),
     make('div.filters', {},
       make('nav.chips', { 'aria-label': 'Which jobs' }, ...filters),
       make('label.visually-hidden', { htmlFor: 'search' }, 'Search'), search),
@@ -100,51 +101,49 @@ export default (root, host) => {
     const jobs = [...chosen.values()];
     bar.hidden = jobs.length === 0;
     put(said, `${counted(jobs.length, 'job')} chosen`);
-    change.hidden = jobs.length !== 1 || jobs[0].task.op === 'add';
-    if (!change.hidden) change.href = to(`new/${jobs[0].jobId}`);
-    actionButtons.forEach((button, at) => { button.hidden = !jobs.some(ACTIONS[at].can); });
-    all.checked = shown.length > 0 && shown.every((job) => chosen.has(job.jobId));
+    change.hidden = jobs.length !== 1 || jobs[0].task.op !== 'run_js' || 'sessionId' in jobs[0];
+    if (!change.hidden) change.href = to(`new/${jobs[0].id}`);
+    actionButtons.forEach((button, at) => { button.hidden = !jobs.filter(mayControl).some(ACTIONS[at].can); });
+    all.checked = shown.length > 0 && shown.every((job) => chosen.has(job.id));
     all.indeterminate = !all.checked && jobs.length > 0;
   };
 
   const row = (/** @type {any} */ first) => {
-    const box = make('input', { type: 'checkbox', onchange: () => {
-      if (box.checked) chosen.set(first.jobId, first);
-      else chosen.delete(first.jobId);
+    const box = make('input', { type: 'checkbox', hidden: !may('submit'), onchange: () => {
+      if (box.checked) chosen.set(first.id, first);
+      else chosen.delete(first.id);
       mark();
     } });
-    const name = make('a', { href: to(`jobs/${first.jobId}`), dir: 'auto' });
+    const name = make('a', { href: to(first.view), dir: 'auto' });
     const state = make('span.state');
-    const progress = make('progress', { 'aria-label': 'Shards done' });
+    const progress = make('progress', { 'aria-label': 'Progress' });
     const shards = make('span');
     const [workers, age, took] = ['Devices', 'Submitted', 'Took'].map((name) => make('td', { 'data-label': name }));
     const by = make('span.hint.wraps');
     return {
       element: make('tr', {},
-        make('td', {}, box), make('td', {}, name, by), make('td', {}, state), make('td', { 'data-label': 'Shards' }, progress, shards), workers, age, took),
+        make('td', {}, box), make('td', {}, name, by), make('td', {}, state), make('td', { 'data-label': 'Progress' }, progress, shards), workers, age, took),
       update: (/** @type {any} */ job) => {
         first = job;
         put(name, nameOf(job));
         box.ariaLabel = `Choose ${nameOf(job)}`;
-        box.checked = chosen.has(job.jobId);
-        if (box.checked) chosen.set(job.jobId, job);
-        put(by, [reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job)].filter(Boolean).join(' · '));
-        put(state, statusOf(job));
-        state.dataset.is = statusOf(job);
-        const counts = job.task.shards;
-        progress.hidden = (!counts && job.progress === undefined) || isOver(job);
-        progress.max = counts?.total ?? 1;
-        progress.value = job.progress === undefined ? counts?.completed ?? 0 : job.progress * progress.max;
-        const failed = counts?.failed > 0 ? `, ${count(counts.failed)} failed` : '';
-        put(shards, counts ? `${count(counts.completed)} of ${count(counts.total)}${failed}` : '–');
+        box.checked = chosen.has(job.id);
+        if (box.checked) chosen.set(job.id, job);
+        put(by, [job.calls && 'script', reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job)].filter(Boolean).join(' · '));
+        put(state, job.state);
+        state.dataset.is = job.state;
+        progress.hidden = job.finished === undefined || isOver(job);
+        progress.value = job.finished ?? 0;
+        put(shards, job.counts || '–');
+        shards.classList.toggle('error', job.calls?.raised > 0);
         put(workers, job.workers === undefined ? '–' : count(job.workers));
-        const [from, until] = [Date.parse(job.createdAt), isOver(job) ? Date.parse(job.updatedAt) : job.seenAt];
+        const [from, until] = [Date.parse(job.createdAt), ['queued', 'running'].includes(job.status) ? job.seenAt : Date.parse(job.updatedAt)];
         put(age, ago(job.seenAt - from));
         put(took, duration(Math.max(0, until - from)));
       },
     };
   };
-  const fill = keyed(body, (/** @type {any} */ job) => job.jobId, row);
+  const fill = keyed(body, (/** @type {any} */ job) => job.id, row);
 
   const show = (/** @type {any[]} */ jobs) => {
     shown = jobs;
@@ -162,11 +161,9 @@ export default (root, host) => {
     }
     if (document.activeElement !== search) search.value = query.get('q') ?? '';
     const isSearch = query.has('q') || query.has('status');
-    query.set('limit', String(PAGE));
-    const response = await call(host, `jobs?${query}`);
-    const seenAt = now();
-    show(response.jobs.map((/** @type {any} */ job) => ({ ...job, seenAt })));
-    none.hidden = response.jobs.length > 0;
+    const response = await listRows(host, PAGE, Object.fromEntries(query));
+    show(response.rows);
+    none.hidden = response.rows.length > 0;
     table.hidden = !none.hidden;
     put(none, isSearch ? 'No job matches.' : 'No job yet.');
     newest.hidden = !query.has('after');
@@ -177,15 +174,15 @@ export default (root, host) => {
   });
 
   const act = async (/** @type {typeof ACTIONS[number]} */ action) => {
-    const jobs = [...chosen.values()].filter(action.can);
+    const jobs = [...chosen.values()].filter(mayControl).filter(action.can);
     const what = jobs.length === 1 ? nameOf(jobs[0]) : counted(jobs.length, 'job');
     if (action.loss && !(await confirmed(`${action.name} ${what}?`, action.loss(jobs), action.name))) return;
     put(wrong, '');
-    for (const { jobId } of jobs) {
+    for (const { id, path } of jobs) {
       try {
-        if (action.id === 'delete') await call(host, `jobs/${jobId}`, 'DELETE');
-        else await call(host, `jobs/${jobId}/${action.id}`, 'POST');
-        chosen.delete(jobId);
+        if (action.id === 'delete') await call(host, path, 'DELETE');
+        else await call(host, `${path}/${action.id}`, 'POST');
+        chosen.delete(id);
       } catch (thrown) {
         put(wrong, explain(thrown));
       }

@@ -3,7 +3,7 @@
 // The form itself, and the request that it builds, are in Rust (`src/components/form_exports.rs`).
 
 import { ask, call, explain } from '{{sibling:calls.js}}';
-import { current_request, check_args, load_request, show_code_error } from '{{sibling:client.js}}';
+import { current_request, check_args, is_default_code, load_request, show_code_error } from '{{sibling:client.js}}';
 import { commandsOf } from '{{sibling:commands.js}}';
 import { copy } from '{{sibling:copying.js}}';
 import { directoryField } from '{{sibling:directory-input.js}}';
@@ -111,9 +111,11 @@ const trial = (host) => {
     } catch (thrown) {
       put(place, explain(thrown));
     }
+    // The button may be far above, in the sticky bar.
+    place.scrollIntoView({ block: 'nearest' });
     button.ariaDisabled = 'false';
   };
-  element('submit').after(button);
+  element('submit').nextElementSibling?.after(button);
 };
 
 // ---- Commands ----------------------------------------------------------------------------------
@@ -157,7 +159,7 @@ const commands = (host) => {
 // ---- Explanations of the form's terms ----------------------------------------------------------
 
 const MEANINGS = [
-  'Units are the size of the work, in whatever the program counts: samples, numbers, tiles. Each shard finds its share in __BRAIN__.units and __BRAIN__.offset, or as arguments in Python.',
+  'Units are the size of the work, in whatever the program counts: samples, numbers, tiles. Each shard gets its share as units and offset: in the second argument of a JavaScript module, or as arguments in Python.',
   'Added up: the named fields of what the shards return are summed.',
   'Averaged: their mean over all shards. Counted: how many shards there were.',
   'Collected: what each shard returns is kept, in the order of the shards. Tiles of a picture become one.',
@@ -182,7 +184,7 @@ export default async (root, host) => {
   whenResting('args', host, check_args);
   element('language').addEventListener('change', async () => {
     const [language, code] = [element('language').value, element('code').value];
-    const request = await starter(language, code);
+    const request = await starter(language, is_default_code(code) && language !== 'javascript' ? '' : code);
     if (request === undefined || host.signal.aborted) return;
     if (element('language').value === language && element('code').value === code) load_request(request);
   });

@@ -3,7 +3,7 @@
 import { follow } from '{{sibling:calls.js}}';
 import { deviceOffers } from '{{sibling:device-offers.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
-import { latest, openFor } from '{{sibling:invite.js}}';
+import { grants, latest, onlyHere, timeLeft, watchInvites, whyClosed } from '{{sibling:invite.js}}';
 import { counted, duration } from '{{sibling:words.js}}';
 
 const MAX_SHOWN = 60;
@@ -14,19 +14,24 @@ export default (root, host) => {
   if (!invite) return location.replace(to('invites'));
   const number = make('p.joined', { id: 'joined-count', role: 'status' });
   const together = make('p', { id: 'together' });
-  const list = make('ul', { id: 'joined' });
+  const list = make('ul', { id: 'joined', 'aria-label': 'Connected devices' });
   const left = make('p.hint');
   const whole = make('button', { type: 'button', id: 'whole-screen', onclick: () => root.requestFullscreen?.() }, 'Full screen');
   whole.hidden = !root.requestFullscreen;
   const address = invite.typedAt.replace(/^https?:\/\//, '');
+  const code = make('div.code', {}, invite.qr && make('img', { src: invite.qr, alt: `QR code of ${invite.handy}`, id: 'room-qr' }));
+  const steps = make('div', {},
+    invite.isOnlyHere && onlyHere(),
+    invite.group && grants(invite.group),
+    make('p', {}, 'Scan the code, or open'),
+    make('p.address', { id: 'room-address' }, address),
+    invite.words && make('p', {}, 'and type'),
+    invite.words && make('p.phrase', { id: 'room-words' }, ...invite.words.split(' ').map((word) => make('span', {}, word))));
   root.append(
-    make('div.code', {}, invite.qr && make('img', { src: invite.qr, alt: `QR code of ${invite.handy}`, id: 'room-qr' })),
+    code,
     make('div.way', {},
       make('h2', { tabIndex: -1, id: 'room-title' }, 'Lend your device'),
-      make('p', {}, 'Scan the code, or open'),
-      make('p.address', { id: 'room-address' }, address),
-      invite.words && make('p', {}, 'and type'),
-      invite.words && make('p.phrase', { id: 'room-words' }, ...invite.words.split(' ').map((word) => make('span', {}, word))),
+      steps,
       number, together, list, left,
       make('div.actions', {}, whole, make('a.button', { href: to('invites'), id: 'leave-room' }, 'Back'))),
   );
@@ -57,13 +62,15 @@ export default (root, host) => {
   follow(host, root, 'metrics/cluster?limit=500', ({ workers }) => {
     /** @type {any[]} */
     const rows = workers.workers;
-    const names = rows.filter((it) => it.connected).map((it) => it.workerId);
+    const names = rows.filter((it) => it.connected && it.group === invite.group).map((it) => it.workerId);
     before ??= new Set(names);
     const isNew = (/** @type {string} */ name) => !before?.has(name);
     ids = [...names.filter(isNew), ...names.filter((name) => !isNew(name))];
     show();
-    const joined = workers.totals.workersConnected;
-    put(number, joined === 0 ? 'Nobody has joined yet' : `${counted(joined, 'device')} joined`);
-    put(left, openFor(invite.endsAt));
+  });
+  watchInvites(host, make('div'), (_, own) => {
+    put(number, own?.uses ? `${counted(own.uses, 'device')} joined with this invite` : 'Nobody has joined with this invite yet');
+    code.hidden = steps.hidden = whyClosed() !== undefined;
+    put(left, whyClosed() ?? `Invite: ${timeLeft(invite.endsAt - Date.now())}`);
   });
 };

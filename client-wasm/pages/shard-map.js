@@ -12,9 +12,10 @@ const MOST_HEIGHT = 340;
 
 /**
  * @param {AbortSignal} signal
+ * @param {(workerId: string) => string} nameOf
  * @returns {{ element: HTMLElement, show: (seen: any) => void }}
  */
-export const shardMap = (signal) => {
+export const shardMap = (signal, nameOf) => {
   const canvas = make('canvas', { tabIndex: 0, role: 'img', id: 'shard-map' });
   const field = make('div.field', {}, canvas);
   const told = make('p.hint', { id: 'shard-told', role: 'status' });
@@ -95,9 +96,11 @@ export const shardMap = (signal) => {
     const { map, workers } = seen.tally;
     const { total, completed, failed } = seen.shards;
     canvas.ariaLabel = `${count(completed)} of ${counted(total, 'shard')} done, ${count(failed)} failed. Use the arrow keys to inspect each cell.`;
+    const idle = seen.endedAt === null ? 'waiting' : 'not finished';
+    put(legend.lastChild.lastChild, idle);
     put(summary, map.shardsPerCell > 1 ? `Each cell stands for ${counted(map.shardsPerCell, 'shard')}.` : '');
     if (chosen < 0 || chosen >= cells) {
-      put(told, 'Point at a cell to see what is in it.');
+      put(told, 'Select a cell to see its shards.');
       return;
     }
     const [from, to] = shardsOf(chosen);
@@ -105,10 +108,10 @@ export const shardMap = (signal) => {
     if (map.shardsPerCell === 1) {
       const runs = seen.running.find((/** @type {any} */ it) => it.shard === from);
       const by = workers[(map.worker[chosen] ?? 0) - 1]?.workerId;
-      const state = done === 0
-        ? runs ? `runs on ${runs.workerId} for ${duration(runs.runMs)}, attempt ${runs.attempt}`
-          : from < seen.handedOut && seen.endedAt === null ? 'is with a device' : 'waits'
-        : `${lost > 0 ? 'failed' : 'done'}${by ? ` by ${by} in ${duration(ms)}` : ''}`;
+      const state = done + lost === 0
+        ? runs ? `runs on ${nameOf(runs.workerId)} for ${duration(runs.runMs)}, attempt ${runs.attempt}${runs.progress ? `, ${Math.floor(100 * runs.progress)} % done` : ''}`
+          : from < seen.handedOut && seen.endedAt === null ? 'is with a device' : `is ${idle}`
+        : `${lost > 0 ? 'failed' : 'done'}${by ? ` by ${nameOf(by)} in ${duration(ms)}` : ''}`;
       put(told, `Shard ${count(from)} ${state}.`);
       return;
     }

@@ -7,6 +7,7 @@ const MODULES = [
   [() => import('{{later:packages.js}}'), 'withPackages'],
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
   [() => import('{{later:blobs.js}}'), 'readBlob'],
+  [() => import('{{later:dom.js}}'), 'confirmed'],
 ];
 
 /**

@@ -57,12 +57,12 @@ export const left = (ms) => {
 };
 
 /**
- * Returns a job's status in one word.
- * @param {{ status: string, controlState: string, waiting?: string, task?: any, totalShards?: number, failedShards?: number }} job
+ * Returns a job's status in one or two words.
+ * @param {{ status: string, controlState: string, waiting?: string, task?: any }} job
  */
-export const statusOf = ({ status, controlState, waiting, task, totalShards, failedShards }) => {
-  const { total, failed } = task?.shards ?? { total: totalShards, failed: failedShards };
-  if (status === 'done' && failed > 0 && failed === total) return 'failed';
+export const statusOf = ({ status, controlState, waiting, task }) => {
+  const { total, failed } = task?.shards ?? {};
+  if (status === 'done' && failed > 0) return failed === total ? 'failed' : 'partly failed';
   if (status === 'failed' && controlState === 'cancelled') return 'stopped';
   if (status === 'running' || status === 'queued') return controlState === 'paused' ? 'paused' : waiting ? 'waiting' : status;
   return status;
@@ -72,7 +72,7 @@ export const statusOf = ({ status, controlState, waiting, task, totalShards, fai
  * @param {{ status: string, controlState: string, waiting?: string }} job */
 export const waitReason = (job) => {
   if (statusOf(job) !== 'waiting') return '';
-  return `Waiting for ${job.waiting === 'no worker' ? 'a device: none is connected' : job.waiting}`;
+  return `Waiting for ${job.waiting === 'no worker' ? 'a device: none is connected' : job.waiting}`.replaceAll('`', '"');
 };
 
 /**
@@ -82,5 +82,5 @@ export const waitReason = (job) => {
 export const nameOf = (job) => {
   const task = job.task ?? job;
   if (task.op === 'add') return `${task.a} + ${task.b}`;
-  return task.name ?? `Script ${job.jobId.slice(0, 8)}`;
+  return task.name ?? `Job ${job.jobId.slice(0, 8)}`;
 };

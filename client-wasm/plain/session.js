@@ -69,7 +69,7 @@ export const close = (hint = 'This key is not accepted.') => {
 export const whenOpen = (opened) => {
   const attempt = async () => {
     try {
-      await get('auth/check');
+      document.body.dataset.role = (await get('auth/check')).role ?? 'admin';
     } catch (thrown) {
       if (thrown instanceof Refusal && thrown.status === 401) return close(thrown.hint);
       show(false);

@@ -6,7 +6,7 @@ mod data;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use shared::api::Members;
+use shared::api::{AuthCheck, Members};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
 use web_sys::{Blob, Response};
@@ -23,8 +23,14 @@ use crate::state::{JobAction, Key};
 /// Reading of a job's response stops after this many bytes, and only the beginning of its result is shown.
 const MAX_SHOWN_BYTES: usize = 4 * 1024 * 1024;
 
-pub(crate) async fn check_key(key: &Key) -> Result<(), CallError> {
-    send(key.into(), "api/auth/check", None).await.map(|_| ())
+pub(crate) async fn check_key(key: &Key) -> Result<AuthCheck, CallError> {
+    get(key.into(), "api/auth/check").await
+}
+
+pub(crate) async fn delete(key: &Key, path: &str) -> Result<(), CallError> {
+    call::send_as("DELETE", key.into(), path, None)
+        .await
+        .map(|_| ())
 }
 
 /// Fetches the body with which the job was submitted.
@@ -103,9 +109,9 @@ pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec
     Ok(bytes)
 }
 
-/// Fetches the job's state with its whole result, as a blob to save.
-pub(crate) async fn job_file(key: &Key, id: JobId) -> Result<Blob, CallError> {
-    let response = send(key.into(), &format!("api/jobs/{id}"), None).await?;
+/// Fetches a response as a blob to save.
+pub(crate) async fn file(key: &Key, path: &str) -> Result<Blob, CallError> {
+    let response = send(key.into(), path, None).await?;
     read_blob(&response).await.ok_or(CallError::Unreachable)
 }
 
@@ -115,10 +121,18 @@ pub(crate) async fn read_blob(response: &Response) -> Option<Blob> {
     Some(blob.unchecked_into())
 }
 
+pub(crate) async fn text(key: &Key, path: &str) -> Result<String, CallError> {
+    fetch_text(key.into(), path, None).await
+}
+
 async fn get<T: DeserializeOwned>(caller: Caller<'_>, path: &str) -> Result<T, CallError> {
     parse_response(&fetch_text(caller, path, None).await?)
 }
 
-async fn post<T: DeserializeOwned>(key: &Key, path: &str, body: &str) -> Result<T, CallError> {
+pub(crate) async fn post<T: DeserializeOwned>(
+    key: &Key,
+    path: &str,
+    body: &str,
+) -> Result<T, CallError> {
     parse_response(&fetch_text(key.into(), path, Some(Body::json(body))).await?)
 }

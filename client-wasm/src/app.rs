@@ -53,12 +53,14 @@ pub(crate) fn App() -> impl IntoView {
     Effect::new(move |_| browser::set_title(&title.get().unwrap_or_default()));
     let route = store.select(|state| state.route);
     let is_out = flag(move || is_in.with(Option::is_none));
+    let holder = store.select(|state| state.key().map(|_| status_text::holder(state)));
     let links: Vec<AnyView> = Route::MAIN
         .into_iter()
         .map(|to| {
             let current = text(move || (route.get().main() == to).then(|| "page".to_owned()));
+            let is_denied = flag(move || holder.with(|_| !store.peek(|state| state.may(to.needs()))));
             view! {
-                <a id=format!("to-{to}") href=browser::address(to) aria-current=current>{to.name()}</a>
+                <a hidden=is_denied id=format!("to-{to}") href=browser::address(to) aria-current=current>{to.name()}</a>
             }
             .into_any()
         })
@@ -67,6 +69,7 @@ pub(crate) fn App() -> impl IntoView {
         <header id="top">
             <h1 prop:textContent="Cluster"></h1>
             <nav id="views" aria-label="Views" hidden=is_out>{links}</nav>
+            <span class="hint" id="role" prop:textContent=holder></span>
             <button id="sign-out" hidden=is_out on:click=sign_out>"Sign out"</button>
         </header>
         {move || match (is_in.with(Option::is_some), is_returning.with(Option::is_some)) {

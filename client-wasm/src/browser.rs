@@ -12,6 +12,7 @@ use crate::route::Route;
 
 /// Time that the browser gets to start a download before the object URL is revoked.
 const SAVING: Duration = Duration::from_secs(60);
+pub(crate) const UNSAVED: &str = "The browser could not save the file.";
 
 pub(crate) fn now() -> UnixMillis {
     UnixMillis(js_sys::Date::now() as u64)
@@ -67,6 +68,12 @@ pub(crate) fn forget_file(id: &str) {
     }
 }
 
+/// Returns the value of the input or `<select>` `id`.
+pub(crate) fn value_of(id: &str) -> String {
+    let value = html_element(id).and_then(|it| js_sys::Reflect::get(&it, &"value".into()).ok());
+    value.and_then(|it| it.as_string()).unwrap_or_default()
+}
+
 fn file_field(id: &str) -> Option<HtmlInputElement> {
     html_element(id)?.dyn_into().ok()
 }
@@ -81,6 +88,18 @@ pub(crate) fn set_title(title: &str) {
     if let Some(document) = document() {
         document.set_title(title);
     }
+}
+
+/// Publishes a value to the JavaScript views.
+pub(crate) fn set_body_attribute(name: &str, value: &str) {
+    if let Some(body) = document().and_then(|document| document.body()) {
+        // This fails only for an invalid attribute name.
+        let _ = body.set_attribute(name, value);
+    }
+}
+
+pub(crate) fn is_hidden() -> bool {
+    document().is_some_and(|document| document.hidden())
 }
 
 /// Downloads `blob` as a file called `name`.

@@ -1,5 +1,6 @@
 //! Form contents and the requests that they produce.
 
+mod audience;
 mod command;
 mod draft;
 mod field;
@@ -7,6 +8,7 @@ mod job;
 mod key;
 mod request;
 
+pub use audience::audience;
 pub use draft::{Draft, is_example};
 pub use field::{Field, FieldError, item_example};
 pub use job::PROGRAMS;

@@ -98,7 +98,8 @@ pub fn bytes(number: u64) -> String {
     match number {
         0..1_000 => counted(number, "byte"),
         1_000..1_000_000 => format!("{} kB", tenths(number / 100)),
-        1_000_000.. => format!("{} MB", tenths(number / 100_000)),
+        1_000_000..1_000_000_000 => format!("{} MB", tenths(number / 100_000)),
+        1_000_000_000.. => format!("{} GB", tenths(number / 100_000_000)),
     }
 }
 

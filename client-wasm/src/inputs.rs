@@ -19,6 +19,8 @@ pub(crate) struct Inputs {
     pub(crate) upload_status: RwSignal<String>,
     /// Whether the forms have received the job that the address names for cloning.
     pub(crate) is_cloned: RwSignal<bool>,
+    /// The reason why that job could not be loaded.
+    pub(crate) clone_error: RwSignal<Option<String>>,
     /// Generation counter of file selections. An upload that finishes for an older one is ignored.
     choices: RwSignal<u32>,
     fields: [RwSignal<String>; Field::ALL.len()],
@@ -33,6 +35,7 @@ impl Default for Inputs {
             table: RwSignal::new(None),
             upload_status: RwSignal::default(),
             is_cloned: RwSignal::new(false),
+            clone_error: RwSignal::new(None),
             choices: RwSignal::new(0),
             fields: Field::ALL.map(|field| RwSignal::new(draft[field].clone())),
         }

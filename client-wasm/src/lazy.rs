@@ -25,3 +25,13 @@ fn call(name: &str, arguments: &[JsValue]) -> Result<Promise, JsValue> {
         .collect();
     dispatch.apply(&global, &arguments)?.dyn_into()
 }
+
+/// Asks the user to confirm a destructive `action`.
+pub(crate) async fn confirmed(question: &str, detail: &str, action: &str) -> bool {
+    let answer = call_lazy(
+        "confirmed",
+        &[question.into(), detail.into(), action.into()],
+    )
+    .await;
+    answer.is_some_and(|it| it.is_truthy())
+}

@@ -31,6 +31,7 @@ pub mod status_text;
 #[cfg(target_family = "wasm")]
 mod subscription;
 pub mod table;
+pub mod timeline;
 pub mod totals;
 
 #[cfg(target_family = "wasm")]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use leptos::prelude::{GetUntracked, Set};
 use leptos::task::spawn_local;
+use shared::api::{AuthCheck, KeyRole};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
@@ -22,11 +23,11 @@ use crate::table::Table;
 /// Checks a key with the server and signs in with it, or shows why that failed.
 pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered: bool) {
     match api::check_key(&key).await {
-        Ok(()) => {
+        Ok(check) => {
             if is_remembered {
                 storage::remember_key(&key);
             }
-            complete_sign_in(store, typed, key).await;
+            complete_sign_in(store, typed, key, check).await;
         }
         Err(error) => store.reject(error.message()),
     }
@@ -51,7 +52,7 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     store.suspend();
     while store.peek(|state| state.access == Access::Returning) {
         match api::check_key(&key).await {
-            Ok(()) => return complete_sign_in(store, typed, key).await,
+            Ok(check) => return complete_sign_in(store, typed, key, check).await,
             Err(error @ CallError::Unauthorized(_)) => return store.discard_key(error.message()),
             Err(error) => store.apply(Event::BackgroundFailed(error.message())),
         }
@@ -59,8 +60,12 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
     }
 }
 
-async fn complete_sign_in(store: Store, typed: Inputs, key: Key) {
+async fn complete_sign_in(store: Store, typed: Inputs, key: Key, check: AuthCheck) {
     storage::save_key(&key);
+    let role = check.role.unwrap_or(KeyRole::Admin);
+    browser::set_body_attribute("data-role", &role.to_string());
+    browser::set_body_attribute("data-key-name", check.key.as_deref().unwrap_or_default());
+    store.apply(Event::Identified(check.key.zip(check.role)));
     store.apply(Event::Recovered);
     store.apply(Event::SignedIn(key));
     prepare_view(store, typed).await;
@@ -102,6 +107,7 @@ async fn prepare_view(store: Store, typed: Inputs) {
     match route {
         Route::New | Route::CloneJob(_) => browser::focus("new-job"),
         Route::Job(_) => browser::focus("job-title"),
+        Route::Groups | Route::Keys | Route::Script(_) => browser::focus("view-title"),
         // JavaScript views move the focus themselves after rendering.
         Route::Home | Route::Jobs | Route::Devices | Route::Invites | Route::Room => {}
     }
@@ -126,14 +132,10 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
     if !is_wanted() {
         return;
     }
+    typed.clone_error.set(None);
     let request = match request {
         Ok(request) => request,
-        Err(error) => {
-            if let Some(why) = store.failed(error) {
-                store.apply(Event::BackgroundFailed(why));
-            }
-            return;
-        }
+        Err(error) => return typed.clone_error.set(store.failed(error)),
     };
     let Some(Source { dataset, file }) = typed.load_request(&request) else {
         return;

@@ -1,4 +1,8 @@
 //! The top-level pages: sign-in, and the views after it.
 
+mod groups;
+mod job;
+mod keys;
+mod script;
 pub(crate) mod sign_in;
 pub(crate) mod views;

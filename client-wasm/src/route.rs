@@ -3,7 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use shared::ids::JobId;
+use shared::api::KeyRole;
+use shared::ids::{ClientSessionId, JobId};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Route {
@@ -16,20 +17,26 @@ pub enum Route {
     CloneJob(JobId),
     Jobs,
     Job(JobId),
+    /// All calls of a client's script.
+    Script(ClientSessionId),
     Devices,
+    Groups,
     Invites,
+    Keys,
     /// The latest invite, shown large for an audience.
     Room,
 }
 
 impl Route {
     /// The routes in the navigation bar.
-    pub const MAIN: [Self; 5] = [
+    pub const MAIN: [Self; 7] = [
         Self::Home,
         Self::New,
         Self::Jobs,
         Self::Devices,
+        Self::Groups,
         Self::Invites,
+        Self::Keys,
     ];
 
     /// Parses a URL fragment; an unknown one is `Home`. A query after `?` is left to the view.
@@ -42,8 +49,11 @@ impl Route {
             ("jobs", Ok(id)) => Self::Job(id),
             ("new", Err(_)) => Self::New,
             ("jobs", Err(_)) => Self::Jobs,
+            ("scripts", _) => id.parse().map_or(Self::Jobs, Self::Script),
             ("devices", _) => Self::Devices,
             ("invites", _) => Self::Invites,
+            ("groups", _) => Self::Groups,
+            ("keys", _) => Self::Keys,
             ("room", _) => Self::Room,
             _ => Self::Home,
         }
@@ -56,8 +66,11 @@ impl Route {
             Self::New | Self::CloneJob(_) => "New job",
             Self::Jobs => "Jobs",
             Self::Job(_) => "Job",
+            Self::Script(_) => "Script",
             Self::Devices => "Devices",
             Self::Invites => "Invites",
+            Self::Groups => "Groups",
+            Self::Keys => "Keys",
             Self::Room => "Join in",
         }
     }
@@ -66,9 +79,29 @@ impl Route {
     pub const fn main(self) -> Self {
         match self {
             Self::CloneJob(_) => Self::New,
-            Self::Job(_) => Self::Jobs,
+            Self::Job(_) | Self::Script(_) => Self::Jobs,
             Self::Room => Self::Invites,
-            Self::Home | Self::New | Self::Jobs | Self::Devices | Self::Invites => self,
+            Self::Home
+            | Self::New
+            | Self::Jobs
+            | Self::Devices
+            | Self::Groups
+            | Self::Invites
+            | Self::Keys => self,
+        }
+    }
+
+    /// Returns the lowest role that can use the view.
+    pub const fn needs(self) -> KeyRole {
+        match self {
+            Self::Home
+            | Self::Jobs
+            | Self::Job(_)
+            | Self::Script(_)
+            | Self::Devices
+            | Self::Groups => KeyRole::Read,
+            Self::New | Self::CloneJob(_) => KeyRole::Submit,
+            Self::Invites | Self::Room | Self::Keys => KeyRole::Admin,
         }
     }
 }
@@ -82,8 +115,11 @@ impl fmt::Display for Route {
             Self::CloneJob(id) => write!(f, "new/{id}"),
             Self::Jobs => f.write_str("jobs"),
             Self::Job(id) => write!(f, "jobs/{id}"),
+            Self::Script(id) => write!(f, "scripts/{id}"),
             Self::Devices => f.write_str("devices"),
             Self::Invites => f.write_str("invites"),
+            Self::Groups => f.write_str("groups"),
+            Self::Keys => f.write_str("keys"),
             Self::Room => f.write_str("room"),
         }
     }
@@ -98,7 +134,8 @@ mod tests {
     #[test]
     fn routes_round_trip_through_the_url_fragment() {
         let id = ID.parse().unwrap();
-        let others = [Route::CloneJob(id), Route::Job(id), Route::Room];
+        let script = Route::Script(ClientSessionId::of("", "a"));
+        let others = [script, Route::CloneJob(id), Route::Job(id), Route::Room];
         for route in Route::MAIN.into_iter().chain(others) {
             assert_eq!(Route::of(&format!("#{route}")), route);
             assert!(Route::MAIN.contains(&route.main()));

@@ -5,6 +5,7 @@ mod outcome;
 
 use std::fmt;
 
+use shared::api::KeyRole;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
@@ -27,6 +28,8 @@ impl fmt::Debug for Key {
 #[derive(Debug, Clone, Default)]
 pub struct State {
     pub access: Access,
+    /// The name and role of a named key; `None` for `CLIENT_API_KEY`.
+    pub holder: Option<(String, KeyRole)>,
     pub job: Option<FollowedJob>,
     pub route: Route,
     /// The error of a background request, which means that the views may be out of date.
@@ -54,6 +57,8 @@ impl Default for Access {
 pub enum Event {
     /// A saved key, or the key in a link, is being checked.
     Returned,
+    /// The server named the holder of the key that is signing in.
+    Identified(Option<(String, KeyRole)>),
     SignedIn(Key),
     /// A sign-in failed, or the current key is no longer accepted.
     SignInRejected(String),
@@ -85,6 +90,7 @@ impl State {
     pub fn apply(&mut self, event: Event) {
         match event {
             Event::Returned => self.access = Access::Returning,
+            Event::Identified(holder) => self.holder = holder,
             Event::SignedIn(key) => self.access = Access::In(key),
             Event::SignInRejected(why) => {
                 self.access = Access::Out(Some(why));
@@ -119,6 +125,25 @@ impl State {
             Access::In(key) => Some(key),
             Access::Out(_) | Access::Returning => None,
         }
+    }
+
+    pub fn role(&self) -> KeyRole {
+        self.holder.as_ref().map_or(KeyRole::Admin, |it| it.1)
+    }
+
+    /// Whether the key has at least the role `needed`.
+    pub fn may(&self, needed: KeyRole) -> bool {
+        needed == KeyRole::Read || [needed, KeyRole::Admin].contains(&self.role())
+    }
+
+    /// Whether the key may pause, cancel or retry the work of the key named `owner`.
+    pub fn may_control(&self, owner: Option<&String>) -> bool {
+        let is_own = self.holder.as_ref().map(|it| &it.0) == owner;
+        self.may(if is_own {
+            KeyRole::Submit
+        } else {
+            KeyRole::Admin
+        })
     }
 
     /// Returns what remains to be fetched for job `id`; `None` if nothing does, or another job is being followed.

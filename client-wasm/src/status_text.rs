@@ -1,6 +1,8 @@
 //! Messages for the status and errors of a job.
 
-use shared::api::{Checked, ControlState, JobState, JobStatus, RunEnvelope, ShardCounts};
+use shared::api::{
+    CallCounts, Checked, ControlState, JobState, JobStatus, RunEnvelope, SessionStatus, ShardCounts,
+};
 use shared::ids::{Digest32, WorkerId};
 
 use crate::format;
@@ -44,6 +46,16 @@ pub fn status(job: &FollowedJob) -> String {
             let unit = if job.keeps_items() { "item" } else { "shard" };
             format!("Failed: no {unit} succeeded.")
         }
+        JobStatus::Done if job.failures() > 0 => {
+            let unit = if job.keeps_items() { "item" } else { "shard" };
+            format!(
+                "Finished, but {} failed.",
+                format::counted(job.failures(), unit)
+            )
+        }
+        JobStatus::Done if job.is_calls() => {
+            "Ended. Its results and exceptions went to the script that made these calls.".to_owned()
+        }
         JobStatus::Done => match job.outcome.as_deref() {
             None => "Done. The result is on its way.".to_owned(),
             Some(Outcome::Run(run)) if !run.ok => "The script failed.".to_owned(),
@@ -56,6 +68,27 @@ pub fn status(job: &FollowedJob) -> String {
             ) => "Done.".to_owned(),
         },
     }
+}
+
+/// Describes a script's status, and the calls that gave no result.
+pub fn script(status: SessionStatus, calls: CallCounts) -> String {
+    let mut text = String::from(match status {
+        SessionStatus::Running => "Running.",
+        SessionStatus::Idle => "Waiting for the script's next call.",
+        SessionStatus::Done if calls.done == calls.submitted => "Done.",
+        SessionStatus::Done => "Ended.",
+        SessionStatus::Cancelled => "Cancelled.",
+        SessionStatus::Lost => "The script stopped reporting while calls were open.",
+    });
+    for (count, fate) in [
+        (calls.raised, "raised an exception"),
+        (calls.cancelled, "did not finish"),
+    ] {
+        if count > 0 {
+            text += &format!(" {} {fate}.", format::counted(count, "call"));
+        }
+    }
+    text
 }
 
 fn unfinished_status(state: &JobState, shards: Option<ShardCounts>) -> String {
@@ -95,7 +128,7 @@ fn waiting(why: &str) -> String {
         "devices to bring back their work" => {
             "Waiting for devices to reconnect with their shards after a server restart.".into()
         }
-        other => format!("Waiting for {other}."),
+        other => format!("Waiting for {}.", other.replace('`', "\"")),
     }
 }
 
@@ -173,9 +206,29 @@ pub fn job_error(error: &str) -> Option<String> {
         return None;
     }
     Some(match error.strip_prefix("reducer_error:") {
-        Some(why) => format!("The results could not be reduced: {why}"),
+        Some(why) => {
+            program_error(why).unwrap_or_else(|| format!("The results could not be reduced: {why}"))
+        }
         None => error.to_owned(),
     })
+}
+
+/// Extracts the error of the failed shard that caused a reducer's error.
+fn program_error(reducer_error: &str) -> Option<String> {
+    let (before, after) = reducer_error.split_once(" had failed with exit code ")?;
+    let shard: u64 = before.rsplit(' ').next()?.parse().ok()?;
+    let (_, message) = after.split_once(": ")?;
+    Some(format!(
+        "{message}\nThis error in shard {shard} ended the job."
+    ))
+}
+
+/// Names the key that is signed in, and its role.
+pub fn holder(state: &State) -> String {
+    match &state.holder {
+        Some((name, role)) => format!("{name} · {role} key"),
+        None => "admin key".to_owned(),
+    }
 }
 
 /// Describes a run's exit code.
@@ -297,6 +350,11 @@ mod tests {
     #[test]
     fn job_error_codes_become_messages() {
         assert_eq!(job_error("stopped_by_client"), None);
+        let typo = "reducer_error:field 'x' must be numeric. Shard 4 had failed with exit code 1: ReferenceError: y (line 2)";
+        assert_eq!(
+            job_error(typo).unwrap(),
+            "ReferenceError: y (line 2)\nThis error in shard 4 ended the job."
+        );
         assert_eq!(
             job_error("reducer_error:sum reducer field 'x' must be numeric.").unwrap(),
             "The results could not be reduced: sum reducer field 'x' must be numeric."

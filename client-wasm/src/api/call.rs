@@ -83,7 +83,17 @@ pub(super) async fn send(
     path: &str,
     body: Option<Body>,
 ) -> Result<Response, CallError> {
-    let request = request(caller, path, body).map_err(|_| {
+    let method = if body.is_some() { "POST" } else { "GET" };
+    send_as(method, caller, path, body).await
+}
+
+pub(super) async fn send_as(
+    method: &str,
+    caller: Caller<'_>,
+    path: &str,
+    body: Option<Body>,
+) -> Result<Response, CallError> {
+    let request = request(method, caller, path, body).map_err(|_| {
         // The browser rejects a key with characters that are invalid in a header.
         CallError::Unauthorized("This is not a valid API key.".to_owned())
     })?;
@@ -117,11 +127,16 @@ fn error_from(status: u16, body: Option<String>) -> CallError {
     }
 }
 
-fn request(caller: Caller<'_>, path: &str, body: Option<Body>) -> Result<Request, JsValue> {
+fn request(
+    method: &str,
+    caller: Caller<'_>,
+    path: &str,
+    body: Option<Body>,
+) -> Result<Request, JsValue> {
     let init = RequestInit::new();
     init.set_signal(caller.signal.as_ref());
+    init.set_method(method);
     if let Some(body) = &body {
-        init.set_method("POST");
         init.set_body(&body.value);
     }
     let request = Request::new_with_str_and_init(path, &init)?;

@@ -30,6 +30,12 @@ pub(crate) fn truth(is_true: impl Fn() -> bool + Send + Sync + 'static) -> Text 
     text(move || Some(is_true().to_string()))
 }
 
+/// Creates a view that is rendered again when a signal that `render` reads changes.
+pub(crate) fn dynamic(render: impl Fn() -> Option<AnyView> + Send + 'static) -> AnyView {
+    let render: Box<dyn Fn() -> Option<AnyView> + Send> = Box::new(render);
+    render.into_any()
+}
+
 /// The current error of a form: a message, and the field that it concerns, if any.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct FormErrors(RwSignal<Option<(Option<Field>, String)>>);
@@ -125,19 +131,34 @@ impl Fields {
         label: &'static str,
         values: &'static [(&'static str, &'static str)],
     ) -> AnyView {
+        let owned = move || {
+            values
+                .iter()
+                .map(|&(value, words)| (value.into(), words.into()))
+                .collect()
+        };
+        self.changing_choice(field, label, Box::new(owned))
+    }
+
+    /// Like [`Self::choice`], with options that depend on signals.
+    pub(crate) fn changing_choice(
+        self,
+        field: Field,
+        label: &'static str,
+        values: Box<dyn Fn() -> Vec<(String, String)> + Send + Sync>,
+    ) -> AnyView {
         let typed = self.typed.field(field);
-        // The value is bound before the options exist, so the current option is marked as `selected`.
-        let earlier = typed.get_untracked();
-        let options: Vec<AnyView> = values
-            .iter()
-            .map(|&(value, words)| {
-                let is_chosen = value == earlier;
-                view! { <option value=value selected=is_chosen prop:textContent=words></option> }
-                    .into_any()
-            })
-            .collect();
+        let options = dynamic(move || {
+            let chosen = typed.get();
+            // The value is bound before the options exist, so the current option is marked as `selected`.
+            let options = values().into_iter().map(|(value, words)| {
+                let is_chosen = value == chosen;
+                view! { <option value=value prop:selected=is_chosen prop:textContent=words></option> }.into_any()
+            });
+            Some(options.collect::<Vec<_>>().into_any())
+        });
         let input = view! {
-            <select id=field.id() bind:value=typed>{options}</select>
+            <select id=field.id() on:input=move |_| self.errors.clear_field(field) bind:value=typed>{options}</select>
         };
         self.labelled(field, label, "", input.into_any())
     }

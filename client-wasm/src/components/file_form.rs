@@ -10,6 +10,7 @@ use web_sys::File;
 
 use crate::api::{self, Submission};
 use crate::browser;
+use crate::components::audience::{audience_fields, audience_notice};
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
 use crate::components::command_form::command_fields;
@@ -20,6 +21,7 @@ use crate::components::submission::{over_items, submit};
 use crate::form::{Field, item_example};
 use crate::inputs::Inputs;
 use crate::local_run::run_item;
+use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
 
@@ -65,6 +67,7 @@ pub(crate) fn FileForm() -> impl IntoView {
             on:submit=on_submit
             on:dragover=move |event: DragEvent| event.prevent_default()
             on:drop=drop
+            on:change=move |_| storage::save_draft(&typed.peek())
             novalidate
         >
             <label for=FILE>"A file, chosen or dropped here: a table (CSV, Excel), JSON or lines of text"</label>
@@ -163,11 +166,13 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
             {fields.choice(Field::ItemLanguage, "Language", &[("javascript", "JavaScript"), ("python", "Python"), ("wasm", "Compiled (WebAssembly)")])}
             <div hidden=is_command>{fields.area(Field::ItemArgs, "Args (JSON), the same for all items", "1")}</div>
         </div>
-        <div hidden=is_compiled>
+        <div class="code" hidden=is_compiled>
             {code_field(fields, Field::ItemCode, label, "8", language)}
         </div>
         <div hidden=is_source>{command_fields(store, fields)}</div>
         {kept(fields)}
+        {audience_fields(fields, Submission::Items)}
+        {audience_notice(fields)}
         <div class="actions">
             {busy_button("run-items", "Run on all items", is_busy)}
             <button type="button" id="try-item" hidden=!can_try on:click=attempt>

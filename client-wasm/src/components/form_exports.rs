@@ -6,7 +6,8 @@ use leptos::prelude::*;
 use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::components::field::Fields;
-use crate::form::{Field, FieldError};
+use crate::form::{Draft, Field, FieldError};
+use crate::storage;
 
 thread_local! {
     static SHOWN: Cell<Option<Fields>> = const { Cell::new(None) };
@@ -18,13 +19,24 @@ pub(crate) fn open(fields: Fields) {
     on_cleanup(|| SHOWN.set(None));
 }
 
-/// Fills the form from a body of `POST /api/jobs/run`.
+/// Fills the form from an example's body of `POST /api/jobs/run`. The user's restrictions stay.
 #[wasm_bindgen]
 pub fn load_request(request: &str) {
     if let Some(fields) = SHOWN.get() {
         fields.errors.clear();
+        let before = fields.typed.peek();
         fields.typed.load_request(request);
+        for field in Field::RESTRICTIONS {
+            fields.typed.field(field).set(before[field].clone());
+        }
+        storage::save_draft(&fields.typed.peek());
     }
+}
+
+/// Whether `code` is the program that the form starts with.
+#[wasm_bindgen]
+pub fn is_default_code(code: &str) -> bool {
+    Draft::default()[Field::Code] == code
 }
 
 /// Drops the input of the form for items, because another one is being uploaded.

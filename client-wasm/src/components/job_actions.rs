@@ -4,10 +4,11 @@
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
+use shared::api::KeyRole;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
-use crate::browser;
+use crate::browser::{self, UNSAVED};
 use crate::components::field::{FormErrors, Text, error_message, flag, text};
 use crate::download;
 use crate::lazy::call_lazy;
@@ -19,7 +20,6 @@ use crate::store::Store;
 const STOP: &str = "Stop";
 const STOP_FOR_GOOD: &str = "Really stop?";
 const NOT_COPIED: &str = "It could not be copied. Reload the page.";
-const UNSAVED: &str = "The browser could not save the file.";
 
 #[derive(Debug, Clone, Copy)]
 enum Action {
@@ -66,8 +66,13 @@ pub(crate) fn JobActions() -> impl IntoView {
         };
         Some(label.to_owned())
     });
+    let table = store.select(|state| state.job.as_ref()?.has_results().then(String::new));
     let copy_label = text(move || {
-        let label = if is_copied.get() { "Copied" } else { "Copy" };
+        let label = match (is_copied.get(), table.get()) {
+            (true, _) => "Copied",
+            (false, Some(_)) => "Copy table",
+            (false, None) => "Copy result",
+        };
         Some(label.to_owned())
     });
     let label = |label: &'static str| text(move || Some(label.to_owned()));
@@ -115,14 +120,18 @@ pub(crate) fn JobActions() -> impl IntoView {
     })
     .collect();
     let clone = store.select(|state| {
-        let id = state.job.as_ref()?.id;
-        Some(browser::address(Route::CloneJob(id)))
+        let job = state
+            .job
+            .as_ref()
+            .filter(|job| job.is_script() && !job.is_calls())?;
+        state
+            .may(KeyRole::Submit)
+            .then(|| browser::address(Route::CloneJob(job.id)))
     });
-    let script = store.select(|state| state.job.as_ref()?.is_script().then(String::new));
-    let is_addition = flag(move || script.with(Option::is_none));
+    let cannot_clone = flag(move || clone.with(Option::is_none));
     view! {
         <div class="actions" id="job-actions">
-            <a class="button" id="clone" hidden=is_addition href=clone>"Change and run"</a>
+            <a class="button" id="clone" hidden=cannot_clone href=clone>"Change and run"</a>
             {buttons}
         </div>
         {error_message("job-actions-error", errors.text())}
@@ -154,8 +163,9 @@ fn hidden_unless_available(store: Store, action: Action) -> Text {
 }
 
 fn can(state: &State, job_action: JobAction) -> Option<String> {
-    let actions = state.job.as_ref()?.actions();
-    actions.contains(&job_action).then(String::new)
+    let job = state.job.as_ref()?;
+    let is_allowed = state.may_control(job.state.as_ref()?.key.as_ref());
+    (is_allowed && job.actions().contains(&job_action)).then(String::new)
 }
 
 /// Performs the action. Returns the error message, if there is one to show.
@@ -168,7 +178,7 @@ async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<St
             }
             done.err()
         }
-        Action::Save => match api::job_file(&key, id).await {
+        Action::Save => match api::file(&key, &format!("api/jobs/{id}")).await {
             Ok(blob) => {
                 let saved = browser::save(&blob, &format!("job-{id}.json"));
                 return saved.is_err().then(|| UNSAVED.to_owned());

@@ -2,14 +2,19 @@
 
 use leptos::prelude::*;
 use shared::api::{JobStatus, ShardCounts};
+use shared::group::GroupName;
 use shared::time::UnixMillis;
 
+use crate::browser;
+use crate::components::elements::el;
 use crate::components::field::{flag, text};
 use crate::components::job_actions::JobActions;
 use crate::components::outcome::{OutcomeView, totals_view};
 use crate::components::part::part;
+use crate::form;
 use crate::format;
 use crate::job_stats::JobStats;
+use crate::route::Route;
 use crate::state::{FollowedJob, Outcome, State};
 use crate::status_text;
 use crate::store::Store;
@@ -88,15 +93,30 @@ fn ActiveJob() -> impl IntoView {
         (!has_console).then(|| job.id.to_string())
     });
     let packages = store.select(|state| status_text::packages(state.job.as_ref()?.packages()));
+    let script = store.select(|state| {
+        let id = state.job.as_ref()?.state.as_ref()?.session_id.as_ref()?;
+        Some(browser::address(Route::Script(id.parse().ok()?)))
+    });
+    let script = el("p")
+        .live("hidden", flag(move || script.with(Option::is_none)))
+        .child(
+            el("a#job-script")
+                .live("href", script)
+                .text("See all calls of its script"),
+        );
+    let audience = store.select(audience);
     let tone = store.select(|state| {
-        let has_failed = state.job.as_ref()?.has_only_failures();
+        let job = state.job.as_ref()?;
+        let has_failed = job.is_over() && job.failures() > 0;
         has_failed.then(|| "error".to_owned())
     });
     view! {
         <p id="job-status" class=tone role="status" prop:textContent=status></p>
         <p class="error" id="job-error" role="alert" prop:textContent=error></p>
+        {script.view()}
         <Progress/>
         <JobActions/>
+        <p class="hint" id="job-audience" prop:textContent=audience></p>
         <p class="hint" id="job-note" prop:textContent=note></p>
         <p class="hint" id="job-packages" prop:textContent=packages></p>
         <p class="hint" id="job-checks" prop:textContent=checks></p>
@@ -112,6 +132,20 @@ fn ActiveJob() -> impl IntoView {
         <OutcomeView/>
         {move || printing.get().map(|id| part("output", id))}
     }
+}
+
+/// Describes the job's restrictions and purpose, if it has any.
+fn audience(state: &State) -> Option<String> {
+    let task = state.job.as_ref()?.task()?;
+    let [group, verify_on] =
+        [&task.group, &task.verify_on].map(|it| it.as_ref().map_or("", GroupName::as_str));
+    let is_restricted = task.private || !verify_on.is_empty();
+    let restrictions = is_restricted.then(|| form::audience(group, verify_on, task.private));
+    let purpose = task
+        .purpose
+        .as_ref()
+        .map(|it| format!("Purpose: {}", it.as_str()));
+    Some(Vec::from_iter(restrictions.into_iter().chain(purpose)).join("\n"))
 }
 
 /// Returns the partial aggregate, which is shown until the final result has arrived.
@@ -132,7 +166,6 @@ fn Progress() -> impl IntoView {
     let store = expect_context::<Store>();
     let figures = store.select_at(figures);
     let is_whole = flag(move || counts(figures).is_none());
-    // The duration is unknown if the page was opened after the job had ended.
     let is_time_unknown =
         flag(move || figures.with(|it| it.as_ref().is_none_or(JobStats::is_time_unknown)));
     let has_no_speed =
@@ -174,7 +207,7 @@ fn shards_done(figures: &JobStats) -> String {
         return String::new();
     };
     let (completed, total) = (
-        format::grouped(shards.completed),
+        format::grouped(shards.completed.saturating_sub(shards.failed)),
         format::grouped(shards.total),
     );
     match shards.failed {

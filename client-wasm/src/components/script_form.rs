@@ -6,6 +6,7 @@ use shared::api::Language;
 
 use crate::api::Submission;
 use crate::browser;
+use crate::components::audience::{audience_fields, audience_notice};
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
 use crate::components::field::{Fields, FormErrors, flag, text};
@@ -87,11 +88,13 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
                 {move || reducer_field(fields)}
             </div>
             <p class="hint" id="plan" prop:textContent=plan></p>
+            {audience_fields(fields, Submission::Script)}
             <div class="actions" id="run">
+                {audience_notice(fields)}
                 {busy_button("submit", "Run", is_busy)}
                 <span class="hint keys" prop:textContent="or Ctrl+Enter"></span>
+                {fields.general_error()}
             </div>
-            {fields.general_error()}
             <div prop:id="tried" aria-live="polite"></div>
             {more(fields)}
             <div prop:id="commands"></div>
@@ -137,12 +140,7 @@ fn reducer_field(fields: Fields) -> AnyView {
 fn more(fields: Fields) -> AnyView {
     let typed = fields.typed;
     let is_single = flag(move || !typed.draft().is_sharded());
-    let cannot_be_whole = flag(move || {
-        let draft = typed.draft();
-        draft.language() != Language::Javascript
-            || !draft[Field::Redundancy].is_empty()
-            || !draft[Field::Gpu].is_empty()
-    });
+    let cannot_be_whole = flag(move || !typed.draft().can_run_whole());
     let has_no_gpu = flag(move || typed.draft().language() != Language::Javascript);
     let has_seed = flag(move || typed.field(Field::Random).with(String::is_empty));
     let open = typed.peek().is_special();
@@ -165,7 +163,7 @@ fn more(fields: Fields) -> AnyView {
                     ("adaptive", "are checked until a device is trusted"),
                 ])}
                 {fields.choice(Field::OnShardError, "A shard that fails on every attempt", &[
-                    ("", "counts with what it returned"),
+                    ("", "ends the job if its value is needed"),
                     ("skip", "is left out"),
                     ("fail", "ends the job"),
                 ])}

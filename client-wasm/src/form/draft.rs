@@ -12,11 +12,12 @@ pub struct Draft([String; Field::ALL.len()]);
 const SEPARATOR: char = '\u{1f}';
 
 /// Field counts of the drafts that earlier versions and this one have stored.
-const FIELDS_KEPT: [usize; 7] = [8, 16, 20, 24, 27, 33, Field::ALL.len()];
+const FIELDS_KEPT: [usize; 8] = [8, 16, 20, 24, 27, 33, 35, Field::ALL.len()];
 
-/// Guesses from its length whether a program is the form's default example.
+/// Guesses from its length whether a program is the form's or the gallery's estimate of pi.
 pub const fn is_example(code_bytes: usize) -> bool {
-    code_bytes == EXAMPLE.len()
+    const IN_GALLERY: usize = include_str!("../../../examples/pi-sharded.js").len();
+    code_bytes == EXAMPLE.len() || code_bytes == IN_GALLERY
 }
 
 impl Default for Draft {
@@ -71,6 +72,8 @@ impl Draft {
         for (field, kept) in draft.0.iter_mut().zip(text.split_terminator(SEPARATOR)) {
             kept.clone_into(field);
         }
+        // Earlier versions stored restrictions among the copied fields.
+        draft.move_audience_to_fields();
         Some(draft)
     }
 }

@@ -69,10 +69,30 @@ pub enum Field {
     Gpu,
     /// As [`Self::Gpu`], for the per-item program.
     ItemGpu,
+    /// The group that runs the job; empty for all devices.
+    Group,
+    /// `true` to hide the job from other keys.
+    Private,
+    /// The group that checks the results; empty for none.
+    VerifyOn,
+    /// A description for volunteers.
+    Purpose,
 }
 
 /// The script that the form starts with.
-pub(super) const EXAMPLE: &str = include_str!("../../../examples/pi-sharded.js");
+pub(super) const EXAMPLE: &str = "\
+// Estimates pi: throws random points at a square, and counts those inside the quarter circle.
+// Each shard throws `units` points, and the server adds up what the shards return.
+export default (_, { units }) => {
+  let hits = 0;
+  for (let i = 0; i < units; i++) {
+    const x = Math.random();
+    const y = Math.random();
+    if (x * x + y * y < 1) hits++;
+  }
+  return { hits, samples: units };
+};
+";
 
 /// The default per-item program of each language.
 const ITEM_EXAMPLES: [(&str, &str); 2] = [
@@ -103,7 +123,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order in which a draft is stored. New fields must go at the end.
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 39] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -139,7 +159,14 @@ impl Field {
         Self::Collect,
         Self::Gpu,
         Self::ItemGpu,
+        Self::Group,
+        Self::Private,
+        Self::VerifyOn,
+        Self::Purpose,
     ];
+
+    /// The fields that limit who runs, checks or sees a job. Both forms share them.
+    pub const RESTRICTIONS: [Self; 3] = [Self::Group, Self::Private, Self::VerifyOn];
 
     /// The fields under "More settings", all empty by default.
     pub(super) const RARE: [Self; 7] = [
@@ -190,6 +217,10 @@ impl Field {
             Self::Collect => "collect",
             Self::Gpu => "gpu",
             Self::ItemGpu => "item-gpu",
+            Self::Group => "group",
+            Self::Private => "private",
+            Self::VerifyOn => "verify-on",
+            Self::Purpose => "purpose",
         }
     }
 
@@ -223,6 +254,10 @@ impl Field {
             | Self::Collect
             | Self::Gpu
             | Self::ItemGpu
+            | Self::Group
+            | Self::Private
+            | Self::VerifyOn
+            | Self::Purpose
             | Self::Args
             | Self::Priority
             | Self::Random
@@ -263,6 +298,10 @@ impl Field {
             | Self::Collect
             | Self::Gpu
             | Self::ItemGpu
+            | Self::Group
+            | Self::Private
+            | Self::VerifyOn
+            | Self::Purpose
             | Self::Code
             | Self::Args
             | Self::Reducer

@@ -7,7 +7,7 @@ use shared::plan::{RandomMode, Sharding};
 use shared::reduce::Parameter;
 
 use super::draft::Draft;
-use super::field::{Field, FieldError};
+use super::field::{EXAMPLE, Field, FieldError};
 
 const MAX_NAME_CHARS: usize = 120;
 /// The route for submitting programs.
@@ -55,18 +55,20 @@ impl Draft {
             language: Some(language).filter(|it| *it != Language::Javascript),
             code: (!is_compiled).then(|| self[code].clone()),
             program: stored.filter(|_| is_compiled).map(str::to_owned),
-            ..RunRequest::default()
+            ..self.audience_fields()?
         })
     }
 
-    /// Whether the job may be downgraded to a single run if there are too few devices. Only plain JavaScript can be.
-    pub fn may_run_whole(&self) -> bool {
-        self.typed(Field::AllowDowngrade) == "yes"
+    /// Whether the job can be downgraded to a single run if there are too few devices. Only a plain function body can.
+    pub fn can_run_whole(&self) -> bool {
+        !self[Field::Code]
+            .lines()
+            .any(|it| it.starts_with("export "))
             && self.language() == Language::Javascript
             && self.typed(Field::Redundancy).is_empty()
             && self.typed(Field::Gpu).is_empty()
             && self.kept().is_empty()
-            && self.restrictions().is_empty()
+            && Field::RESTRICTIONS.iter().all(|&it| self[it].is_empty())
     }
 
     /// Builds the request of the script form, or returns the first invalid field.
@@ -85,7 +87,9 @@ impl Draft {
                 "adaptive" => Some(RedundancyName::Adaptive),
                 _ => None,
             },
-            name: Some(name).filter(|name| !name.is_empty()),
+            name: Some(name)
+                .filter(|name| !name.is_empty())
+                .or_else(|| (self[Field::Code] == EXAMPLE).then(|| "Pi".to_owned())),
             ..source
         };
         if self.is_sharded() {
@@ -113,7 +117,9 @@ impl Draft {
     pub fn submission(&self) -> Result<(&'static str, String), FieldError> {
         let mut request = self.program()?;
         let units = request.units.zip(request.units_per_shard);
-        let Some((total, each)) = units.filter(|_| self.may_run_whole()) else {
+        let Some((total, each)) =
+            units.filter(|_| self[Field::AllowDowngrade] == "yes" && self.can_run_whole())
+        else {
             return Ok((PROGRAMS, self.to_json(&request)));
         };
         // Only `run-js` supports `allowDowngrade`, and it takes the units as `shardConfig`.
@@ -357,7 +363,8 @@ mod tests {
     #[test]
     fn only_plain_javascript_may_be_downgraded() {
         let yes = (Field::AllowDowngrade, "yes");
-        let (path, body) = form(&[yes, (Field::Name, "x")]).submission().unwrap();
+        let code = (Field::Code, "return 1");
+        let (path, body) = form(&[yes, code, (Field::Name, "x")]).submission().unwrap();
         let body: Value = serde_json::from_str(&body).unwrap();
         let units = json!({"totalUnits": 200_000_000, "unitsPerShard": 2_000_000});
         assert_eq!(path, "api/jobs/run-js");
@@ -372,9 +379,10 @@ mod tests {
         for other in [
             (Field::Language, "python"),
             (Field::Redundancy, "quorum"),
+            (Field::Code, EXAMPLE),
             (Field::TotalUnits, "0"),
         ] {
-            let submission = form(&[yes, other]).submission();
+            let submission = form(&[yes, code, other]).submission();
             assert!(submission.is_err() || submission.unwrap().0 == PROGRAMS);
         }
     }

@@ -43,16 +43,6 @@ impl RawFields {
         outcome
     }
 
-    /// Moves `requires.group`, `verifyOn` and `private` into an object of their own.
-    fn take_restrictions(&mut self) -> Self {
-        let entries = ["verifyOn", "private"].map(|name| self.0.remove_entry(name));
-        let mut taken = Self(BTreeMap::new());
-        taken.0.extend(entries.into_iter().flatten());
-        let group = self.edit_requires(|it| it.group.take());
-        taken.edit_requires(|it| it.group = group);
-        taken
-    }
-
     /// Serializes the fields as JSON without braces.
     fn to_json(&self) -> String {
         let fields = self.0.iter();
@@ -136,14 +126,35 @@ impl Draft {
         }
         parsed.0.retain(|name, _| !is_shown(name));
         draft[Field::Kept] = parsed.to_json();
+        draft.move_audience_to_fields();
         Some(LoadedRequest { draft, source })
     }
 
-    /// The fields that were copied from an earlier job, and the GPU if `request` needs it, as JSON without braces.
-    pub(super) fn other_fields(&self, request: &RunRequest) -> String {
+    /// Moves the restrictions and the purpose from [`Field::Kept`] to their own fields.
+    pub(super) fn move_audience_to_fields(&mut self) {
         let Some(mut kept) = self.kept_fields() else {
-            return String::new();
+            return;
         };
+        for (field, name) in [
+            (Field::Private, "private"),
+            (Field::VerifyOn, "verifyOn"),
+            (Field::Purpose, "purpose"),
+        ] {
+            let typed = kept.typed(name);
+            if kept.0.remove(name).is_some() {
+                self[field] = typed;
+            }
+        }
+        if let Some(group) = kept.edit_requires(|it| it.group.take()) {
+            self[Field::Group] = group.into();
+        }
+        self[Field::Kept] = kept.to_json();
+    }
+
+    /// The fields that were copied from an earlier job, and the requirements of `request`, as JSON without braces.
+    pub(super) fn other_fields(&self, request: &RunRequest) -> String {
+        let mut kept = self.kept_fields().unwrap_or(RawFields(BTreeMap::new()));
+        kept.edit_requires(|it| it.group = self[Field::Group].parse().ok());
         let is_chosen = !self[gpu_field(request.items.is_some())].is_empty();
         kept.replace_gpu(is_chosen && request.language.is_none());
         kept.to_json()
@@ -229,14 +240,6 @@ impl Draft {
         Some(draft)
     }
 
-    /// Splits the text of [`Field::Kept`] into the restrictions and all other fields.
-    pub fn split_kept(&self) -> (String, String) {
-        let split = self
-            .kept_fields()
-            .map(|mut kept| (kept.take_restrictions().to_json(), kept.to_json()));
-        split.unwrap_or_default()
-    }
-
     /// Describes the files and packages copied from a cloned job; empty if there are none.
     pub fn kept(&self) -> String {
         let Some(kept) = self.kept_fields() else {
@@ -252,23 +255,6 @@ impl Draft {
         let packages =
             (!packages.is_empty()).then(|| format::counted(packages.len() as u64, "package"));
         Vec::from_iter(files.into_iter().chain(packages)).join(" and ")
-    }
-
-    /// Describes the restrictions copied from a cloned job; empty if there are none.
-    pub fn restrictions(&self) -> String {
-        let Some(kept) = self.kept_fields() else {
-            return String::new();
-        };
-        let (group, verifiers) = (
-            kept.object("requires").typed("group"),
-            kept.typed("verifyOn"),
-        );
-        let restrictions = [
-            (!group.is_empty()).then(|| format!("the restriction to the group {group}")),
-            (!verifiers.is_empty()).then(|| format!("checks by the group {verifiers}")),
-            (kept.typed("private") == "true").then(|| "private visibility".to_owned()),
-        ];
-        Vec::from_iter(restrictions.into_iter().flatten()).join(" and ")
     }
 }
 
@@ -314,20 +300,31 @@ mod tests {
             (&body["requires"], &body["private"]),
             (&request["requires"], &request["private"])
         );
-        assert!(draft.restrictions().contains("group lab"));
+        assert!(draft.audience().contains("group lab"));
     }
 
     #[test]
-    fn files_and_restrictions_are_left_out_separately() {
-        let request = json!({"code": "x", "files": {"a": "ab"}, "requires": {"group": "lab", "memoryMb": 5},
-            "verifyOn": "lab", "private": true});
+    fn restrictions_have_fields_of_their_own() {
+        let request = json!({"code": "x", "args": {}, "files": {"a": "ab"}, "requires": {"group": "lab", "memoryMb": 5},
+            "verifyOn": "lab", "private": true, "purpose": "Tests"});
+        assert_eq!(round_trip(&request), request);
         let draft = Draft::of_request(&request.to_string()).unwrap().draft;
-        let (restrictions, others) = draft.split_kept();
         assert_eq!(
-            restrictions,
-            r#""private":true,"requires":{"group":"lab"},"verifyOn":"lab""#
+            Field::RESTRICTIONS.map(|it| &*draft[it]),
+            ["lab", "true", "lab"]
         );
-        assert_eq!(others, r#""files":{"a":"ab"},"requires":{"memoryMb":5}"#);
+        assert_eq!(
+            draft[Field::Kept],
+            r#""files":{"a":"ab"},"requires":{"memoryMb":5}"#
+        );
+    }
+
+    #[test]
+    fn draft_of_an_earlier_version_keeps_its_group() {
+        let mut earlier = Draft::default();
+        earlier[Field::Kept] = r#""requires":{"group":"lab"}"#.into();
+        let draft = Draft::from_text(&earlier.to_text()).unwrap();
+        assert_eq!([&draft[Field::Group], &draft[Field::Kept]], ["lab", ""]);
     }
 
     #[test]

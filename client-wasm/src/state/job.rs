@@ -30,6 +30,8 @@ pub struct FollowedJob {
     /// Whether the page saw the job unfinished. Only then is the time of the final update the job's end time.
     is_end_seen: bool,
     ended_at: Option<UnixMillis>,
+    /// The server's measure of a finished job, which replaces the page's own.
+    took_ms: Option<u64>,
 }
 
 /// The state of the connection that delivers a job's updates.
@@ -73,6 +75,8 @@ pub enum JobEvent {
     Changed(Members),
     /// The connection's state changed.
     Linked(Link),
+    /// The server reported the time from submission until now, or until the end.
+    Timed { elapsed_ms: u64 },
     /// The result was fetched.
     Ended(Arc<Outcome>),
     /// Updates have ended with this error.
@@ -104,6 +108,7 @@ impl FollowedJob {
             submitted_at: None,
             is_end_seen: false,
             ended_at: None,
+            took_ms: None,
         }
     }
 
@@ -125,6 +130,11 @@ impl FollowedJob {
                     self.reset_estimate();
                 }
                 self.link = link;
+            }
+            JobEvent::Timed { elapsed_ms } => {
+                self.submitted_at
+                    .get_or_insert(UnixMillis(at.0.saturating_sub(elapsed_ms)));
+                self.took_ms = self.is_over().then_some(elapsed_ms);
             }
             JobEvent::Ended(outcome) => self.outcome = Some(outcome),
             JobEvent::Lost(why) => self.lost = Some(why),
@@ -177,7 +187,9 @@ impl FollowedJob {
         }
         match self.state.as_ref().map(|state| state.status) {
             None | Some(JobStatus::Queued | JobStatus::Running) => Some(Awaited::Changes),
-            Some(JobStatus::Done) if self.outcome.is_none() => Some(Awaited::Outcome),
+            Some(JobStatus::Done) if self.outcome.is_none() && !self.is_calls() => {
+                Some(Awaited::Outcome)
+            }
             Some(JobStatus::Done | JobStatus::Failed) => None,
         }
     }
@@ -185,6 +197,11 @@ impl FollowedJob {
     /// Returns `None` for a job without shards.
     pub fn shards(&self) -> Option<ShardCounts> {
         self.task()?.shards
+    }
+
+    /// Returns the number of items or shards that failed on every attempt.
+    pub fn failures(&self) -> u64 {
+        self.shards().map_or(0, |it| it.failed)
     }
 
     /// Whether the job is done although none of its items or shards succeeded.
@@ -236,15 +253,18 @@ impl FollowedJob {
         }
     }
 
-    /// Returns the time from submission to the job's end, or to `now`; `None` if the page did not see one of the two.
+    /// Returns the time from submission to the job's end, or to `now`; `None` while it is unknown.
     pub fn elapsed_ms(&self, now: UnixMillis) -> Option<u64> {
+        if self.took_ms.is_some() {
+            return self.took_ms;
+        }
         let until = if self.is_over() { self.ended_at? } else { now };
         Some(until.since(self.submitted_at?))
     }
 
     /// Whether the job's JSON is offered for download: the job is over, fully fetched, and has no per-item results.
     pub fn has_file(&self) -> bool {
-        self.is_over() && self.awaited().is_none() && !self.has_results()
+        self.is_over() && self.awaited().is_none() && !self.has_results() && !self.is_calls()
     }
 
     /// Whether per-item results can be downloaded, which includes those of a cancelled job.
@@ -260,7 +280,7 @@ impl FollowedJob {
     /// Whether the job keeps each shard's result (the `collect` reducer).
     pub fn keeps_results(&self) -> bool {
         let reducer = self.task().and_then(|task| task.reducer.as_ref());
-        reducer.is_some_and(|reducer| reducer.name == "collect")
+        reducer.is_some_and(|reducer| reducer.name == "collect") && !self.is_calls()
     }
 
     /// Whether the job runs a program, as opposed to an addition.
@@ -268,12 +288,19 @@ impl FollowedJob {
         self.task().is_some()
     }
 
+    /// Whether the job holds a client's function calls, whose program and results only that client can use.
+    pub fn is_calls(&self) -> bool {
+        self.state
+            .as_ref()
+            .is_some_and(|it| it.session_id.is_some())
+    }
+
     pub fn name(&self) -> Option<&String> {
         self.task()?.name.as_ref()
     }
 
     /// Returns `None` for an addition, or before the first response.
-    fn task(&self) -> Option<&RunJsTask> {
+    pub fn task(&self) -> Option<&RunJsTask> {
         match &self.state.as_ref()?.task {
             TaskView::Add { .. } => None,
             TaskView::RunJs(task) => Some(task),
@@ -286,7 +313,7 @@ impl FollowedJob {
             return Vec::new();
         };
         if self.is_over() {
-            let has_failures = self.shards().is_some_and(|shards| shards.failed > 0);
+            let has_failures = self.failures() > 0 && !self.is_calls();
             return has_failures
                 .then_some(JobAction::Retry)
                 .into_iter()

@@ -137,7 +137,7 @@ async fn dashboard_states_pass_wcag_checks() -> Result<()> {
     page.evaluate(&format!("location.hash = 'jobs/{id}'; 0"))
         .await?;
     page.wait_until(
-        "document.querySelector('#partial') && document.querySelector('#job-workers li')",
+        "document.querySelector('#partial') && document.querySelector('#rows .device')",
     )
     .await?;
     check(&page, "a running job").await?;
@@ -165,6 +165,10 @@ async fn dashboard_states_pass_wcag_checks() -> Result<()> {
     go(&page, "invites").await?;
     page.wait_until("document.querySelector('#invites tbody tr')")
         .await?;
+    page.wait_until("document.querySelector('#invite-closed')")
+        .await?;
+    page.click("#make-invite").await?;
+    page.wait_until("document.querySelector('#invite')").await?;
     check(&page, "invites").await?;
     page.click("#show-room").await?;
     page.wait_until("document.querySelector('#joined li')")

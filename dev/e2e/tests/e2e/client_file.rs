@@ -60,7 +60,12 @@ async fn dashboard_maps_a_script_over_csv_rows() -> Result<()> {
                    && document.querySelector('#result')";
     page.wait_until_within(JOB_LIMIT, is_done).await?;
     let results = texts(&page, "#result .mono").await?;
-    assert_eq!(texts(&page, "#result th").await?, ["Item", "twice"]);
+    assert_eq!(
+        texts(&page, "#result th").await?,
+        ["Item", "zip", "price", "twice"]
+    );
+    assert_eq!(texts(&page, "#result .input").await?[4..], ["99999", "-1"]);
+    assert_eq!(texts(&page, "#archive:not([hidden])").await?, [""; 0]);
     assert_eq!(results[..2], ["19", "6.5"]);
     assert!(
         results[2].starts_with("RangeError: no price"),

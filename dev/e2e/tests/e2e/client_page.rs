@@ -359,7 +359,7 @@ async fn paused_and_stopped_job_keeps_its_partial_result() -> Result<()> {
     assert!(added_up > 0);
     assert_eq!(
         texts(&page, "#job-actions button:not([hidden])").await?,
-        ["Copy", "Download as JSON"]
+        ["Copy result", "Download as JSON"]
     );
 
     go(&page, "new").await?;
@@ -740,8 +740,12 @@ async fn a_long_shard_shows_its_progress_and_output() -> Result<()> {
     Script::sharded(code, 1, 1, "count").submit(&page).await?;
     let is_shown = "document.querySelector('#live-output')?.innerText \
                     && document.querySelector('#job-progress').value.toFixed(2) === '0.50' \
-                    && document.querySelector('#stragglers')?.innerText.includes('50 % after')";
+                    && document.querySelector('#rows [data-span=computing]')";
     page.wait_until_within(JOB_LIMIT, is_shown).await?;
+    page.wait_until("document.querySelector('#shard-map')?.ariaLabel")
+        .await?;
+    page.evaluate("document.querySelector('#shard-map').dispatchEvent(new KeyboardEvent('keydown', {key: 'ArrowRight'}))").await?;
+    crate::dashboard::shows(&page, "#shard-told", "50 % done").await?;
     assert_eq!(
         page.text("#live-output").await?,
         "shard 0: [log] <b>a\u{fffd}\nshard 0: b"

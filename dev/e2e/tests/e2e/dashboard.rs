@@ -2,16 +2,21 @@
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
-use testkit::Page;
+use testkit::{Browser, Page, WorkerTab};
 
 use crate::client_page::{go, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded};
 
 /// Opens a view by its URL, and signs in there.
-async fn open_at(cluster: &Cluster, view: &str) -> Result<Page> {
-    let address = format!("{}/client#{view}", cluster.server.base());
-    let page = cluster.browser.open_isolated(&address).await?;
-    page.fill("#key", KEY).await?;
+pub(crate) async fn open_at(cluster: &Cluster, view: &str) -> Result<Page> {
+    open_as(&cluster.browser, cluster.server.base(), KEY, view).await
+}
+
+pub(crate) async fn open_as(browser: &Browser, base: &str, key: &str, view: &str) -> Result<Page> {
+    let page = browser
+        .open_isolated(&format!("{base}/client#{view}"))
+        .await?;
+    page.fill("#key", key).await?;
     page.click("#sign-in").await?;
     page.wait_until("document.querySelector('#views')?.checkVisibility()")
         .await?;
@@ -19,7 +24,7 @@ async fn open_at(cluster: &Cluster, view: &str) -> Result<Page> {
 }
 
 /// Waits until an element's text contains `text`.
-async fn shows(page: &Page, selector: &str, text: &str) -> Result<()> {
+pub(crate) async fn shows(page: &Page, selector: &str, text: &str) -> Result<()> {
     let (selector, text) = (json!(selector), json!(text));
     page.wait_until_within(
         JOB_LIMIT,
@@ -106,15 +111,18 @@ async fn job_view_shows_shard_map_workers_and_errors() -> Result<()> {
     let errors = texts(&page, "#job-errors li").await?;
     assert_eq!(errors.len(), 1, "they differ in a number alone: {errors:?}");
     assert!(
-        errors[0].contains("no city 7") && errors[0].contains("5 shards, the first is 7"),
+        errors[0].contains("no city 7 (line 1)") && errors[0].contains("5 shards, the first is 7"),
         "{errors:?}"
     );
-    assert_eq!(texts(&page, "#job-workers li").await?.len(), 2);
+    shows(&page, "#job-status", "Finished, but 5 shards failed.").await?;
+    page.wait_until("document.querySelectorAll('#rows .device').length === 2 && document.querySelector('#rows [data-span=failed]')").await?;
 
-    // Click the first cell, then move seven cells with the arrow key.
-    let position = "(it => [it.left + 3, it.top + 3])(document.querySelector('#shard-map').getBoundingClientRect())";
-    let position: [f64; 2] = serde_json::from_value(page.evaluate(position).await?)?;
-    page.click_at(position[0], position[1]).await?;
+    // Point at the first cell, then move seven cells with the arrow key. The timeline above may still move the map.
+    page.evaluate(
+        "(it => (({left, top}) => it.dispatchEvent(new PointerEvent('pointermove', {clientX: left + 3, clientY: top + 3})))\
+         (it.getBoundingClientRect()))(document.querySelector('#shard-map'))",
+    )
+    .await?;
     shows(&page, "#shard-told", "Shard 0 done by ").await?;
     for _ in 0..7 {
         page.evaluate(
@@ -129,6 +137,22 @@ async fn job_view_shows_shard_map_workers_and_errors() -> Result<()> {
     let last = points.and_then(|it| it.last()).context("a history")?;
     assert_eq!(last["completed"], json!(100));
     assert_eq!(last["values"][1], json!(285), "hits of 95 shards: {last}");
+
+    let typo = cluster
+        .api()
+        .run_js(&sharded("const hits = 1;\nreturn {hits, sampels}", 4, 1))?;
+    page.evaluate(&format!("location.hash = 'jobs/{typo}'; 0"))
+        .await?;
+    shows(&page, "#job-error", "sampels is not defined (line 2)").await?;
+    assert!(page.text("#job-error").await?.starts_with("ReferenceError"));
+    shows(&page, "#job-errors button", "Run shard").await?;
+    page.evaluate("location.hash = 'jobs?status=failed'; 0")
+        .await?;
+    shows(&page, "#jobs", "95 of 100 shards, 5 failed").await?;
+    assert_eq!(
+        texts(&page, "#jobs .state").await?,
+        ["failed", "partly failed"]
+    );
     page.check_console(&[])?;
     for tab in tabs {
         tab.check_console(&[])?;
@@ -178,12 +202,16 @@ async fn room_view_lists_joined_device_and_operator_removes_it() -> Result<()> {
     let page = open_at(&cluster, "invites").await?;
     page.click("#make-invite").await?;
     page.click("#show-room").await?;
-    shows(&page, "#joined-count", "Nobody has joined yet").await?;
+    shows(&page, "#joined-count", "Nobody has joined").await?;
     let words = texts(&page, "#room-words span").await?;
     assert_eq!(words.len(), 8, "{words:?}");
-    let tab = cluster.join().await?;
+    let link = page
+        .evaluate("document.querySelector('#room-qr').alt.split(' ').at(-1)")
+        .await?;
+    let tab = WorkerTab::join(&cluster.browser, link.as_str().context("a link")?).await?;
     shows(&page, "#joined-count", "1 device joined").await?;
-    assert_eq!(texts(&page, "#joined li").await?.len(), 1);
+    page.wait_until("document.querySelectorAll('#joined li').length === 1")
+        .await?;
     page.reload().await?;
     shows(&page, "#joined-count", "1 device joined").await?;
 

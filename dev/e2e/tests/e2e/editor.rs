@@ -236,7 +236,7 @@ async fn copy_of_a_job_keeps_its_restrictions_in_the_command() -> Result<()> {
     for option in ["--group lab", "--verify-on lab", "--private"] {
         assert!(command.contains(option), "{command}");
     }
-    page.click(".kept:not([hidden]) button").await?;
+    crate::client_page::choose(&page, "#group", "").await?;
     page.wait_until(&format!("!{has}('--group')")).await?;
     page.check_console(&[])?;
     cluster.close().await

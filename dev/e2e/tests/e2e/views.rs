@@ -88,6 +88,8 @@ async fn views_fit_phone_and_4k_and_respect_reduced_motion() -> Result<()> {
         ("jobs", "#jobs tbody tr"),
         (&job, "#job-errors li"),
         ("devices", "#workers tbody tr"),
+        ("groups", "#no-groups"),
+        ("keys", "#keys tbody tr"),
         ("invites", "#invites tbody tr"),
         ("room", "#room-words span"),
     ] {
@@ -142,7 +144,7 @@ async fn keyboard_only_user_runs_an_example_and_reopens_its_job() -> Result<()> 
     press_button(&page, "#to-new").await?;
     page.wait_until("document.querySelectorAll('#gallery button').length > 8")
         .await?;
-    press_button(&page, "#gallery li:nth-child(9) button").await?;
+    press_button(&page, "#gallery li:nth-child(6) button").await?;
     page.wait_until("document.querySelector('#name').value === 'Pi'")
         .await?;
     reach(&page, "#units-per-shard").await?;

@@ -1,0 +1,158 @@
+//! An element builder with a single Rust type.
+//!
+//! Each `view!` has a type of its own, and adds kilobytes to the page. Views that are built here share their code.
+
+mod attributes;
+
+use leptos::attr::any_attribute::{AnyAttribute, IntoAnyAttribute};
+use leptos::attr::custom::custom_attribute;
+use leptos::prelude::*;
+use leptos::tachys::html::property::prop;
+use leptos::{ev, html};
+
+use attributes::Attributes;
+
+use crate::components::field::Text;
+
+pub(crate) struct Element {
+    tag: String,
+    attributes: Attributes,
+    text: Option<String>,
+    children: Vec<AnyView>,
+}
+
+/// Starts an element from a selector of the form `tag#id.class.class`.
+pub(crate) fn el(selector: &str) -> Element {
+    let (name, classes) = selector.split_once('.').unwrap_or((selector, ""));
+    let (tag, id) = name.split_once('#').unwrap_or((name, ""));
+    let mut element = Element {
+        // Leptos updates an element in place only if this equals its `tagName`.
+        tag: tag.to_ascii_uppercase(),
+        attributes: Attributes::default(),
+        text: None,
+        children: Vec::new(),
+    };
+    for (name, value) in [("id", id), ("class", &classes.replace('.', " "))] {
+        if !value.is_empty() {
+            element = element.set(name, value);
+        }
+    }
+    element
+}
+
+impl Element {
+    pub(crate) fn set(self, name: &'static str, value: impl Into<String>) -> Self {
+        self.with(name, custom_attribute(name, value.into()).into_any_attr())
+    }
+
+    pub(crate) fn live(self, name: &'static str, value: Text) -> Self {
+        self.with(name, custom_attribute(name, value).into_any_attr())
+    }
+
+    pub(crate) fn live_property(self, name: &'static str, value: Text) -> Self {
+        self.with(name, prop(name, value).into_any_attr())
+    }
+
+    /// Sets the property, because the page's CSP forbids the attribute.
+    pub(crate) fn style(self, css: String) -> Self {
+        self.with("style", prop("style", css).into_any_attr())
+    }
+
+    pub(crate) fn on(
+        self,
+        event: &'static str,
+        listener: impl FnMut(web_sys::Event) + 'static,
+    ) -> Self {
+        let listener: Box<dyn FnMut(web_sys::Event)> = Box::new(listener);
+        self.with(
+            event,
+            ev::on(ev::Custom::new(event), listener).into_any_attr(),
+        )
+    }
+
+    /// Sets the whole content. Text nodes would go stale when the browser translates the page.
+    pub(crate) fn text(mut self, text: impl Into<String>) -> Self {
+        self.text = Some(text.into());
+        self
+    }
+
+    pub(crate) fn live_text(self, text: Text) -> Self {
+        self.text("").live_property("textContent", text)
+    }
+
+    pub(crate) fn child(mut self, child: impl Into<AnyView>) -> Self {
+        self.children.push(child.into());
+        self
+    }
+
+    pub(crate) fn children(self, children: Vec<Self>) -> Self {
+        children.into_iter().fold(self, Self::child)
+    }
+
+    pub(crate) fn view(self) -> AnyView {
+        let element = html::custom(self.tag);
+        match self.text {
+            Some(text) => element
+                .prop("textContent", text)
+                .add_any_attr(self.attributes)
+                .into_any(),
+            None => element
+                .add_any_attr(self.attributes)
+                .child(self.children)
+                .into_any(),
+        }
+    }
+
+    fn with(mut self, name: &'static str, attribute: AnyAttribute) -> Self {
+        self.attributes.0.push((name, attribute));
+        self
+    }
+}
+
+impl From<Element> for AnyView {
+    fn from(element: Element) -> Self {
+        element.view()
+    }
+}
+
+/// Starts a view's main section, whose heading takes the focus after navigation.
+pub(crate) fn titled(title: &str) -> Element {
+    let heading = el("h2#view-title").set("tabindex", "-1").text(title);
+    el("section")
+        .set("aria-labelledby", "view-title")
+        .child(heading)
+}
+
+pub(crate) fn alert(error: Text) -> Element {
+    el("p.error.alert").set("role", "alert").live_text(error)
+}
+
+pub(crate) fn link(selector: &str, address: String) -> Element {
+    el(selector).set("href", address)
+}
+
+pub(crate) fn button(selector: &str, label: &str, press: impl Fn() + 'static) -> Element {
+    el(selector)
+        .set("type", "button")
+        .text(label)
+        .on("click", move |_| press())
+}
+
+/// Renders a table whose rows become cards on a phone. A column of buttons has an empty heading.
+pub(crate) fn table(id: &str, heads: &[&str], rows: Vec<Vec<Element>>) -> Element {
+    let head = heads.iter().map(|&name| match name {
+        "" => el("td"),
+        _ => el("th").set("scope", "col").text(name),
+    });
+    let cell = |(content, &name): (Element, &&str)| match name.is_empty() || name == heads[0] {
+        true => el("td").child(content),
+        false => el("td").set("data-label", name).child(content),
+    };
+    let rows = rows
+        .into_iter()
+        .map(|cells| el("tr").children(cells.into_iter().zip(heads).map(cell).collect()));
+    el("table.list")
+        .set("id", id)
+        .child(el("thead").child(el("tr").children(head.collect())))
+        .child(el("tbody").children(rows.collect()))
+}
