@@ -6,6 +6,7 @@
 
 mod abuse;
 mod accessibility;
+mod administration;
 mod asleep;
 mod bad_frames;
 mod bad_jobs;
@@ -70,6 +71,7 @@ mod secrets;
 mod sessions;
 mod settings;
 mod spinning;
+mod timeline;
 mod translated;
 mod trusted_types;
 mod tutorial;

@@ -3,6 +3,7 @@
 
 mod checks;
 mod commands;
+mod dashboard;
 mod everywhere;
 mod groups;
 mod limits;

@@ -4,16 +4,20 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
-use testkit::{Page, WorkerTab, artifacts};
+use tempfile::TempDir;
+use testkit::{Browser, BrowserKind, Page, WorkerTab, artifacts};
 
 use crate::client_page::go;
-use crate::cluster::{Cluster, JOB_LIMIT, KEY};
+use crate::cluster::{Cluster, JOB_LIMIT, KEY, pi_script, sharded};
+use crate::dashboard::{open_at, shows};
+use crate::timeline::name_new_device;
 
 /// Name, width, height and colour scheme of each window.
 const WINDOWS: [(&str, u32, u32, &str); 4] = [
@@ -85,7 +89,7 @@ async fn pictures_of_every_view() -> Result<()> {
     ] {
         page.evaluate(&format!("location.hash = '{view}'; 0"))
             .await?;
-        page.wait_until("document.querySelector('#job-workers li')")
+        page.wait_until("document.querySelector('#rows .device')")
             .await?;
         take(&page, &directory, name).await?;
     }
@@ -105,7 +109,9 @@ async fn pictures_of_every_view() -> Result<()> {
         take(&page, &directory, &path.replace('/', "-")).await?;
     }
     page.goto(&address).await?;
-    for view in ["home", "new", "jobs", "devices", "invites"] {
+    for view in [
+        "home", "new", "jobs", "devices", "groups", "keys", "invites",
+    ] {
         go(&page, view).await?;
         tokio::time::sleep(Duration::from_millis(700)).await;
         take(&page, &directory, view).await?;
@@ -146,31 +152,80 @@ async fn take_for_readme(page: &Page, name: &str, [width, height, scale]: [u32; 
     Ok(())
 }
 
+/// Calls wait instead of computing, so that one machine can stand for a fleet. A time zone gives each device its speed.
+const SCRIPT: &str = r#"
+from cluster_client import ClusterExecutor
+
+def work(seconds):
+    js = __import__("j" + "s")
+    slowness = int(js.Intl.DateTimeFormat().resolvedOptions().timeZone.removeprefix("Etc/GMT-"))
+    js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, seconds * slowness * 1000)
+
+def simulate(seed):
+    work(0.7 + seed % 7 / 10)
+    return seed % 19
+
+def score(hits):
+    work(1.2)
+    return 100 / hits
+
+with ClusterExecutor() as pool:
+    runs = list(pool.map(simulate, range(120)))
+    scores = [pool.submit(score, hits) for hits in runs[:48]]
+"#;
+
+/// The name, cores and slowness of each device.
+const FLEET: [(&str, u8, u8); 4] = [
+    ("Lab workstation", 6, 1),
+    ("Ada's laptop", 4, 2),
+    ("Library PC", 3, 3),
+    ("Old phone", 2, 7),
+];
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "makes the pictures of the README"]
 async fn pictures_of_the_readme() -> Result<()> {
     let cluster = Cluster::start().await?;
-    let invite = cluster.api().invite_url()?;
-    let mut tabs = Vec::new();
-    for _ in 0..3 {
-        tabs.push(WorkerTab::join(&cluster.browser, &invite).await?);
+    let api = cluster.api();
+    let invite = api.invite_url()?;
+    let mut devices = Vec::new();
+    for (name, cores, slowness) in FLEET {
+        let (flags, zone) = (
+            ["--enable-features=SharedArrayBuffer"],
+            format!("Etc/GMT-{slowness}"),
+        );
+        let browser = Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", &zone)]).await?;
+        let page = browser.open_isolated("about:blank").await?;
+        page.run_before_load(&format!(
+            "Object.defineProperty(navigator, 'hardwareConcurrency', {{value: {cores}}})"
+        ))
+        .await?;
+        let tab = WorkerTab::follow(page, &invite).await?;
+        tab.start().await?;
+        api.joined(devices.len() as u64 + 1, JOB_LIMIT).await?;
+        name_new_device(&api, name)?;
+        devices.push((browser, tab));
     }
-    let code = fs::read_to_string(artifacts::root().join("examples/raytrace-sharded.js"))?;
-    let job = json!({
-        "code": code, "name": "Ray tracer", "args": {"width": 640, "height": 400, "samples": 8},
-        "units": 400, "unitsPerShard": 4, "reducer": {"type": "collect"},
-    });
-    let job = cluster.api().post("/api/jobs/run", &job)?;
-    let id = job.body["jobId"].as_str().context("an id")?.to_owned();
-    let address = format!("{}/client#jobs/{id}", cluster.server.base());
-    let page = cluster.browser.open_isolated(&address).await?;
-    page.fill("#key", KEY).await?;
-    page.click("#sign-in").await?;
-    let is_half_done =
-        "(it => it && it.value > it.max * 0.7)(document.querySelector('#job-progress'))";
-    page.wait_until_within(JOB_LIMIT, is_half_done).await?;
-    take_for_readme(&page, "dashboard", [1280, 925, 1]).await?;
-    take_for_readme(tabs[0].page(), "volunteer", [390, 700, 2]).await?;
+    let directory = TempDir::new()?;
+    let script = directory.path().join("forecast.py");
+    fs::write(&script, SCRIPT)?;
+    let python = artifacts::python_client_directory(&artifacts::target_dir()?).join("bin/python");
+    let environment = [("CLUSTER_HOST", api.base()), ("CLIENT_API_KEY", KEY)];
+    ensure!(
+        Command::new(python)
+            .arg(script)
+            .envs(environment)
+            .status()?
+            .success()
+    );
+    let page = open_at(&cluster, "jobs").await?;
+    page.click("#jobs tbody a").await?;
+    shows(&page, "#rows", "Old phone").await?;
+    take_for_readme(&page, "dashboard", [1180, 860, 1]).await?;
+    api.run_js(&sharded(&pi_script()?, 1 << 40, 1 << 26))?;
+    let (_, phone) = &devices[FLEET.len() - 1];
+    phone.wait_for_state(&["running"], JOB_LIMIT).await?;
+    take_for_readme(phone.page(), "volunteer", [390, 700, 2]).await?;
     page.check_console(&[])?;
     cluster.close().await
 }
