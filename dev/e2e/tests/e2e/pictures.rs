@@ -162,11 +162,11 @@ def work(seconds):
     js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, seconds * slowness * 1000)
 
 def simulate(seed):
-    work(0.7 + seed % 7 / 10)
+    work(4 + seed % 7 / 2)
     return seed % 19
 
 def score(hits):
-    work(1.2)
+    work(7)
     return 100 / hits
 
 with ClusterExecutor() as pool:
