@@ -15,6 +15,11 @@ pub(crate) fn find(client: &Client, id: &str) -> Result<Option<SessionView>, Cal
         .map_or(Ok(None), |id| client.session(id))
 }
 
+pub(crate) fn have_job(scripts: &[SessionRow], job: &str) -> bool {
+    job.parse()
+        .is_ok_and(|id| scripts.iter().any(|it| it.has_job(id)))
+}
+
 pub(crate) fn count_cells(calls: CallCounts) -> Vec<String> {
     [
         calls.submitted,

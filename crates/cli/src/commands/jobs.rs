@@ -1,8 +1,10 @@
 //! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: lists and controls jobs.
 
+use std::io::IsTerminal;
+
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{ControlState, IsoTime, JobStatus, SessionStatus};
+use shared::api::{ControlState, IsoTime, JobStatus, SessionRow, SessionStatus};
 
 use crate::connection::settings;
 use crate::connection::settings::{JobArgs, ServerArgs};
@@ -51,23 +53,45 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         .into_iter()
         .filter_map(|(name, value)| Some((name, value.as_deref()?)))
         .collect();
-    if filters.is_empty() {
-        let metrics = client.job_metrics()?;
-        let jobs = &metrics.parsed.runtime.jobs;
-        listing::show(&args.list, "jobs", &metrics.json, jobs, metrics_columns);
+    let list_scripts = || match args.list.is_json() {
+        true => Ok(Vec::new()),
+        false => client.sessions(&filters),
+    };
+    // Programs that read the list still get every job.
+    let is_folded = |all: &[SessionRow], job: &str| {
+        std::io::stdout().is_terminal() && scripts::have_job(all, job)
+    };
+    let noun = |all: &[SessionRow]| {
+        if all.is_empty() || !std::io::stdout().is_terminal() {
+            "jobs"
+        } else {
+            "jobs outside scripts"
+        }
+    };
+    let scripts = if filters.is_empty() {
+        let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?);
+        let jobs = &mut metrics.parsed.runtime.jobs;
+        jobs.retain(|it| !is_folded(&scripts, &it.job_id));
+        listing::show(
+            &args.list,
+            noun(&scripts),
+            &metrics.json,
+            jobs,
+            metrics_columns,
+        );
+        scripts
     } else {
-        let list = client.jobs(&filters)?;
-        let jobs = &list.parsed.jobs;
-        listing::show(&args.list, "jobs", &list.json, jobs, list_columns);
+        let (mut list, scripts) = (client.jobs(&filters)?, list_scripts()?);
+        let jobs = &mut list.parsed.jobs;
+        jobs.retain(|it| !is_folded(&scripts, &it.job_id));
+        listing::show(&args.list, noun(&scripts), &list.json, jobs, list_columns);
         if list.parsed.next.is_some() {
             output::err("Note: only the newest are listed; --status and --search narrow them down");
         }
-    }
-    if !args.list.is_json() {
-        let lines = scripts::table(&client.sessions(&filters)?);
-        if !lines.is_empty() {
-            output::out(&format!("\n{}", lines.join("\n")));
-        }
+        scripts
+    };
+    if !scripts.is_empty() {
+        output::out(&format!("\n{}", scripts::table(&scripts).join("\n")));
     }
     Ok(())
 }

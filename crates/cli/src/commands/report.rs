@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::Value;
-use shared::api::{CallException, SessionView, SpanKind, Timeline};
+use shared::api::{CallException, JobState, SessionView, SpanKind, Timeline};
 
 use crate::connection::settings::JobArgs;
 use crate::listing::aligned;
@@ -57,6 +57,16 @@ pub(super) fn run(args: &ReportArgs) -> Result<(), Failure> {
             .iter()
             .for_each(|line| output::out(&output::one_line(line)));
     }
+    if script.is_none()
+        && let Some(session) = client
+            .get::<JobState>(&format!("{path}?result=none"))?
+            .session_id
+        && scripts::find(&client, &session)?.is_some()
+    {
+        output::out(&format!(
+            "\nThis job is part of a script. For all its calls and exceptions: cluster report {session}"
+        ));
+    }
     Ok(())
 }
 
@@ -83,7 +93,7 @@ fn exception(it: &CallException) -> String {
     };
     let (calls, function) = (output::counted(it.count, "call"), it.function.as_str());
     format!(
-        "{calls} of {function} raised {}{place}: {}",
+        "{calls} of {function} raised {}{place}, first with \"{}\"",
         it.kind.as_str(),
         it.message.as_str()
     )

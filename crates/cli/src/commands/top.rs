@@ -82,14 +82,9 @@ fn page(
             .to_vec(),
     ];
     // A job that waits keeps its row, which has the reason.
-    let is_in_script = |job: &JobView| {
-        job.job_id
-            .parse()
-            .is_ok_and(|id| scripts.iter().any(|it| it.has_job(id)))
-    };
     rows.extend(
         jobs.iter()
-            .filter(|it| it.waiting.is_some() || !is_in_script(it))
+            .filter(|it| it.waiting.is_some() || !scripts::have_job(scripts, &it.job_id))
             .map(job_row),
     );
     page.extend(scripts::table(scripts));
