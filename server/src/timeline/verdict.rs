@@ -174,9 +174,9 @@ fn explanation(
         LossCause::Loading => (
             "loading the runtime, packages and files".into(),
             format!(
-                "use fewer packages, or {} so that devices load them once",
+                "devices load each set of packages once, so use fewer, or {}",
                 match part.is_calls {
-                    true => "make more calls with one client",
+                    true => "do more work in one run",
                     false => "give your jobs one --session",
                 }
             ),
