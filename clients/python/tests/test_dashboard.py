@@ -37,7 +37,7 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
         assert f"{row['id']} {path.name} idle 3020 0 3015 5 0" in " ".join(cluster("jobs").split())
         assert path.name in cluster("top")
         report = cluster("report", row["id"], "--trace", str(tmp_path / "trace.json"))
-        assert f"5 calls of invert() raised ZeroDivisionError at {path.name}:5: division by zero" in report
+        assert f'5 calls of invert() raised ZeroDivisionError at {path.name}:5, first with "division by zero"' in report
         assert "abs()" in (tmp_path / "trace.json").read_text()
 
         cluster("cancel", row["id"])
@@ -47,3 +47,13 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
                 break
         assert line == "CancelledError\n"
     assert real_pool._calls.get(f"/api/sessions/{row['id']}")["status"] == "cancelled"
+
+
+def test_interrupted_script_counts_as_cancelled(real_pool, tmp_path):
+    path = tmp_path / f"{uuid.uuid4().hex}.py"
+    path.write_text(
+        "from cluster_client import Cluster\npool = Cluster()\n"
+        "calls = pool.map(lambda n: n, [1])\nraise KeyboardInterrupt"
+    )
+    subprocess.run([sys.executable, path], capture_output=True, check=False)
+    assert real_pool._calls.get(f"/api/sessions?q={path.name}")["sessions"][0]["status"] == "cancelled"

@@ -74,7 +74,7 @@ fn add(view: &mut SessionView, stored: &StoredReport, report: SessionReport) {
 
 fn status(stored: &StoredReport, report: &SessionReport) -> SessionStatus {
     match report.functions.iter().any(|it| it.calls.open() > 0) {
-        _ if stored.is_cancelled => SessionStatus::Cancelled,
+        _ if stored.is_cancelled || report.interrupted => SessionStatus::Cancelled,
         true if stored.age_ms < LOST_MS => SessionStatus::Running,
         true => SessionStatus::Lost,
         false if stored.age_ms < IDLE_MS && !report.closed => SessionStatus::Idle,

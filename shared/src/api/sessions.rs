@@ -93,6 +93,9 @@ pub struct SessionReport {
     /// Whether the client has shut down.
     #[serde(default)]
     pub closed: bool,
+    /// Whether Ctrl-C ended the script, which then counts as cancelled.
+    #[serde(default)]
+    pub interrupted: bool,
     /// All calls so far, for at most 50 functions.
     pub functions: Vec<FunctionCalls>,
     /// The first 50 distinct exceptions.

@@ -63,7 +63,9 @@ class Script:
         self._lock, self._sending, self._is_urgent = threading.RLock(), threading.Lock(), threading.Event()
         self._clients: weakref.WeakSet[Client] = weakref.WeakSet()
         self._counts, self._client_id, self._name = Counts(), uuid.uuid4().hex, ""
-        self._is_supported = self._is_private = self._is_running = self._is_closed = False
+        self._is_supported = self._is_private = self._is_running = self._is_closed = self._is_interrupted = False
+        #: False in a notebook or a shell. Python deletes `__main__.__file__` before the exit handlers run.
+        self._is_file = False
         #: The last report that the server has accepted.
         self._sent, self._sent_at = b"", 0.0
         self._cancelled_at: float | None = None
@@ -72,7 +74,7 @@ class Script:
     def open(self, client: Client) -> None:
         with self._lock:
             self._clients.add(client)
-            self._is_closed = False
+            self._is_closed = self._is_interrupted = False
 
     def close(self, client: Client | None) -> None:
         """Tries the final report once, when no client is left. None stands for all."""
@@ -80,7 +82,8 @@ class Script:
             self._clients = weakref.WeakSet(it for it in self._clients if client and it is not client)
             if self._clients or self._is_closed:
                 return
-            self._is_closed = True
+            error = sys.exc_info()[1] or (self._is_file and getattr(sys, "last_value", None))
+            self._is_closed, self._is_interrupted = True, isinstance(error, KeyboardInterrupt)
         self._send()
         self._is_urgent.set()
 
@@ -88,13 +91,14 @@ class Script:
         with self._lock:
             if self._cancelled_at is None:
                 return
-            if _main_file() or time.monotonic() < self._cancelled_at + _INTERACTIVE_SECONDS:
+            if self._is_file or time.monotonic() < self._cancelled_at + _INTERACTIVE_SECONDS:
                 raise CancelledError("The script was cancelled in the dashboard or with `cluster cancel`")
             self._counts, self._client_id, self._cancelled_at = Counts(), uuid.uuid4().hex, None
 
     def submitted(self, function: str, calls: int, *, is_private: bool) -> None:
         with self._lock:
-            self._name = self._name or _name()
+            if not self._name:
+                self._name, self._is_file = _name(), bool(_main_file())
             self._is_private |= is_private
             self._counts.of(function)["submitted"] += calls
             self._start()
@@ -152,7 +156,7 @@ class Script:
 
     def _body(self, running: Counter[str]) -> bytes:
         own = {"session": self._session, "client": self._client_id, "name": self._name}
-        state = {"private": self._is_private, "closed": not self._clients}
+        state = {"private": self._is_private, "closed": not self._clients, "interrupted": self._is_interrupted}
         return json.dumps(own | state | self._counts.fields(running), ensure_ascii=False).encode()
 
     def _send(self) -> bool:
