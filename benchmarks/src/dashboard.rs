@@ -1,4 +1,5 @@
-//! Dashboard performance: a job of 10⁷ shards, a list of 10,000 jobs, and the cost of many open dashboards.
+//! Dashboard performance: a job of 10⁷ shards, a timeline of 1,000 devices, a list of 10,000 jobs,
+//! and the cost of many open dashboards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +19,7 @@ use crate::cluster::{Cluster, WorkerGroup};
 use crate::job;
 use crate::rates::WORKERS;
 use crate::report::{Figure, grouped, percentile};
-use crate::setting::{KEY, Setting};
+use crate::setting::{KEY, Setting, possible_connections};
 
 /// Number of simulated dashboards that watch the same job.
 const DASHBOARDS: usize = 50;
@@ -180,7 +181,7 @@ async fn large_job(setting: &Setting) -> Result<Vec<Figure>> {
     let id = cluster.api().submit(&job::trivial(shards)?)?;
     let browser = Browser::launch(BrowserKind::Chromium).await?;
     let page = open(&browser, &cluster.server, &format!("jobs/{id}")).await?;
-    page.wait_until("document.querySelector('#job-workers li')")
+    page.wait_until("document.querySelector('#rows .device')")
         .await?;
     let label = format!("a job of {} shards", grouped(shards as f64));
     let figures = smoothness(setting, &cluster.server, &page, &label).await?;
@@ -189,6 +190,57 @@ async fn large_job(setting: &Setting) -> Result<Vec<Figure>> {
     cluster.api().cancel(&id)?;
     cluster.stop().await?;
     Ok(figures)
+}
+
+pub(crate) async fn large_timeline(setting: &Setting) -> Result<Vec<Figure>> {
+    let directory = setting.directory()?;
+    let (count, shards) = (
+        possible_connections(setting.pick(1_000, 4)),
+        setting.pick(1_000_000, 1_000),
+    );
+    let server = setting.server(directory.path(), count)?.start()?;
+    let cluster = Cluster::start(
+        server,
+        &WorkerGroup {
+            slots: 4,
+            ..group(count, trivial_kernel())
+        },
+    )
+    .await?;
+    let id = cluster.api().submit(&job::trivial(shards)?)?;
+    cluster.api().ended(&id, Duration::from_secs(300)).await?;
+    let browser = Browser::launch(BrowserKind::Chromium).await?;
+    let page = open(&browser, &cluster.server, "jobs").await?;
+    let mut shown = Vec::new();
+    for _ in 0..setting.pick(5, 1) {
+        page.evaluate("location.hash = 'jobs'; 0").await?;
+        page.reload().await?;
+        page.wait_until("document.querySelector('#jobs tbody tr')")
+            .await?;
+        shown.push(shown_after(&page, &format!("jobs/{id}"), "#rows [data-span]").await?);
+    }
+    browser.close().await?;
+    cluster.stop().await?;
+    let database = rusqlite::Connection::open(directory.path().join("cluster.db"))?;
+    let stored = database.query_row(
+        "SELECT sum(length(data)) / 1e6 FROM job_timelines",
+        (),
+        |row| row.get(0),
+    )?;
+    let label = format!(
+        "{} shards on {} devices",
+        grouped(shards as f64),
+        grouped(count as f64)
+    );
+    Ok(vec![
+        Figure::low(format!("{label}: stored timeline"), "MB", vec![stored]).goal(2.0),
+        Figure::low(
+            format!("{label}: from a click to the timeline"),
+            "ms",
+            shown,
+        )
+        .goal(2_000.0),
+    ])
 }
 
 async fn long_list(setting: &Setting) -> Result<Vec<Figure>> {

@@ -133,6 +133,8 @@ enum Part {
     Browser,
     /// The dashboard with a lot to show, and what many open ones cost.
     Dashboard,
+    /// The timeline of a million shards on 1,000 devices: its size, and the time to open it.
+    Timeline,
     /// People's data: on its way in, to the devices, and back.
     Data,
     /// Programs in Python and compiled ones, beside the same without a cluster.
@@ -176,6 +178,7 @@ impl Part {
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
             Self::Dashboard => dashboard::run(setting).await,
+            Self::Timeline => dashboard::large_timeline(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
             Self::Calls => calls::run(setting).await,
