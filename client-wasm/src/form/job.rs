@@ -333,7 +333,10 @@ mod tests {
     fn both_shard_fields_empty_mean_a_single_run() {
         let single = form(&[(Field::TotalUnits, " "), (Field::UnitsPerShard, "")]);
         let code = &single[Field::Code];
-        assert_eq!(sent(&single), json!({"code": code, "args": {}}));
+        assert_eq!(
+            sent(&single),
+            json!({"code": code, "args": {}, "name": "Pi"})
+        );
         assert_eq!(single.total_shards(), None);
     }
 
