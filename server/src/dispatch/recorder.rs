@@ -266,6 +266,7 @@ impl Recorder {
             self.observe(job, scheduler, now);
             for (record, name) in self.records(job) {
                 (record.is_dirty, record.has_news) = (true, true);
+                let known = record.part.device_count();
                 for used in uses {
                     // No device is to blame for the attempts that their job's cancellation or failure stops.
                     let stopped = is_aborted.then(|| SlotUse {
@@ -276,9 +277,12 @@ impl Recorder {
                         .part
                         .add(stopped.as_ref().unwrap_or(used), name, fitting, max_bars);
                 }
-                record
-                    .part
-                    .name_device(&uses[0].worker, |it| devices.name(it));
+                // The device may have left before the part is stored.
+                if record.part.device_count() > known {
+                    record
+                        .part
+                        .name_device(&uses[0].worker, devices.name(&uses[0].worker));
+                }
             }
         }
     }

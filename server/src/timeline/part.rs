@@ -1,6 +1,6 @@
 //! One node's record of a job or session. It stays within a number of bars by merging ever longer ones.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use scheduler::SlotUse;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ pub(crate) struct Part {
     /// Run time beyond the elapsed time. It overlapped an earlier transfer, which therefore cost nothing.
     pub(super) overlap_us: u64,
     pub(super) names: Vec<String>,
-    pub(super) devices: BTreeMap<WorkerId, Device>,
+    pub(super) devices: HashMap<WorkerId, Device>,
     pub(super) resolution_us: u64,
     pub(super) omits_lanes: bool,
     bars: usize,
@@ -115,10 +115,10 @@ impl Part {
         let results = if has_returned { used.attempts } else { 0 };
         self.times.add(&times);
         self.results += results;
-        if !self.admit(&used.worker, max_bars) {
+        let Some(device) = admit(&mut self.devices, &used.worker, max_bars) else {
+            self.omits_lanes = true;
             return;
-        }
-        let device = self.devices.get_mut(&used.worker).expect("admitted");
+        };
         let (shard, run_us) = (used.first_shard, used.run_us / used.attempts);
         device.add_totals(&Device {
             times,
@@ -163,18 +163,6 @@ impl Part {
         }
     }
 
-    fn admit(&mut self, worker: &WorkerId, max_bars: usize) -> bool {
-        if self.devices.contains_key(worker) {
-            return true;
-        }
-        let fits = self.devices.len() < max_bars / BARS_PER_DEVICE;
-        if fits {
-            self.devices.insert(worker.clone(), Device::default());
-        }
-        self.omits_lanes |= !fits;
-        fits
-    }
-
     /// Frees a quarter of the bars once there are too many, so that the cost per bar is constant.
     pub(crate) fn shrink(&mut self, max_bars: usize) {
         let max_bars = max_bars.max(2 * self.lanes);
@@ -186,20 +174,19 @@ impl Part {
             self.bars = 0;
             for lane in self.devices.values_mut().flat_map(|it| &mut it.lanes) {
                 lane.dedup_by(|next, last| last.absorb(next, self.resolution_us));
-                lane.shrink_to(2 * lane.len());
+                lane.shrink_to(4 * lane.len());
                 self.bars += lane.len();
             }
         }
     }
 
-    /// Names a device while it is connected, unless it has a name.
-    pub(crate) fn name_device(
-        &mut self,
-        worker: &WorkerId,
-        name_of: impl Fn(&WorkerId) -> Option<String>,
-    ) {
-        if let Some(device) = self.devices.get_mut(worker).filter(|it| it.name.is_none()) {
-            device.name = name_of(worker);
+    pub(crate) fn device_count(&self) -> usize {
+        self.devices.len()
+    }
+
+    pub(crate) fn name_device(&mut self, worker: &WorkerId, name: Option<String>) {
+        if let Some(device) = self.devices.get_mut(worker) {
+            device.name = name;
         }
     }
 
@@ -238,10 +225,10 @@ impl Part {
         let names: Vec<u8> = next.names.iter().map(|it| self.intern(it)).collect();
         let renamed = |name: u8| names.get(usize::from(name)).copied().unwrap_or(0);
         for (worker, mut other) in next.devices {
-            if !self.admit(&worker, MAX_BARS) {
+            let Some(device) = admit(&mut self.devices, &worker, MAX_BARS) else {
+                self.omits_lanes = true;
                 continue;
-            }
-            let device = self.devices.get_mut(&worker).expect("admitted");
+            };
             other.longest = other.longest.map(|it| Attempt {
                 name: renamed(it.name),
                 ..it
@@ -298,6 +285,17 @@ impl Device {
         closest
             .or_else(earliest)
             .map_or(self.lanes.len(), |(index, _)| index)
+    }
+}
+
+fn admit<'d>(
+    devices: &'d mut HashMap<WorkerId, Device>,
+    worker: &WorkerId,
+    max_bars: usize,
+) -> Option<&'d mut Device> {
+    match devices.len() < max_bars / BARS_PER_DEVICE {
+        true => Some(devices.entry(worker.clone()).or_default()),
+        false => devices.get_mut(worker),
     }
 }
 

@@ -109,7 +109,10 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
 }
 
 fn straggler(part: &Part) -> Option<Straggler<'_>> {
-    let (worker, device) = part.devices.iter().max_by_key(|(_, it)| it.longest)?;
+    let (worker, device) = part
+        .devices
+        .iter()
+        .max_by_key(|(worker, it)| (it.longest, *worker))?;
     let attempt = device.longest?;
     let mean_without = |us, results| {
         part.times

@@ -26,7 +26,12 @@ pub(crate) fn view(part: &Part, has_spans: bool) -> Timeline {
     // "Laptop 2" comes before "Laptop 10".
     devices.sort_by_cached_key(|it| {
         let stem = it.name.trim_end_matches(|it: char| it.is_ascii_digit());
-        (stem.to_lowercase(), it.name.len(), it.name.clone())
+        (
+            stem.to_lowercase(),
+            it.name.len(),
+            it.name.clone(),
+            it.worker_id.clone(),
+        )
     });
     Timeline {
         started_at: IsoTime(part.started_at()),
