@@ -5,7 +5,7 @@ use shared::ids::WorkerId;
 
 use super::part::{Attempt, Part};
 
-/// A smaller share is not worth a remedy.
+/// Losses that add up to a smaller share are not worth a remedy.
 const MIN_LOSS: f64 = 0.1;
 /// Factors over the mean run time from which a device is slow, and a shard long.
 const SLOW_DEVICE: u64 = 2;
@@ -37,7 +37,7 @@ pub(super) fn verdict(part: &Part) -> Verdict {
         })
         .collect();
     let used = part.times.useful() as f64 / whole;
-    let largest = losses.first().filter(|it| it.share >= MIN_LOSS);
+    let largest = losses.first().filter(|_| 1.0 - used >= MIN_LOSS);
     let straggler = straggler.filter(|it| largest.is_some_and(|loss| loss.cause == it.cause));
     let usage = format!(
         "Used {:.0} % of {} for {}.",
@@ -251,7 +251,7 @@ pub(super) fn duration(us: u64) -> String {
     match us / 1000 {
         ..10 => format!("{:.1} ms", seconds * 1e3),
         10..1000 => format!("{:.0} ms", seconds * 1e3),
-        1000..120_000 => format!("{seconds:.1} s"),
+        1000..120_000 => format!("{:.1} s", (us / 100_000) as f64 / 10.0),
         120_000..7_200_000 => format!("{:.0} min", seconds / 60.0),
         _ => format!("{:.1} h", seconds / 3600.0),
     }
