@@ -161,6 +161,7 @@ fn tag(path: &str) -> &str {
         .and_then(|rest| rest.split(['/', '.']).next());
     match kind {
         Some(kind @ ("jobs" | "files" | "datasets" | "invites" | "workers" | "keys")) => kind,
+        Some("sessions") => "jobs",
         Some(_) | None => "server",
     }
 }
