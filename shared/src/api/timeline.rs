@@ -1,4 +1,4 @@
-//! What each slot of each device did for a job or session, and the verdict on it.
+//! The timeline of a job or session: the use of each device's slots, and the verdict on it.
 
 use serde::{Deserialize, Serialize};
 
