@@ -120,6 +120,7 @@ impl Dispatch {
         let dispatcher = Dispatcher {
             scheduler,
             recorder: Default::default(),
+            remote_slots: 0,
             devices: Arc::clone(&parts.devices),
             effects: EffectRunner::new(parts, commits, ended),
             clock,

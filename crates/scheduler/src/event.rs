@@ -312,6 +312,8 @@ pub struct RemoteState {
     pub has_servers: bool,
     /// Workers connected to other nodes; if the job has a group or verifiers, only those.
     pub workers: u64,
+    /// The slots of other nodes, for which shards are left; 0 if the job has a group or verifiers.
+    pub slots: u64,
     /// Cross-check statistics of the other nodes.
     pub checked: Option<Checked>,
     /// Shards that no node owns.

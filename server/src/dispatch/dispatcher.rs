@@ -33,6 +33,8 @@ pub(super) struct Dispatcher {
     pub(super) logs: PendingLogs,
     pub(super) recorder: Recorder,
     pub(super) devices: Arc<Devices>,
+    /// The slots of the other nodes at the last poll.
+    pub(super) remote_slots: u64,
     pub(super) silence: SilenceDetector,
 }
 
@@ -324,7 +326,8 @@ impl Dispatcher {
 
     async fn apply_changes(&mut self, changes: ChangeFeed, seen: Millis) -> Unsettled {
         let workers = changes.others.iter().map(|node| node.figures.workers);
-        self.recorder.has_remote_workers = workers.clone().any(|it| it > 0);
+        self.remote_slots = changes.others.iter().map(|node| node.figures.slots).sum();
+        self.recorder.has_remote_workers = self.remote_slots > 0;
         self.effects.note_others(workers.sum(), changes.ended);
         for (job, mut elsewhere) in changes.changed {
             if let Some((spec, _)) = self.effects.submitted(job)
@@ -332,6 +335,8 @@ impl Dispatcher {
             {
                 let nodes = changes.others.iter();
                 elsewhere.workers = nodes.filter_map(|it| it.figures.groups.get(group)).sum();
+            } else {
+                elsewhere.slots = self.remote_slots;
             }
             let elsewhere = Box::new(elsewhere);
             let event = Event::JobChange {
@@ -358,11 +363,16 @@ impl Dispatcher {
     }
 
     /// Adds a job unless it is already loaded, as it can be if the change feed reported it first.
-    async fn add_job(&mut self, job: ReadyJob) {
+    async fn add_job(&mut self, mut job: ReadyJob) {
         if self.effects.submitted(job.outline.job).is_some() {
             return;
         }
         let (id, spec) = (job.outline.job, &job.spec);
+        if let Some(share) = &mut job.outline.share
+            && spec.access().needed_group().is_none()
+        {
+            share.elsewhere.slots = self.remote_slots;
+        }
         if spec.script().is_some() {
             let recorded = RecordedJob {
                 job: id,

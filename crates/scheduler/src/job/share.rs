@@ -22,6 +22,8 @@ use crate::pending_shards::PendingShards;
 const CLAIM_MS: u64 = 2_000;
 /// Shards claimed per slot while their run time is unknown.
 const FIRST_PER_SLOT: u64 = 2;
+/// Other nodes have this long to notice a job and claim their shares, in milliseconds.
+const ADOPTION_MS: u64 = 400;
 /// Maximum shards referred to other nodes in one delta.
 const MAX_REFERRED: usize = 4_096;
 
@@ -29,6 +31,8 @@ const MAX_REFERRED: usize = 4_096;
 #[derive(Debug)]
 pub(super) struct Shared {
     elsewhere: RemoteState,
+    /// The first and the latest time at which `elsewhere` was polled.
+    seen: Option<(Millis, Millis)>,
     /// The delta that claimed or released shards, until the store responds.
     asked: Option<u64>,
     /// Released shards that are not in a delta yet.
@@ -56,6 +60,7 @@ impl Shared {
     pub(super) fn new(outline: &JobOutline, share: &Share) -> Self {
         Self {
             elsewhere: share.elsewhere.clone(),
+            seen: None,
             asked: None,
             giving: RangeSetBlaze::new(),
             shard_votes: ShardVotes::new(),
@@ -126,7 +131,39 @@ impl Job {
         self.is_open()
             && shared.asked.is_none()
             && shared.elsewhere.free > 0
+            && self.claimable(slots.max(1)) > 0
             && self.pending_shards.fresh() <= self.claim(slots.max(1)) / 2
+    }
+
+    /// Returns how many more shards this node may take: up to its share of the unfinished ones, by slots. Shards that
+    /// other nodes have had time to take may also keep its slots busy.
+    fn claimable(&self, slots: u64) -> u64 {
+        let Some(shared) = self.shared.as_ref().filter(|it| it.elsewhere.slots > 0) else {
+            return u64::MAX;
+        };
+        let (others, own) = (
+            &shared.elsewhere,
+            self.pending_shards.fresh() + self.pending_shards.in_flight(),
+        );
+        let share = (own + others.free + others.open)
+            .saturating_mul(slots)
+            .div_ceil(slots + others.slots);
+        let is_adopted = shared
+            .seen
+            .is_some_and(|(first, last)| last.since(first) >= ADOPTION_MS);
+        share
+            .max(u64::from(is_adopted) * FIRST_PER_SLOT * slots)
+            .saturating_sub(own)
+    }
+
+    /// Returns the unassigned shards, without those that are left to other nodes.
+    pub(crate) fn backlog(&self, slots: u64) -> u64 {
+        let free = self.shared.as_ref().map_or(0, |it| it.elsewhere.free);
+        let left_to_others = free.saturating_sub(self.claimable(slots));
+        self.pending_shards
+            .remaining()
+            .saturating_sub(left_to_others)
+            .max(1)
     }
 
     /// Returns the number of shards to claim at a time for `slots`.
@@ -140,7 +177,7 @@ impl Job {
     pub(super) fn ask(&mut self, slots: u64, most: u64, seq: u64) -> Claim {
         let is_wanted = slots > 0 && self.wants_shards(slots);
         let wanted = if is_wanted {
-            self.claim(slots).min(most)
+            self.claim(slots).min(most).min(self.claimable(slots))
         } else {
             0
         };
@@ -283,6 +320,7 @@ impl Job {
         if shared.asked.is_none() {
             self.pending_shards.set_ungranted(elsewhere.free);
         }
+        shared.seen.get_or_insert((seen, seen)).1 = seen;
         let is_paused = elsewhere.is_paused;
         shared.elsewhere = RemoteState {
             free: match shared.asked {

@@ -506,6 +506,7 @@ impl Row {
     fn elsewhere(&self, number: u32, has_servers: bool) -> RemoteState {
         let others = self.parts.iter().filter(|(it, _)| **it != number);
         let mut elsewhere = RemoteState {
+            slots: u64::from(has_servers) * u64::from(number % 3) * 4,
             has_servers,
             free: self.free.len() as u64,
             is_paused: self.is_paused,

@@ -143,9 +143,7 @@ impl Scheduler {
         let mut filling = Filling::new(batch, session.fill());
         let Queues { jobs, slots, .. } = &self.queues;
         let jobs = jobs.look(&mut session.jobs_round, self.config.looks, *slots);
-        let remaining = jobs
-            .iter()
-            .map(|it| self.jobs[it].pending_shards.remaining());
+        let remaining = jobs.iter().map(|it| self.jobs[it].backlog(*slots));
         filling.backlog = remaining.fold(0, u64::saturating_add);
         filling.is_refill = is_refill;
         self.fill(id, &jobs, &mut filling);

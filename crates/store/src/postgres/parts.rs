@@ -114,6 +114,7 @@ pub(super) fn elsewhere<'p>(
     RemoteState {
         has_servers: false,
         workers: 0,
+        slots: 0,
         checked: sum.checked,
         wanted: RangeSetBlaze::new(),
         free,

@@ -94,13 +94,12 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
         let replayed_status = idempotency.as_ref().map(|_| stored_status);
         let is_shared = app.store.may_be_shared();
         let high_water = match is_shared {
-            // Claim only enough shards for this node's slots, and leave the rest to other nodes.
-            true => app
-                .dispatch
-                .capacity()
-                .await?
-                .slots
-                .min(plan.total_shards()),
+            // Claim at most one shard for each of this node's slots, and leave other nodes their shares.
+            true => {
+                let own = app.dispatch.capacity().await?;
+                let all = app.node_client.with_capacity(own).slots.max(1);
+                (plan.total_shards().min(all) * own.slots).div_ceil(all)
+            }
             false => app.scheduler.first_high_water(plan.total_shards()),
         };
         let job = NewJob {

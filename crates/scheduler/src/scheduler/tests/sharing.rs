@@ -374,3 +374,40 @@ fn refusing_idle_workers_do_not_prevent_work_stealing() {
     assert_eq!(bench.held(alice).len(), 2);
     assert_eq!(bench.held(bob).len(), 2);
 }
+
+#[test]
+fn node_leaves_others_their_share_until_they_have_had_time_to_claim_it() {
+    let mut bench = Bench::new();
+    bench.join(1, 8);
+    let elsewhere = crate::RemoteState {
+        has_servers: true,
+        slots: 8,
+        free: 5,
+        ..Default::default()
+    };
+    let job = bench.submit_with(1, 10, |outline| {
+        let (open, elsewhere) = ((0..5).collect(), elsewhere.clone());
+        outline.share = Some(crate::Share {
+            open,
+            completed: 0,
+            elsewhere,
+        });
+    });
+    for claims in [false, false, true] {
+        let (elsewhere, seen) = (Box::new(elsewhere.clone()), Millis(bench.now));
+        bench.step(Event::JobChange {
+            job,
+            elsewhere,
+            seen,
+        });
+        assert_eq!(
+            bench
+                .deltas()
+                .iter()
+                .flat_map(|it| &it.claim)
+                .any(|it| it.wanted > 0),
+            claims
+        );
+        bench.now += 250;
+    }
+}
