@@ -113,7 +113,7 @@ fn status_filter(status: Option<&String>) -> Result<fn(&SessionRow) -> bool, Api
             |it| matches!(it.status, SessionStatus::Running | SessionStatus::Idle)
         }
         "done" => |it| it.status == SessionStatus::Done,
-        "failed" => |it| it.calls.raised > 0 || it.status == SessionStatus::Lost,
+        "failed" | "errors" => |it| it.calls.raised > 0 || it.status == SessionStatus::Lost,
         "cancelled" => |it| it.status == SessionStatus::Cancelled,
         "queued" | "paused" => |_| false,
         _ => {

@@ -162,4 +162,7 @@ async fn pages_list_each_script_once() {
         json!({"sessions": [all["sessions"][2]], "next": null})
     );
     assert_eq!(server.client.get("/api/sessions?after=x").await.status, 400);
+    // `cluster jobs` passes its filter to both lists.
+    let with_errors = server.client.get("/api/sessions?limit=2&status=errors");
+    assert_eq!(with_errors.await.json()["sessions"], first["sessions"]);
 }
