@@ -205,7 +205,9 @@ fn explanation(
             )
         }
         LossCause::SlowDevice => (
-            format!("waiting for the slow device {device} ({took})"),
+            format!(
+                "idle slots at the end; the longest {unit} ran on the slow device {device} ({took})"
+            ),
             format!("use more and shorter {unit}s, or drain that device"),
         ),
         LossCause::Memory => fixed(

@@ -218,7 +218,7 @@ impl Plot {
         let mut name = el("p").child(el("bdi").text(&row.device.name));
         if row.is_blamed {
             let reason = match timeline.verdict.losses.first().map(|it| it.cause) {
-                Some(LossCause::LongCall | LossCause::SlowDevice) => "others waited for it",
+                Some(LossCause::LongCall | LossCause::SlowDevice) => "longest attempt",
                 _ => "lost the most time",
             };
             name = name.child(el("span#blamed.state").text(reason));

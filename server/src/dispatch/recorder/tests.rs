@@ -355,7 +355,11 @@ fn slow_device_is_named() {
     let mut fleet = Fleet::of(4);
     fleet.run_ms = |device, _| if device == 2 { 20_000 } else { 1_000 };
     let timeline = fleet.run(4);
-    assert_blames(&timeline, LossCause::SlowDevice, "the slow device Laptop 2");
+    assert_blames(
+        &timeline,
+        LossCause::SlowDevice,
+        "ran on the slow device Laptop 2",
+    );
     assert!(has(&timeline, SpanKind::Copy) && has(&timeline, SpanKind::Overtaken));
 }
 
