@@ -177,7 +177,7 @@ with ClusterExecutor() as pool:
 /// The name, cores and slowness of each device.
 const FLEET: [(&str, u8, u8); 4] = [
     ("Lab workstation", 6, 1),
-    ("Ada's laptop", 4, 2),
+    ("Office laptop", 4, 2),
     ("Library PC", 3, 3),
     ("Old phone", 2, 7),
 ];
