@@ -173,7 +173,7 @@ pub(crate) struct Session {
     pub(crate) jobs_round: JobsRound,
     /// The attempts that have a slot, with their start times (see `runs`).
     started: Vec<Started>,
-    /// Those that have just lost it without a result.
+    /// Attempts that have just lost their slot without a result.
     stopped: Vec<Started>,
     held: u32,
     taken: u32,

@@ -47,7 +47,7 @@ pub(super) struct RecordedJob<'j> {
     pub(super) is_calls: bool,
 }
 
-/// What a worker has said about itself.
+/// The name and memory limit of each device.
 pub(super) trait DeviceLookup {
     fn name(&self, worker: &WorkerId) -> Option<String>;
 

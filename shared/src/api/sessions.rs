@@ -49,7 +49,7 @@ impl CallCounts {
 pub struct FunctionCalls {
     /// The function's name.
     pub name: Caption<120>,
-    /// Its calls.
+    /// The function's calls, counted by state.
     pub calls: CallCounts,
 }
 
@@ -143,7 +143,7 @@ pub struct SessionRow {
     pub id: ClientSessionId,
     /// The name of the script.
     pub name: String,
-    /// Its state.
+    /// Whether the script still runs, or how it ended.
     pub status: SessionStatus,
     /// The calls of all its functions.
     pub calls: CallCounts,

@@ -123,13 +123,13 @@ pub enum LossCause {
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Loss {
-    /// Its reason.
+    /// The reason why the slots computed no result.
     pub cause: LossCause,
     /// From 0 to 1.
     pub share: f64,
 }
 
-/// Where the time went.
+/// The fleet's slot time, divided into use and losses.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -153,7 +153,7 @@ pub struct Timeline {
     pub started_at: IsoTime,
     /// Milliseconds until the last job ended, or until now.
     pub duration_ms: u64,
-    /// Where the time went.
+    /// The fleet's slot time, divided into use and losses.
     pub verdict: Verdict,
     /// Says what is summarised or left out; null if nothing is.
     pub note: Option<String>,

@@ -18,9 +18,9 @@ pub struct Demand {
     pub shards: u64,
     /// The slots of the job's group, or all.
     pub slots: u64,
-    /// Those on workers with too little memory for the job.
+    /// Slots on workers with too little memory for the job.
     pub small_slots: u64,
-    /// An estimate of those on workers that load the job.
+    /// An estimate of the slots on workers that load the job.
     pub loading_slots: u64,
     /// The owner or the storage quota holds the job back.
     pub is_paused: bool,
