@@ -14,6 +14,9 @@ const FLUSH_ROWS: usize = 512;
 /// Heartbeats list running attempts only if the sandbox responded this recently.
 const ALIVE_MS: u64 = 15_000;
 
+/// Credit for each slot that suffices until the first results of a new job have raised it.
+const AMPLE_PER_SLOT: u64 = 16;
+
 impl Session {
     /// Performs the work that timers or state changes have made due. Runs after every input.
     pub(super) fn housekeeping(&mut self, now: Reading, entropy: &mut dyn Entropy) {
@@ -131,6 +134,10 @@ impl Session {
         let by_pace = match (self.shard_us, self.batches.lifetime_ms()) {
             (Some(us), Some(lifetime_ms)) => {
                 (lifetime_ms as f64 * 500.0 / us.max(1.0)) as u64 * slots
+            }
+            // Between jobs, ample credit stays as it is, which saves two frames for each job.
+            (Some(_), None) if u64::from(self.credit_sent) >= AMPLE_PER_SLOT * slots => {
+                self.credit_sent.into()
             }
             (_, _) => u64::MAX,
         };
