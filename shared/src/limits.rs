@@ -78,6 +78,9 @@ pub const BATCH_TARGET_MS: u64 = 300;
 
 /// Shards of this length are not queued behind one another in an executor, in milliseconds.
 pub const MAX_BATCHED_SHARD_MS: u64 = 50;
+/// A revoked shard may run on for as long as replacing a session's executor would take: its start, and this many
+/// milliseconds for which a terminated one blocks its slot in Chromium.
+pub const REVOKED_GRACE_MS: u64 = 2_000;
 /// Shards longer than this are never queued behind a running one, in milliseconds.
 pub const MAX_QUEUED_SHARD_MS: u64 = 30_000;
 

@@ -478,13 +478,6 @@ impl Job {
         self.policy.speculation
     }
 
-    /// Returns how many more overdue shards may be copied now. They may all just be long, so a job that has run for n
-    /// rounds risks only one in n of its `slots`, and can afford to try them in turn.
-    pub(crate) fn guesses_left(&self, slots: u64) -> u64 {
-        let most = 1 + slots * slots / self.completed_count.max(1);
-        most.saturating_sub(self.pending_shards.guesses())
-    }
-
     /// Run time after which an attempt is late, in milliseconds; `None` without a time limit.
     pub(crate) fn late_ms(&self) -> Option<u64> {
         let limit_ms = Some(self.timeout_ms).filter(|ms| *ms > 0 && !self.is_ending)?;

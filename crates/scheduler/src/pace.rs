@@ -1,7 +1,8 @@
 //! The run-time model: a shard takes its workload's *size* times its worker's *slowness*.
 //!
-//! Both factors are learned from observed times, as logarithms. The workload's *spread* decides how much of a surprise
-//! is the worker's doing: all of it where shards are alike, and little where they differ widely.
+//! Both factors are learned from observed times, as logarithms. Size and *spread* are the median and the median deviation
+//! of the latest results, so a surprise that most workers share is the workload's doing. Slowness is a Kalman filter of
+//! the rest, in which a result counts for less the more shards differ.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,23 +10,24 @@ use shared::time::Millis;
 
 use crate::event::Environment;
 
-/// Assumed size before an environment's first result, in milliseconds.
+/// Before its first result, a job is assumed to be like the last one, with shards of at least this many milliseconds.
 const FIRST_SIZE_MS: f64 = 100.0;
-const FIRST_SPREAD: f64 = 0.05;
-/// Samples over which size, spread and the typical slowness are averaged.
-const MEMORY: f64 = 16.0;
+/// Results from which size and spread are taken.
+const MEMORY: usize = 16;
 /// Standard deviations of log slowness: between workers, and of one worker from a shard to the next.
-const FLEET_SPREAD: f64 = 0.5;
-const DRIFT: f64 = 0.04;
-/// Largest believed factor between a worker and a typical one.
+const FLEET_SPREAD: f64 = 0.7;
+const DRIFT: f64 = 0.02;
+/// Standard errors by which a worker's slowness may be overestimated.
+pub(crate) const CONFIDENCE: f64 = 2.0;
+/// Largest believed change of a worker's speed.
 const MAX_RATIO: f64 = 32.0;
 /// Log deviation that is ordinary even where all shards are alike.
-const JITTER: f64 = 0.12;
+const JITTER: f64 = 0.15;
 /// Shorter run times are mostly overhead, and say nothing about a worker. In milliseconds.
 const MIN_TELLING_MS: f64 = 2.0;
 /// Time outside the executor from which a shard can count as mostly transfer, in milliseconds.
 const MIN_TRANSFER_MS: f64 = 40.0;
-/// A measurement expires after at most this many of the worker's run times, so a retest costs a fifth of one slot.
+/// One more slot is due for a retest after this many of the worker's run times, so retests cost a fifth of one slot.
 const VALID_RUNS: f64 = 4.0;
 /// Share of compute time that copies may waste before shards get more time.
 const WASTE_SHARE: f64 = 0.01;
@@ -33,50 +35,81 @@ const WASTE_SHARE: f64 = 0.01;
 const MAX_DORMANT: usize = 256;
 
 /// A worker's slowness. It carries over from job to job.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     log_slowness: f64,
-    /// Effective number of samples; 0 if the worker is unmeasured.
-    samples: f64,
-    /// The deviation of the last sample if it was an outlier, or 0. A second one shows that the speed has changed.
+    variance: f64,
+    /// The deviation of the last sample if it was an outlier, or 0. It counts until the next sample confirms or refutes it.
     outlier: f64,
-    changed_at: Millis,
-    measured_at: Millis,
+    /// The time of the last result that was no outlier.
+    steady_at: Millis,
+    /// The time of the last measurement, and the run time that it found.
+    measured: Option<(Millis, f64)>,
+}
+
+impl Default for Pace {
+    fn default() -> Self {
+        Self {
+            log_slowness: 0.0,
+            variance: FLEET_SPREAD * FLEET_SPREAD,
+            outlier: 0.0,
+            steady_at: Millis(0),
+            measured: None,
+        }
+    }
 }
 
 impl Pace {
-    const fn new(log_slowness: f64, changed_at: Millis, now: Millis) -> Self {
-        Self {
-            log_slowness,
-            samples: 1.0,
-            outlier: 0.0,
-            changed_at,
-            measured_at: now,
+    pub(crate) const fn is_measured(&self) -> bool {
+        self.measured.is_some()
+    }
+
+    /// Returns how many slots are due for a retest.
+    pub(crate) fn retests(&self, run_ms: f64, now: Millis) -> u32 {
+        let (at, then_ms) = self.measured.unwrap_or_default();
+        (now.since(at) as f64 / (VALID_RUNS * run_ms.min(then_ms))) as u32
+    }
+
+    /// Whether another slot has kept the usual pace while a shard ran for `run_ms`.
+    fn was_steady_within(&self, run_ms: f64, now: Millis) -> bool {
+        (now.since(self.steady_at) as f64) < 0.95 * run_ms
+    }
+
+    fn note(
+        &mut self,
+        (deviation, run_ms): (f64, f64),
+        workload: &Workload,
+        bias: &mut f64,
+        now: Millis,
+    ) {
+        let earlier = std::mem::take(&mut self.outlier);
+        self.measured = Some((now, run_ms));
+        if deviation.abs() <= workload.tolerance() {
+            let variance = self.variance + DRIFT * DRIFT;
+            let gain = variance / (variance + workload.spread.powi(2));
+            let unit = workload.spread.hypot(DRIFT);
+            *bias += ((deviation / unit).clamp(-3.0, 3.0) - *bias) / MEMORY as f64;
+            self.log_slowness += gain * (deviation - *bias * unit);
+            (self.variance, self.steady_at) = ((1.0 - gain) * variance, now);
+        } else if deviation > 0.0 && self.was_steady_within(run_ms, now) {
+            // The shard was long.
+        } else if earlier * deviation > 0.0 {
+            self.log_slowness += deviation;
+            self.variance = (deviation / 2.0).powi(2);
+        } else {
+            self.outlier = deviation;
         }
-    }
-
-    pub(crate) fn is_measured(&self) -> bool {
-        self.samples > 0.0
-    }
-
-    /// Whether the measurement is due for a retest. The longer it has held, the longer it lasts.
-    pub(crate) fn is_stale(&self, run_ms: f64, now: Millis) -> bool {
-        let held_ms = self.measured_at.since(self.changed_at) as f64;
-        now.since(self.measured_at) as f64 >= VALID_RUNS * held_ms.min(run_ms)
     }
 }
 
 /// The shards of one environment: a job, or all jobs of a session.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Workload {
+    /// Log sizes of the latest results since the environment last had no job. Earlier ones may be of another function.
+    samples: VecDeque<f64>,
     log_size: f64,
-    /// Samples since the environment last had no job. Earlier ones may be of another function.
-    samples: f64,
     /// Standard deviation of log run times that slowness does not explain.
     spread: f64,
-    spread_samples: f64,
-    /// Mean recent deviation. A job's short shards end first, so without it every worker would seem to get ever slower.
-    bias: f64,
     /// Time of losing copies that `WASTE_SHARE` has not covered yet, in milliseconds.
     waste_ms: f64,
     /// The longest shard that was copied in vain, while there is such waste.
@@ -89,7 +122,7 @@ pub(crate) struct Workload {
 impl Workload {
     /// Whether the size is from the current jobs.
     pub(crate) fn is_measured(&self) -> bool {
-        self.samples > 0.0
+        !self.samples.is_empty()
     }
 
     /// Whether links limit the rate, and not slots. Results then come in bursts, of which only the first look slow.
@@ -102,10 +135,16 @@ impl Workload {
         JITTER + 3.0 * self.spread
     }
 
-    /// Returns the run time beyond which a shard that should take `run_ms` is more likely stuck than long.
-    pub(crate) fn overdue_ms(&self, run_ms: f64) -> f64 {
+    /// Returns the run time beyond which a shard that should take `run_ms` is more likely stuck than long. Earlier long
+    /// shards are no excuse if the worker `is_suspect`.
+    pub(crate) fn overdue_ms(&self, run_ms: f64, is_suspect: bool) -> f64 {
+        let backoff_ms = if is_suspect {
+            0.0
+        } else {
+            4.0 * self.longest_ms
+        };
         match self.is_measured() {
-            true => (run_ms * self.tolerance().exp()).max(4.0 * self.longest_ms),
+            true => (run_ms * self.tolerance().exp()).max(backoff_ms),
             false => f64::INFINITY,
         }
     }
@@ -118,19 +157,26 @@ impl Workload {
     }
 
     fn note_size(&mut self, log_size: f64) {
-        self.samples = MEMORY.min(self.samples + 1.0);
-        self.log_size += (log_size - self.log_size) / self.samples;
-    }
-
-    fn note_deviation(&mut self, deviation: f64) {
-        // A normal distribution's standard deviation is 1.25 times its mean absolute deviation.
-        let sample = 1.25 * deviation.abs().min(self.tolerance());
-        self.spread_samples = MEMORY.min(self.spread_samples + 1.0);
-        self.spread += (sample - self.spread) / self.spread_samples;
+        self.samples.truncate(MEMORY - 1);
+        self.samples.push_front(log_size);
+        let mut values = [0.0; MEMORY];
+        let values = &mut values[..self.samples.len()];
+        values.copy_from_slice(self.samples.make_contiguous());
+        self.log_size = median(values);
+        for value in &mut *values {
+            *value = (*value - self.log_size).abs();
+        }
+        // The factor gives the standard deviation of a normal distribution.
+        self.spread = 1.48 * median(values);
     }
 }
 
-/// The workloads of all environments, and the scale that they share with the workers' paces.
+fn median(values: &mut [f64]) -> f64 {
+    values.sort_unstable_by(f64::total_cmp);
+    values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
+}
+
+/// The workloads of all environments.
 #[derive(Debug, Default)]
 pub(crate) struct RunModel {
     workloads: BTreeMap<Environment, Workload>,
@@ -138,16 +184,20 @@ pub(crate) struct RunModel {
     dormant: VecDeque<Environment>,
     /// Mean log slowness of recent results, which an unmeasured worker is assumed to have.
     typical: f64,
+    /// Mean recent deviation, in spreads. A job's short shards end first, so without it busy workers would seem to get
+    /// ever slower than idle ones.
+    bias: f64,
 }
 
 impl RunModel {
     pub(crate) fn add_job(&mut self, environment: Environment) {
+        let latest = self.dormant.back().map(|it| self.workloads[it].log_size);
         let workload = self.workloads.entry(environment).or_insert(Workload {
-            log_size: FIRST_SIZE_MS.ln() - self.typical,
-            samples: 0.0,
-            spread: FIRST_SPREAD,
-            spread_samples: 1.0,
-            bias: 0.0,
+            samples: VecDeque::new(),
+            log_size: latest
+                .unwrap_or(f64::MIN)
+                .max(FIRST_SIZE_MS.ln() - self.typical),
+            spread: 0.0,
             waste_ms: 0.0,
             longest_ms: 0.0,
             transfer_bound: 0.0,
@@ -155,7 +205,7 @@ impl RunModel {
         });
         workload.jobs += 1;
         if workload.jobs == 1 {
-            workload.samples = 0.0;
+            workload.samples.clear();
             self.dormant.retain(|it| *it != environment);
         }
     }
@@ -186,12 +236,23 @@ impl RunModel {
     /// Returns the mean time that a shard takes a slot of a worker, in milliseconds.
     pub(crate) fn run_ms(&self, environment: Environment, pace: &Pace) -> f64 {
         let workload = self.workload(environment);
-        let variance = workload.spread.powi(2);
-        // Few samples of widely differing shards leave a worker close to typical.
-        let evidence = FLEET_SPREAD.powi(2) * pace.samples;
-        let weight = evidence / (evidence + variance).max(f64::MIN_POSITIVE);
-        let log_slowness = self.typical + weight * (pace.log_slowness - self.typical);
-        (workload.log_size + log_slowness + variance.min(2.0) / 2.0).exp()
+        let skew = workload.spread.powi(2).min(2.0) / 2.0;
+        (workload.log_size + self.log_slowness(pace) + pace.outlier + skew).exp()
+    }
+
+    /// Like [`RunModel::run_ms`], but one late result does not count, and slowness only beyond this many standard `errors`.
+    pub(crate) fn optimistic_ms(&self, environment: Environment, pace: &Pace, errors: f64) -> f64 {
+        let pace = Pace {
+            log_slowness: self.least_log_slowness(pace, errors),
+            outlier: 0.0,
+            ..*pace
+        };
+        self.run_ms(environment, &pace)
+    }
+
+    fn least_log_slowness(&self, pace: &Pace, errors: f64) -> f64 {
+        let at_least = pace.log_slowness - errors * pace.variance.sqrt();
+        (pace.log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
     }
 
     pub(crate) fn typical_ms(&self, environment: Environment) -> f64 {
@@ -218,45 +279,37 @@ impl RunModel {
         (shards, run_ms, compute_ms): (u64, f64, f64),
         now: Millis,
     ) {
-        let (typical, before) = (self.typical, self.log_slowness(pace));
+        pace.log_slowness = self.log_slowness(pace);
+        let least = self.least_log_slowness(
+            &Pace {
+                outlier: 0.0,
+                ..*pace
+            },
+            CONFIDENCE,
+        );
         let workload = self.workload_mut(environment);
         workload.waste_ms -= WASTE_SHARE * shards as f64 * run_ms;
         if workload.waste_ms <= 0.0 {
             (workload.waste_ms, workload.longest_ms) = (0.0, 0.0);
         }
         let is_transfer = run_ms - compute_ms > compute_ms.max(MIN_TRANSFER_MS);
-        workload.transfer_bound += (f64::from(is_transfer) - workload.transfer_bound) / MEMORY;
+        workload.transfer_bound +=
+            (f64::from(is_transfer) - workload.transfer_bound) / MEMORY as f64;
         let log_time = run_ms.max(0.001).ln();
-        let observed = log_time - workload.log_size;
-        if !workload.is_measured() || run_ms < MIN_TELLING_MS {
-            return workload.note_size(log_time - before);
+        workload.note_size(log_time - least);
+        if run_ms >= MIN_TELLING_MS {
+            let deviation = (log_time - pace.log_slowness - workload.log_size)
+                .clamp(-MAX_RATIO.ln(), MAX_RATIO.ln());
+            pace.note(
+                (deviation, run_ms),
+                &self.workloads[&environment],
+                &mut self.bias,
+                now,
+            );
+            if pace.steady_at == now {
+                self.typical += (pace.log_slowness - self.typical) / MEMORY as f64;
+            }
         }
-        let (deviation, tolerance) = (observed - before, workload.tolerance());
-        if pace.is_measured() {
-            workload.note_deviation(deviation);
-        }
-        if (observed - typical).abs() > MAX_RATIO.ln() {
-            // No device is that different, so the shard is, and its neighbours should not be copied either.
-            workload.note_size(log_time - before);
-            return self.note_waste(environment, 2.0 * WASTE_SHARE * run_ms, run_ms);
-        }
-        let earlier = std::mem::take(&mut pace.outlier);
-        let is_back_to_typical = (observed - typical).abs() <= tolerance;
-        if !pace.is_measured() {
-            *pace = Pace::new(observed, Millis(now.0.saturating_sub(run_ms as u64)), now);
-        } else if deviation.abs() <= tolerance {
-            pace.samples = (pace.samples + 1.0).min(1.0 + workload.spread / DRIFT);
-            workload.bias += (deviation - workload.bias) / MEMORY;
-            pace.log_slowness += (deviation - workload.bias) / pace.samples;
-            pace.measured_at = now;
-        } else if is_back_to_typical || earlier * deviation > 0.0 {
-            *pace = Pace::new(observed, now, now);
-        } else {
-            pace.outlier = deviation;
-            return;
-        }
-        workload.note_size(log_time - pace.log_slowness);
-        self.typical += (pace.log_slowness - typical) / MEMORY;
     }
 
     /// Learns from a shard that `winner` ran in `winner_ms`, while `loser` has been at it for `loser_ms`. A slow worker
@@ -265,20 +318,31 @@ impl RunModel {
         &mut self,
         environment: Environment,
         (winner, winner_ms): (&Pace, f64),
-        (loser, loser_ms): (&mut Pace, f64),
+        (loser, loser_ms, is_proven): (&mut Pace, f64, bool),
         now: Millis,
     ) {
+        let (workload, before) = (self.workload(environment), self.log_slowness(loser));
         let lead = (loser_ms / winner_ms.max(MIN_TELLING_MS)).ln();
-        if lead <= JITTER {
-            return self.note_waste(environment, loser_ms, winner_ms);
+        if lead > JITTER {
+            let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
+            // A loser that was thought to be faster is assumed to be halfway.
+            loser.log_slowness = if at_least > before {
+                at_least + 2_f64.ln()
+            } else {
+                before
+            };
+            (loser.variance, loser.outlier) = (JITTER * JITTER, 0.0);
+            loser.measured = Some((now, 2.0 * loser_ms));
+            return;
         }
-        let at_least = self.log_slowness(winner) + lead;
-        if at_least > self.log_slowness(loser) {
-            // The loser is assumed to be halfway.
-            let guess = (at_least + 2_f64.ln()).min(self.typical + MAX_RATIO.ln());
-            *loser = Pace::new(guess, Millis(now.0.saturating_sub(loser_ms as u64)), now);
+        // If both were late, the shard is long or the loser slow too. A loser with other results shows which.
+        let deviation = loser_ms.ln() - workload.log_size - before;
+        let is_late = deviation > workload.tolerance();
+        if is_late && !is_proven {
+            loser.outlier = deviation.min(MAX_RATIO.ln());
         }
-        loser.measured_at = now;
+        let shard_ms = if is_late && is_proven { winner_ms } else { 0.0 };
+        self.note_waste(environment, loser_ms, shard_ms);
     }
 
     /// Records that a copy ran for `copy_ms` in vain, because its shard takes `shard_ms` or more anywhere.

@@ -449,6 +449,11 @@ impl PendingShards {
         self.tracked.get(&shard).map_or(&[], |entry| &entry.tried)
     }
 
+    pub(crate) fn has_failed_on(&self, shard: u64, worker: &WorkerId) -> bool {
+        let entry = self.tracked.get(&shard);
+        entry.is_some_and(|it| it.failed_on.contains(worker))
+    }
+
     /// Whether `device` should not vote, because a device more independent of the earlier voters is available.
     pub(crate) fn is_too_near(
         &self,

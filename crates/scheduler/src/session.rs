@@ -52,6 +52,8 @@ pub(crate) struct Share {
     pub(crate) needs_gpu: bool,
     /// Attempts that the worker holds.
     pub(crate) held: u32,
+    /// Results that the worker has returned.
+    pub(crate) results: u64,
     pub(crate) speed: Speed,
     /// Maximum attempts that the worker should hold if this were its only job; at least 1 once it holds any.
     pub(crate) capacity: u32,
@@ -175,6 +177,8 @@ pub(crate) struct Session {
     started: Vec<Started>,
     /// Attempts that have just lost their slot without a result.
     stopped: Vec<Started>,
+    /// The times until which revoked attempts keep slots from starting others, latest first.
+    pub(crate) blocked: Vec<Millis>,
     held: u32,
     taken: u32,
     rejections: u32,
@@ -217,6 +221,7 @@ impl Session {
             jobs_round: JobsRound::default(),
             started: Vec::new(),
             stopped: Vec::new(),
+            blocked: Vec::new(),
             held: 0,
             taken: 0,
             rejections: 0,
@@ -353,6 +358,18 @@ impl Session {
             && self.remaining_credit() > 0
             && !self.is_idle()
             && 2 * self.fill() <= FULL
+    }
+
+    /// Returns the number of slots that have not returned a result of the job yet, at least.
+    pub(crate) fn cold_slots(&self, job: JobId) -> u64 {
+        let results = self.shares.get(&job).map_or(0, |it| it.results);
+        u64::from(self.slots).saturating_sub(results)
+    }
+
+    /// Whether the worker has returned a result of the job, and is still there.
+    pub(crate) fn is_proven(&self, job: JobId) -> bool {
+        let has_results = self.shares.get(&job).is_some_and(|it| it.results > 0);
+        has_results && self.is_connected && self.silence.is_none()
     }
 
     pub(crate) const fn busy_slots(&self) -> u32 {

@@ -15,6 +15,8 @@ pub(crate) struct StartCost {
     /// Moving average, beginning with the estimate.
     ms: u64,
     is_costly: bool,
+    /// The longest start that a worker did not report as loading.
+    unreported_ms: u64,
 }
 
 impl StartCost {
@@ -22,6 +24,7 @@ impl StartCost {
         Self {
             ms: ms.min(MAX_ESTIMATE_MS),
             is_costly: ms >= COSTLY_ESTIMATE_MS,
+            unreported_ms: 0,
         }
     }
 
@@ -29,6 +32,21 @@ impl StartCost {
         let sample = u64::from(measured_ms).min(MAX_MEASURED_MS.max(self.ms));
         self.ms = self.ms.midpoint(sample);
         self.is_costly |= sample >= COSTLY_MEASURED_MS;
+    }
+
+    /// Records how much longer a worker's first shard took than it computed. Returns the part that counts as a start.
+    pub(crate) fn note_unreported(&mut self, excess_ms: u64) -> u64 {
+        let start_ms = if self.is_costly {
+            0
+        } else {
+            excess_ms.min(COSTLY_MEASURED_MS)
+        };
+        self.unreported_ms = self.unreported_ms.max(start_ms);
+        start_ms
+    }
+
+    pub(crate) const fn unreported_ms(self) -> u64 {
+        self.unreported_ms
     }
 
     pub(crate) const fn ms(self) -> u64 {

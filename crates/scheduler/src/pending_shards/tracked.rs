@@ -56,7 +56,7 @@ pub(super) struct Tracked {
     /// Length of `failed` when the latest checkpoint was stored.
     failed_before_checkpoint: usize,
     /// Workers on which the shard failed.
-    failed_on: Vec<WorkerId>,
+    pub(super) failed_on: Vec<WorkerId>,
     /// Devices on which the shard failed.
     pub(super) witnesses: Vec<DeviceIdentity>,
     /// Workers that were lost while running the shard, with their networks. The shard may be the cause, so it is

@@ -23,6 +23,9 @@ const ATTEMPTS_PER_LOOK: usize = 128;
 /// A copy must save at least this share of the time that it costs, plus these milliseconds.
 const COPY_MARGIN: (f64, f64) = (0.4, 50.0);
 
+/// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.
+const SLOTS_PER_GUESS: u64 = 32;
+
 /// An idle worker, and the shards that it takes over in this scan. They are of one job.
 struct Taker {
     id: SessionId,
@@ -30,13 +33,23 @@ struct Taker {
     shards: Vec<(Holder, Outlook, Takeover)>,
 }
 
+/// A taker's terms for the shards of one job, in milliseconds.
+#[derive(Debug, Clone, Copy)]
+struct Offer {
+    taker: usize,
+    ready_ms: f64,
+    run_ms: f64,
+    /// When its next shard would finish, with a margin if it has no result of the job yet.
+    rank_ms: f64,
+}
+
 /// The state of one job during a scan.
 struct JobScan {
-    /// Indices of the takers that may still get a shard, each with its start delay and run time, quickest last.
-    offers: Vec<(usize, f64, f64)>,
+    /// The takers that may still get a shard, quickest last.
+    offers: Vec<Offer>,
     /// The latest finish among the shards examined so far. Copying one that ends before it would gain nothing.
     end_ms: f64,
-    /// The number of overdue shards that may still be copied.
+    /// The number of overdue shards that may still be copied from workers that have results of the job.
     guesses: u64,
 }
 
@@ -77,16 +90,14 @@ impl Scheduler {
             shards: Vec::new(),
         });
         let mut takers: Vec<Taker> = takers.collect();
-        // Idle slots are kept for shards that will either start or become movable in a moment.
-        let is_undecided = |(holder, it): &&(Holder, Outlook)| {
-            it.phase == Phase::Waiting && !self.is_revocable(&self.jobs[&it.run.job], *holder, *it)
-        };
-        let undecided: BTreeSet<_> = outlooks
-            .iter()
-            .filter(is_undecided)
-            .map(|(_, it)| it.run.job)
-            .collect();
-        outlooks.retain(|(_, it)| it.phase != Phase::Overdue || !undecided.contains(&it.run.job));
+        let waiting = outlooks.iter().filter(|(_, it)| it.phase == Phase::Waiting);
+        let waiting: BTreeSet<_> = waiting.map(|(_, it)| it.run.job).collect();
+        // A slot with a copy cannot be freed quickly, so shards that have not started go first.
+        outlooks.retain(|(_, it)| {
+            it.phase == Phase::Waiting
+                || it.finish_ms.is_infinite()
+                || !waiting.contains(&it.run.job)
+        });
         // A move is a certain gain, and the copy of an overdue shard a guess.
         outlooks.sort_by_key(|(_, it)| it.phase == Phase::Overdue);
         let mut jobs = BTreeMap::new();
@@ -143,26 +154,33 @@ impl Scheduler {
 
     fn begin_scan(&self, job: &Job, takers: &[Taker]) -> JobScan {
         let typical_ms = self.model.typical_ms(job.environment);
-        let offers = takers
-            .iter()
-            .enumerate()
-            .rev()
-            .filter_map(|(index, taker)| {
-                let session = &self.sessions[&taker.id];
-                // Speed must not decide who checks a result.
-                let (delay_ms, run_ms) = match job.is_checked() {
-                    true => (0.0, typical_ms),
-                    false => (session.latency.delay_ms(), self.run_ms(session, job)),
-                };
-                self.may_run_now(session, job)
-                    .then(|| (index, delay_ms + job.start_ms_on(session), run_ms))
-            });
+        let offers = takers.iter().enumerate().rev();
+        let offers = offers.filter_map(|(index, taker)| {
+            let session = &self.sessions[&taker.id];
+            // Speed must not decide who checks a result.
+            let (delay_ms, run_ms, is_proven) = match job.is_checked() {
+                true => (0.0, typical_ms, true),
+                false => (
+                    session.latency.delay_ms(),
+                    self.run_ms(session, job),
+                    session.is_proven(job.id),
+                ),
+            };
+            let ready_ms = delay_ms + job.start_ms_on(session);
+            self.may_run_now(session, job).then_some(Offer {
+                taker: index,
+                ready_ms,
+                run_ms,
+                rank_ms: ready_ms + run_ms * (1.0 + MARGIN * f64::from(!is_proven)),
+            })
+        });
         let mut offers: Vec<_> = offers.collect();
-        offers.sort_by(|a, b| (b.1 + b.2).total_cmp(&(a.1 + a.2)));
+        offers.sort_by(|a, b| b.rank_ms.total_cmp(&a.rank_ms));
         JobScan {
             offers,
             end_ms: 0.0,
-            guesses: job.guesses_left(self.queues.slots_for(job)),
+            guesses: (1 + self.queues.slots_for(job) / SLOTS_PER_GUESS)
+                .saturating_sub(job.pending_shards.guesses()),
         }
     }
 
@@ -184,7 +202,9 @@ impl Scheduler {
         let is_allowed = match takeover {
             Takeover::Move => self.is_revocable(job, holder, outlook),
             Takeover::Copy => is_lost || (is_tail && outlook.finish_ms > scan.end_ms),
-            Takeover::Guess => is_tail && scan.guesses > 0,
+            Takeover::Guess => {
+                is_tail && (scan.guesses > 0 || !self.sessions[&holder.session].is_proven(job.id))
+            }
         };
         if !is_allowed || !self.is_leading(job, holder, outlook) {
             return;
@@ -196,8 +216,12 @@ impl Scheduler {
         };
         let mut end_ms = outlook.finish_ms;
         for position in (0..scan.offers.len()).rev().take(self.config.looks) {
-            let (index, ready_ms, run_ms) = scan.offers[position];
-            let (taker, run_ms) = (&mut takers[index], size * run_ms);
+            let mut offer = scan.offers[position];
+            let (taker, ready_ms, run_ms) = (
+                &mut takers[offer.taker],
+                offer.ready_ms,
+                size * offer.run_ms,
+            );
             let limit_ms = outlook.finish_ms - margin * run_ms - margin_ms;
             if ready_ms + run_ms >= limit_ms {
                 break;
@@ -208,8 +232,19 @@ impl Scheduler {
             } else if self.may_take(taker, job, (holder, outlook.run.slot.shard), takeover) {
                 taker.free.occupy_until(finish_ms);
                 taker.shards.push((holder, outlook, takeover));
-                scan.guesses -= u64::from(takeover == Takeover::Guess);
+                scan.guesses = scan
+                    .guesses
+                    .saturating_sub((takeover == Takeover::Guess).into());
                 end_ms = finish_ms;
+                // Short shards may turn out long, so they queue only once the other takers' slots are full too.
+                offer.rank_ms = offer
+                    .rank_ms
+                    .max(taker.free.finish_ms(ready_ms, offer.run_ms));
+                scan.offers.remove(position);
+                let rank = scan
+                    .offers
+                    .partition_point(|it| it.rank_ms >= offer.rank_ms);
+                scan.offers.insert(rank, offer);
                 break;
             }
         }
@@ -263,7 +298,8 @@ impl Scheduler {
         let session = &self.sessions[&taker.id];
         let shards = &job.pending_shards;
         let mut tried = shards.tried(shard).to_vec();
-        if takeover == Takeover::Move && tried.contains(&session.worker) {
+        let has_tried = takeover == Takeover::Move && tried.contains(&session.worker);
+        if has_tried || shards.has_failed_on(shard, &session.worker) {
             return false;
         }
         for other in shards.holders(shard).iter().chain([&holder]) {

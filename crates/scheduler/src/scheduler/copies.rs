@@ -1,6 +1,7 @@
 //! Shards with two attempts: adding one, learning from the race, and revoking copies that do not help.
 
 use shared::ids::JobId;
+use shared::limits::REVOKED_GRACE_MS;
 
 use super::Scheduler;
 use super::forecast::{Outlook, Phase};
@@ -25,18 +26,27 @@ impl Scheduler {
         Some(self.outlook_of_run(session, job, run))
     }
 
-    /// Whether an attempt is the one to beat: the only one of its shard, or a copy that will finish first. The shard
-    /// itself may be why both are overdue or their workers silent, so those are left to the timeouts.
+    /// Whether an attempt is the one to beat: the only one of its shard, or the one of two that will finish first. If
+    /// both are in trouble, the shard may be the cause. It then gets another copy only if the last one says nothing of that.
     pub(super) fn is_leading(&self, job: &Job, holder: Holder, own: Outlook) -> bool {
-        match job.pending_shards.holders(own.run.slot.shard) {
-            [] => !own.run.slot.is_tracked,
-            [_] => true,
-            [first, second] if own.phase != Phase::Overdue || self.is_silent(*second) => {
-                let other = if *first == holder { second } else { first };
-                let is_later = |it: Outlook| it.finish_ms > own.finish_ms;
-                self.outlook(job, *other).is_some_and(is_later)
-            }
-            _ => false,
+        let shard = own.run.slot.shard;
+        let (first, copy) = match *job.pending_shards.holders(shard) {
+            [] => return !own.run.slot.is_tracked,
+            [_] => return true,
+            [first, copy] => (first, copy),
+            _ => return false,
+        };
+        let Some(other) = self.outlook(job, if first == holder { copy } else { first }) else {
+            return false;
+        };
+        let is_stuck = |it: Outlook| it.phase == Phase::Overdue || it.finish_ms.is_infinite();
+        if is_stuck(own) && is_stuck(other) {
+            let is_first_copy = job.pending_shards.copies_of(shard) == 1;
+            let is_unproven = !self.sessions[&copy.session].is_proven(job.id);
+            let is_only_lost = self.is_silent(copy) && !self.is_silent(first);
+            holder == first && (is_only_lost || (is_first_copy && is_unproven))
+        } else {
+            own.phase != Phase::Overdue && other.finish_ms > own.finish_ms
         }
     }
 
@@ -75,10 +85,14 @@ impl Scheduler {
     pub(super) fn note_race(&mut self, race: Race) {
         let job = &self.jobs[&race.job];
         let winner = self.sessions[&race.winner.session].pace;
-        if let Some(Outlook { run, .. }) = self.outlook(job, race.loser)
+        if let Some(Outlook { run, finish_ms, .. }) = self.outlook(job, race.loser)
             && let Some(loser) = self.sessions.get_mut_unmarked(race.loser.session)
         {
-            let loser = (&mut loser.pace, run.run_ms as f64);
+            // A worker lets the loser run on until a new executor would have been ready.
+            let blocked_ms = (finish_ms as u64).min(REVOKED_GRACE_MS + job.start.ms());
+            loser.block_slot(self.now.plus(blocked_ms));
+            let is_proven = loser.is_proven(race.job);
+            let loser = (&mut loser.pace, run.run_ms as f64, is_proven);
             self.model
                 .note_race(job.environment, (&winner, race.winner_ms), loser, self.now);
         }

@@ -11,6 +11,7 @@ use shared::wire::FULL_PROGRESS;
 use super::Scheduler;
 use crate::event::JobKind;
 use crate::job::{Horizon, Job};
+use crate::pace::CONFIDENCE;
 use crate::session::{Run, Session};
 
 /// Estimates that differ by less than this share of a run time count as equal.
@@ -22,6 +23,9 @@ pub(super) const MARGIN_MS: f64 = 10.0;
 const MAX_ROUNDS: u64 = 32;
 /// Workers from which the horizon of a larger fleet is extrapolated. Session IDs are random, so the first are a sample.
 const MAX_SAMPLE: usize = 128;
+/// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy on a worker
+/// whose shards take less than that time.
+const OVERDUE_REST: f64 = 1.4;
 /// A shard whose progress has risen this recently is not overdue, in milliseconds.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
@@ -90,6 +94,9 @@ impl Scheduler {
                 each(outlook);
             }
         }
+        for until in &session.blocked {
+            free.occupy_until(free.finish_ms(until.since(self.now) as f64, 0.0));
+        }
         let mut last = None;
         for run in session.waiting() {
             if last.is_none_or(|(job, _)| job != run.job) {
@@ -111,9 +118,21 @@ impl Scheduler {
 
     pub(super) fn outlook_of_run(&self, session: &Session, job: &Job, run: Run) -> Outlook {
         let workload = self.model.workload(job.environment);
-        let (run_ms, delay_ms) = (self.run_ms(session, job), session.latency.delay_ms());
-        let elapsed_ms = run.run_ms as f64;
-        let overdue_ms = (workload.overdue_ms(run_ms) + delay_ms).max(BATCH_TARGET_MS as f64);
+        // A doubt from an earlier job is reason to prefer other workers, but not to copy this one's shards.
+        let is_proven = session.is_proven(job.id);
+        let errors = if is_proven { 0.0 } else { CONFIDENCE };
+        let run_ms = self
+            .model
+            .optimistic_ms(job.environment, &session.pace, errors);
+        let (elapsed_ms, delay_ms) = (run.run_ms as f64, session.latency.delay_ms());
+        let start_ms = (session.cold_slots(job.id).min(1) * job.start.unreported_ms()) as f64;
+        let is_doubted = self.run_ms(session, job) > 2.0 * run_ms;
+        let is_suspect = !is_proven && (is_doubted || session.busy_slots() > 1);
+        let overdue_ms = match session.is_connected || !workload.is_measured() {
+            true => (workload.overdue_ms(run_ms, is_suspect) + delay_ms + 2.0 * start_ms)
+                .max(BATCH_TARGET_MS as f64),
+            false => run_ms,
+        };
         let progress = session
             .progress(run.attempt)
             .filter(|(_, at)| self.now.since(*at) <= PROGRESS_GRACE_MS.max(overdue_ms as u64));
@@ -122,11 +141,13 @@ impl Scheduler {
         } else if job.needs_start_on(session) {
             (Phase::Waiting, delay_ms + job.start_ms_on(session) + run_ms)
         } else if progress.is_none() && elapsed_ms > overdue_ms {
-            (Phase::Overdue, 2.0 * elapsed_ms)
+            (Phase::Overdue, OVERDUE_REST * elapsed_ms)
         } else {
             let total_ms = match progress {
                 Some((done @ 1.., _)) => elapsed_ms * f64::from(FULL_PROGRESS) / f64::from(done),
-                Some(_) | None => workload.total_ms(run_ms, elapsed_ms),
+                Some(_) | None => workload
+                    .total_ms(run_ms, elapsed_ms - start_ms)
+                    .max(elapsed_ms),
             };
             let size = total_ms / run_ms;
             let left_ms = run.starts_in_ms as f64 + total_ms - elapsed_ms;
@@ -162,12 +183,17 @@ impl Scheduler {
         let useful = self
             .forecast(session, drop)
             .shards_by(until_ms, delay_ms, run_ms);
-        // A worker that gets nothing can never show that it has become faster. A copy makes up for a failed retest.
-        let is_retested = session.held() == 0
-            && job.may_copy()
-            && session.pace.is_stale(run_ms, self.now)
-            && 1.5 * typical_ms < horizon_ms;
-        u32::try_from(useful.max(is_retested.into())).unwrap_or(u32::MAX)
+        // A worker that gets nothing can never show that it is faster. A copy makes up for a failed retest.
+        let best_ms = self
+            .model
+            .optimistic_ms(job.environment, &session.pace, CONFIDENCE);
+        let retests = match job.may_copy() && 1.5 * typical_ms < horizon_ms {
+            true if delay_ms + best_ms <= until_ms => session.slots,
+            true => session.pace.retests(run_ms, self.now).min(session.slots),
+            false => 0,
+        };
+        let useful = u32::try_from(useful).unwrap_or(u32::MAX);
+        useful.max(retests.saturating_sub(session.held()))
     }
 
     fn horizon_ms(&mut self, id: JobId, backlog: u64) -> f64 {

@@ -251,7 +251,7 @@ impl IncomingResults<'_> {
         let since_loading_ms = self.now.since(last_loading.unwrap_or_default());
         for (id, stats) in &self.stats_by_job {
             let is_telling = stats.rows > 0 && !stats.has_failures;
-            let Some(job) = self.jobs.get(id).filter(|_| is_telling) else {
+            let Some(job) = self.jobs.get_mut_unmarked(*id).filter(|_| is_telling) else {
                 continue;
             };
             let slots = stats.rows.min(self.session.slots.into());
@@ -261,7 +261,12 @@ impl IncomingResults<'_> {
             let observed_ms = stats.observed_ms.max(gap_ms).min(slots * since_loading_ms);
             let possible_ms = slots * (self.now.since(self.first_sent) + 1);
             let reported_ms = (stats.run_us as f64 / 1000.0).min(possible_ms as f64);
-            let run_ms = reported_ms.max(observed_ms as f64) / stats.rows as f64;
+            let mut excess_ms = observed_ms.saturating_sub(reported_ms as u64);
+            let starts = self.session.cold_slots(*id).min(slots);
+            if let Some(each_ms) = excess_ms.checked_div(starts) {
+                excess_ms -= starts * job.start.note_unreported(each_ms);
+            }
+            let run_ms = (reported_ms + excess_ms as f64) / stats.rows as f64;
             let pace = &mut self.session.pace;
             model.note_results(
                 job.environment,
@@ -300,6 +305,7 @@ impl IncomingResults<'_> {
                 job.speed.note(shard_us, stats.rows);
             }
             if let Some(share) = self.session.shares.get_mut(id) {
+                share.results += stats.rows;
                 share.speed.note(shard_us, stats.rows);
             }
         }

@@ -68,14 +68,22 @@ impl Session {
         self.stopped.extend(stopped);
         self.started = started;
         let free = (self.busy_slots() as usize).saturating_sub(self.started.len());
+        self.blocked.retain(|until| *until > now);
         if free > 0 {
-            let next: Vec<_> = self
-                .waiting()
-                .take(free)
-                .map(|it| Started::new(it.attempt, it.job, it.slot.shard, now))
-                .collect();
-            self.started.extend(next);
+            for run in Vec::from_iter(self.waiting().take(free)) {
+                let is_full = self.started.len() + self.blocked.len() >= self.slots as usize;
+                let since = self.blocked.pop_if(|_| is_full).unwrap_or(now);
+                self.started
+                    .push(Started::new(run.attempt, run.job, run.slot.shard, since));
+            }
         }
+    }
+
+    /// Records that a slot stays busy with a revoked attempt.
+    pub(crate) fn block_slot(&mut self, until: Millis) {
+        self.blocked
+            .insert(self.blocked.partition_point(|it| *it > until), until);
+        self.blocked.truncate(self.slots as usize);
     }
 
     /// Lets the attempts that the worker has reported as running displace those that were only assumed to.
@@ -102,6 +110,7 @@ impl Session {
     /// Discards the time that has passed for all attempts, after the worker was away.
     pub(crate) fn restart_clocks(&mut self, now: Millis) {
         self.busy_since = now;
+        self.blocked.clear();
         for started in &mut self.started {
             started.since = now;
         }

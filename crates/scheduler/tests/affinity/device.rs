@@ -16,6 +16,8 @@ pub(crate) struct Task {
     /// Index of its environment.
     pub(crate) job: usize,
     pub(crate) run_us: u64,
+    /// A further start time of a new executor, during which the device does not report loading.
+    pub(crate) unreported_us: u64,
     pub(crate) start_us: u64,
 }
 
@@ -66,7 +68,7 @@ impl Device {
             if !std::mem::take(&mut executor.is_loading) {
                 finished.extend(executor.task.take());
             } else if let Some(task) = executor.task {
-                executor.until_us = now_us + task.run_us;
+                executor.until_us = now_us + task.unreported_us + task.run_us;
             }
         }
         while self.executors.iter().filter(|it| it.is_busy()).count() < self.slots
@@ -110,7 +112,7 @@ impl Device {
             if let Some(task) = executor.task.take_if(|task| is_revoked(task))
                 && !executor.is_loading
             {
-                let began_us = executor.until_us - task.run_us;
+                let began_us = now_us.min(executor.until_us - task.run_us);
                 executor.until_us = executor.until_us.min(now_us + SPIN_US + task.start_us);
                 executor.is_blocked = true;
                 wasted_us += executor.until_us - began_us;

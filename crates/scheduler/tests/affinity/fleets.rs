@@ -2,7 +2,7 @@
 
 use shared::rng::{ShardRandom, shard_state};
 
-use super::simulation::{DeviceSpec, Dynamics, JobSpec, Scenario, simulate_with};
+use super::simulation::{DeviceSpec, Dynamics, JobSpec, STATIC, Scenario, simulate_with};
 
 const DEFAULT_FLEETS: u64 = 25;
 
@@ -48,10 +48,10 @@ fn lengthening(seed: u64) -> (f64, String) {
     };
     let round_trip = between(0.005, 0.1);
     let dynamics = Dynamics {
-        is_session: false,
         leave_silently: seed % 4 < 2,
         factor: &|_, _, shard| 1.0 + jitter * (2.0 * draw(seed, shard) - 1.0),
         joins_at: &|device| joins_at[device],
+        ..STATIC
     };
     let [without, with] = [&devices[..count], &devices].map(|devices| {
         let scenario = Scenario {

@@ -57,20 +57,26 @@ pub(crate) struct Scenario {
 /// The parts of a scenario that differ from shard to shard, or change over time.
 #[derive(Clone, Copy)]
 pub(crate) struct Dynamics<'a> {
-    /// The jobs share an environment, and each is submitted when the one before has ended.
+    /// Each job is submitted when the one before has ended.
+    pub(crate) is_sequence: bool,
+    /// The jobs share an environment.
     pub(crate) is_session: bool,
     /// Devices that leave keep their connections open.
     pub(crate) leave_silently: bool,
     /// Gives the factor on the run time for a device, a job and a shard.
     pub(crate) factor: &'a dyn Fn(usize, usize, u64) -> f64,
+    /// Gives the seconds that a device needs to start an executor for a job, without reporting that it loads.
+    pub(crate) unreported_start: &'a dyn Fn(usize, usize) -> f64,
     /// Gives the time at which a device joins, in seconds.
     pub(crate) joins_at: &'a dyn Fn(usize) -> f64,
 }
 
 pub(crate) const STATIC: Dynamics<'_> = Dynamics {
+    is_sequence: false,
     is_session: false,
     leave_silently: false,
     factor: &|_, _, _| 1.0,
+    unreported_start: &|_, _| 0.0,
     joins_at: &|_| 0.0,
 };
 
@@ -180,7 +186,7 @@ impl Simulation<'_> {
             }
         }
         for (index, spec) in self.scenario.jobs.iter().enumerate() {
-            if index == 0 || !self.dynamics.is_session {
+            if index == 0 || !self.dynamics.is_sequence {
                 self.submit(index, us(spec.submitted_at));
             }
         }
@@ -250,7 +256,10 @@ impl Simulation<'_> {
                     self.advance(index);
                 }
             }
-            Happening::Wakes(index) => self.advance(index),
+            Happening::Wakes(index) => {
+                self.peers[index].wakes_us.take_if(|at| *at <= self.now_us);
+                self.advance(index);
+            }
             Happening::Beats(index) => {
                 let (session, held) = (session(index), self.peers[index].device.held());
                 self.send_up(index, 0, Event::Beat { session, held });
@@ -338,7 +347,7 @@ impl Simulation<'_> {
                 Effect::JobEnded { job, .. } => {
                     let index = self.job_index(job);
                     self.outcome.ended_at[index] = Some(self.now_us as f64 / 1e6);
-                    if self.dynamics.is_session && index + 1 < self.scenario.jobs.len() {
+                    if self.dynamics.is_sequence && index + 1 < self.scenario.jobs.len() {
                         self.submit(index + 1, self.now_us + us(self.scenario.round_trip));
                     }
                 }
@@ -365,6 +374,7 @@ impl Simulation<'_> {
                 attempt: AttemptId { nonce, index },
                 job: self.environment(job),
                 run_us: us(spec.run * (self.dynamics.factor)(device, job, shard) / speed),
+                unreported_us: us((self.dynamics.unreported_start)(device, job)),
                 start_us: us(spec.start / speed),
             };
             self.send_down(

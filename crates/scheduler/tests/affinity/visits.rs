@@ -139,6 +139,7 @@ impl World {
                 attempt,
                 job: 0,
                 run_us: RUN * 1_000_000,
+                unreported_us: 0,
                 start_us: 0,
             };
             self.step(Event::Results {

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use shared::ids::{AttemptId, JobId};
+use shared::limits::REVOKED_GRACE_MS;
 use shared::time::Millis;
 use shared::wire::ShardResult;
 
@@ -36,9 +37,6 @@ pub(super) const KEEP_SESSION_MS: u64 = 600_000;
 /// Rows go back once they have waited this long for one shard, in milliseconds. It exceeds `OVERRUN_MS` in `work.js`, so
 /// the executor will skip them.
 pub(super) const BLOCKED_MS: u64 = 250;
-/// A revoked shard may run on for as long as replacing a session's executor would take: its start, and this many
-/// milliseconds for which a terminated one blocks its slot in Chromium.
-pub(super) const REVOKED_GRACE_MS: u64 = 2_000;
 
 /// Size at which an executor is replaced even on a large device, in MB: half of what WebAssembly can address.
 const MAX_GROWTH_MB: u32 = 2_000;

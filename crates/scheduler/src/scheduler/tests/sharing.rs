@@ -346,8 +346,8 @@ fn refused_job_does_not_prevent_work_stealing() {
     let attempts = bench.held(bob).into_iter().map(|it| (it.shard, it.number));
     assert_eq!(
         Vec::from_iter(attempts),
-        [(0, 2), (1, 2), (2, 1), (3, 1)],
-        "overdue shards are copied too"
+        [(2, 1), (3, 1), (0, 2), (1, 2)],
+        "overdue shards are copied next"
     );
 }
 

@@ -69,6 +69,16 @@ fn failed_original_waits_for_its_speculative_copy() {
 }
 
 #[test]
+fn failed_copy_is_not_repeated_on_the_same_worker() {
+    let (mut bench, _, _, bob) = straggling();
+    bench.wait(600);
+    let extra = bench.given(bob);
+    bench.results_with_status(bob, &extra, ResultStatus::Threw);
+    bench.wait(600);
+    assert_eq!(bench.given_ever(bob), extra);
+}
+
+#[test]
 fn paused_job_gets_no_speculative_copies() {
     let (mut bench, _, _, bob) = straggling();
     let job = bench.job.unwrap();
@@ -95,7 +105,7 @@ fn no_shard_is_overdue_before_another_has_finished() {
     bench.run_us = 10_000_000;
     bench.work(alice, &bench.held(alice));
     bench.wait(4_000);
-    assert_eq!(shards(&bench.held(carol)), shards(&bench.held(bob)));
+    assert_eq!(shards(&bench.held(alice)), shards(&bench.held(bob)));
 }
 
 #[test]
@@ -117,7 +127,7 @@ fn long_job_copies_few_overdue_shards_at_once() {
     let extra = helpers
         .iter()
         .filter(|it| !bench.given_ever(**it).is_empty());
-    assert_eq!(extra.count(), 2, "of 20 slots");
+    assert_eq!(extra.count(), 1, "of 20 slots");
 }
 
 #[test]
@@ -141,6 +151,25 @@ fn lost_speculative_copy_is_replaced() {
     let carol = bench.join(3, 1);
     bench.wait(600);
     assert_eq!(shards(&bench.held(carol)), [19]);
+}
+
+#[test]
+fn shard_gets_one_more_copy_after_both_of_its_workers_have_vanished() {
+    let (mut bench, alice, _, bob) = straggling();
+    bench.wait(600);
+    let [carol, dave] = [3, 4].map(|name| bench.join(name, 1));
+    for session in [alice, bob] {
+        bench.step(Event::WorkerDetached { session });
+    }
+    bench.wait(2_500);
+    assert_eq!(shards(&bench.held(carol)), [19]);
+    bench.step(Event::WorkerDetached { session: carol });
+    bench.wait(2_500);
+    assert_eq!(
+        bench.given_ever(dave),
+        [],
+        "the shard may crash its workers"
+    );
 }
 
 /// Two workers hold the last shard and send only heartbeats. A third is idle.

@@ -2,7 +2,9 @@
 
 use shared::ids::Digest32;
 
-use super::super::executor::{KEEP_SESSION_MS, REVOKED_GRACE_MS};
+use shared::limits::REVOKED_GRACE_MS;
+
+use super::super::executor::KEEP_SESSION_MS;
 use super::super::idle_watch::PING_MS;
 use super::super::warm::WARM_PER_SLOT;
 use super::*;
