@@ -5,7 +5,7 @@
 //! item and normalises each run, because a shared machine's speed varies between runs.
 
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use sdk::{Client, PollOptions};
@@ -125,8 +125,8 @@ fn pool(program: &str, arguments: &[&str], count: u64, steps: u64) -> Result<Map
 fn ours(client: &Client, count: u64, steps: u64) -> Result<Mapped> {
     let poll_options = PollOptions {
         limit: JOB_LIMIT,
-        pause: std::time::Duration::from_millis(50),
-        listens: true,
+        pause: Duration::from_millis(50),
+        listens_from: Some(Duration::ZERO),
     };
     let started = Instant::now();
     let items: String = (0..count).map(|item| format!("{item}\n")).collect();

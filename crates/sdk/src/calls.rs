@@ -364,11 +364,7 @@ impl Client {
     ) -> Result<Option<T>, E> {
         let path = format!("/api/jobs/{job}");
         let mut pauses = poll.pauses();
-        let mut health = if poll.listens {
-            StreamHealth::Untried
-        } else {
-            StreamHealth::Buffered
-        };
+        let mut health = StreamHealth::Untried;
         loop {
             let response = self.ask(Method::GET, &path, None);
             let seen = response.map_err(Into::into).and_then(|it| self.read(it));
@@ -390,6 +386,7 @@ impl Client {
                 return Ok(None);
             };
             if retry_after.is_none()
+                && poll.listens_from.is_some_and(|it| pause >= it)
                 && health != StreamHealth::Buffered
                 && self.listen::<T, E>(job, pauses.left(), &mut health, &mut on_state)?
             {

@@ -14,8 +14,8 @@ pub struct PollOptions {
     pub limit: Duration,
     /// The maximum pause between two polls.
     pub pause: Duration,
-    /// Whether to use the server's event stream, where available, instead of polling.
-    pub listens: bool,
+    /// The pause from which the server's event stream, where available, replaces polling.
+    pub listens_from: Option<Duration>,
 }
 
 impl PollOptions {
@@ -88,7 +88,7 @@ mod tests {
         let poll = |limit, pause| PollOptions {
             limit: Duration::from_millis(limit),
             pause: Duration::from_millis(pause),
-            listens: false,
+            listens_from: None,
         };
         let first: Vec<_> = poll(60_000, 700).pauses().take(9).collect();
         let first: Vec<_> = first.iter().map(Duration::as_millis).collect();

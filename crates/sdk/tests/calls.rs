@@ -21,7 +21,7 @@ fn poll(limit_ms: u64) -> PollOptions {
     PollOptions {
         limit: Duration::from_millis(limit_ms),
         pause: Duration::from_millis(5),
-        listens: false,
+        listens_from: None,
     }
 }
 
@@ -89,7 +89,7 @@ fn watch_streams_changes_and_then_fetches_the_result() {
         (200, r#"{"status":"done","result":7}"#),
     ]);
     let poll = PollOptions {
-        listens: true,
+        listens_from: Some(Duration::ZERO),
         ..poll(10_000)
     };
     let mut seen = Vec::new();

@@ -23,7 +23,7 @@ fn poll(listens: bool) -> PollOptions {
     PollOptions {
         limit: Duration::from_secs(60),
         pause: Duration::from_millis(20),
-        listens,
+        listens_from: listens.then_some(Duration::ZERO),
     }
 }
 

@@ -189,7 +189,7 @@ fn poll_options(limit: Duration) -> PollOptions {
     PollOptions {
         limit,
         pause: POLL,
-        listens: false,
+        listens_from: None,
     }
 }
 

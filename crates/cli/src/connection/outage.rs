@@ -15,7 +15,7 @@ pub(crate) const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
 pub(crate) const POLL_FOREVER: PollOptions = PollOptions {
     limit: FOREVER,
     pause: Duration::from_secs(3),
-    listens: true,
+    listens_from: Some(Duration::ZERO),
 };
 
 /// Reports each outage once, and again if its cause changes.

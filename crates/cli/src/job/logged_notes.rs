@@ -15,7 +15,7 @@ const MISSING_LINE: &str = "[warn] Missing file: ";
 const RETRIES: PollOptions = PollOptions {
     limit: Duration::from_secs(30),
     pause: Duration::from_secs(3),
-    listens: false,
+    listens_from: None,
 };
 
 /// The notes and missing files in an ended job's log, each as a result with its shard index and no value.

@@ -59,7 +59,7 @@ impl Wait {
             poll: PollOptions {
                 limit,
                 pause: PAUSE,
-                listens: false,
+                listens_from: Some(PAUSE / 3),
             },
             has_default_limit: typed.is_none(),
             is_json: args.json,
@@ -73,7 +73,7 @@ impl Wait {
             poll: PollOptions {
                 limit: FOREVER,
                 pause: PAUSE,
-                listens: true,
+                listens_from: Some(Duration::ZERO),
             },
             has_default_limit: false,
             is_json,

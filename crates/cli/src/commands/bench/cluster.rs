@@ -46,7 +46,7 @@ impl Cluster {
             poll: PollOptions {
                 limit: options.limit,
                 pause: options.poll,
-                listens: false,
+                listens_from: None,
             },
         })
     }
