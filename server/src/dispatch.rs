@@ -294,6 +294,11 @@ impl Dispatch {
             .await;
     }
 
+    /// Offers a job another node's idle slots.
+    pub(crate) async fn offer_slots(&self, job: JobId, spare: scheduler::SpareSlots) {
+        let _ = self.mailbox.send(Message::SpareSlots(job, spare)).await;
+    }
+
     /// Clears the strikes of the device with this secret digest.
     pub(crate) async fn pardon(&self, secret: Digest32) -> Result<(), Overloaded> {
         self.ask(|reply| Message::Pardon(device_of(secret), reply))

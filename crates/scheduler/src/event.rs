@@ -139,6 +139,11 @@ pub enum Event {
         elsewhere: Box<RemoteState>,
         seen: Millis,
     },
+    /// Another node has idle slots for a job. Repeats while it has.
+    SpareSlots {
+        job: JobId,
+        spare: SpareSlots,
+    },
     /// The store ended a multi-node job: its last shard completed, or another node ended it.
     JobOver {
         job: JobId,
@@ -303,6 +308,16 @@ pub struct Share {
     /// Number of shards that this node completed.
     pub completed: u64,
     pub elsewhere: RemoteState,
+}
+
+/// A node's quickest idle slots for a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SpareSlots {
+    pub slots: u32,
+    /// The time in which each would finish a shard.
+    pub finish_ms: u64,
+    /// That time is from this job's results, and not from earlier jobs of its session.
+    pub is_measured: bool,
 }
 
 /// The state of a job on the other nodes.

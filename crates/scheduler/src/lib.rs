@@ -46,7 +46,7 @@ pub use event::{
     BlockedReason, Claim, Command, Contribution, Delta, DeviceIdentity, Effect, Ending,
     Environment, Event, Granted, HeldShard, JobAssignment, JobEnd, JobKind, JobOutline,
     JobProgress, JobView, Network, Owner, Profile, QuotaExceeded, RemoteState, RunningShard,
-    ShardResults, ShardVotes, Share, WorkerStatus, WorkerView,
+    ShardResults, ShardVotes, Share, SpareSlots, WorkerStatus, WorkerView,
 };
 pub use group::Group;
 pub use resources::Resources;

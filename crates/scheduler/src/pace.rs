@@ -108,6 +108,8 @@ pub(crate) struct Workload {
     /// Log sizes of the latest results since the environment last had no job. Earlier ones may be of another function.
     samples: VecDeque<f64>,
     log_size: f64,
+    /// The size is from results, if only of earlier jobs.
+    pub(crate) has_history: bool,
     /// Standard deviation of log run times that slowness does not explain.
     spread: f64,
     /// Time of losing copies that `WASTE_SHARE` has not covered yet, in milliseconds.
@@ -157,6 +159,7 @@ impl Workload {
     }
 
     fn note_size(&mut self, log_size: f64) {
+        self.has_history = true;
         self.samples.truncate(MEMORY - 1);
         self.samples.push_front(log_size);
         let mut values = [0.0; MEMORY];
@@ -197,6 +200,7 @@ impl RunModel {
             log_size: latest
                 .unwrap_or(f64::MIN)
                 .max(FIRST_SIZE_MS.ln() - self.typical),
+            has_history: false,
             spread: 0.0,
             waste_ms: 0.0,
             longest_ms: 0.0,

@@ -198,6 +198,11 @@ impl PendingShards {
         self.fresh_count
     }
 
+    /// Returns those shards, last first.
+    pub(crate) fn last_fresh(&self) -> impl Iterator<Item = u64> {
+        self.fresh.iter().cloned().flatten().rev()
+    }
+
     pub(crate) const fn is_withholding(&self) -> bool {
         self.is_withholding
     }

@@ -14,6 +14,7 @@ mod handover;
 #[cfg(test)]
 mod invariants;
 mod leases;
+mod lending;
 mod long_shards;
 mod membership;
 mod queues;
@@ -391,6 +392,7 @@ impl Scheduler {
                 elsewhere,
                 seen,
             } => self.on_job_change(job, *elsewhere, seen),
+            Event::SpareSlots { job, spare } => self.on_spare_slots(job, spare),
             Event::JobOver {
                 job,
                 ending,
@@ -431,6 +433,11 @@ impl Scheduler {
             Timer::Reclaim(job) => {
                 if let Some(it) = self.jobs.change(job) {
                     it.pending_shards.stop_withholding();
+                }
+            }
+            Timer::Lent(job) => {
+                if let Some(it) = self.jobs.change(job) {
+                    it.set_lending(false);
                 }
             }
             Timer::Backoff(job) => {

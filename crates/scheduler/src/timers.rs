@@ -14,6 +14,8 @@ pub(crate) enum Timer {
     Retry(JobId),
     /// The reclaim period after a restart ends, and withheld shards may be assigned.
     Reclaim(JobId),
+    /// Other nodes have had time to claim the shards that were released for them.
+    Lent(JobId),
     /// A suspect shard's backoff ends.
     Backoff(JobId),
     /// Check whether any device is left that might compile a job that others could not.
@@ -38,6 +40,7 @@ impl Timer {
         match self {
             Self::Silence(_) | Self::Grace(_) | Self::Lease(_) => true,
             Self::Retry(_)
+            | Self::Lent(_)
             | Self::Reclaim(_)
             | Self::Backoff(_)
             | Self::CompileError(_)

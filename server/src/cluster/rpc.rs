@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use scheduler::SpareSlots;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
@@ -75,6 +76,15 @@ pub(crate) enum Message {
     Stored,
     /// For each job, the sum of the fractions that its shards at the sender have reported.
     Progress(Vec<(JobId, f64)>),
+    SpareSlots(JobId, #[serde(with = "SpareSlotsFormat")] SpareSlots),
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "SpareSlots", rename_all = "camelCase")]
+struct SpareSlotsFormat {
+    slots: u32,
+    finish_ms: u64,
+    is_measured: bool,
 }
 
 /// RPC client and broadcaster for the other nodes.
@@ -162,6 +172,10 @@ impl NodeClient {
         if !jobs.is_empty() {
             self.broadcast(&Message::Progress(jobs)).await;
         }
+    }
+
+    pub(crate) async fn broadcast_spare_slots(&self, job: JobId, spare: SpareSlots) {
+        self.broadcast(&Message::SpareSlots(job, spare)).await;
     }
 
     /// Broadcasts that files or datasets were added or removed.

@@ -255,6 +255,7 @@ impl Dispatcher {
                     self.step(Event::WorkerLeft { session }).await;
                 }
             }
+            Message::SpareSlots(job, spare) => self.step(Event::SpareSlots { job, spare }).await,
             Message::Learn(reputation) => self.scheduler.remember(*reputation),
             Message::Pardon(profile, reply) => {
                 self.step(Event::DevicePardoned { profile }).await;
@@ -359,7 +360,11 @@ impl Dispatcher {
         for job in gone.iter().copied() {
             self.effects.perform(Effect::JobChanged { job }).await;
         }
-        Unsettled { unknown, gone }
+        Unsettled {
+            unknown,
+            gone,
+            spare: self.scheduler.spare_slots(),
+        }
     }
 
     /// Adds a job unless it is already loaded, as it can be if the change feed reported it first.

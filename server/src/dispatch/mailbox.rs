@@ -9,7 +9,7 @@ use std::time::Duration;
 use store::nodes::NodeId;
 use store::{ListedCheckpoint, NewLines, TimelineKey};
 
-use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation};
+use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation, SpareSlots};
 use shared::group::GroupName;
 use shared::ids::{ClientSessionId, Digest32, JobId, SessionId, WorkerId};
 use shared::job::{Capacity, JobSpec, SharedText};
@@ -80,6 +80,7 @@ pub(super) enum Message {
         /// The device had stopped responding.
         is_silent: bool,
     },
+    SpareSlots(JobId, SpareSlots),
     /// Other nodes' changes, and the time of the poll.
     Changes(Box<ChangeFeed>, Millis, oneshot::Sender<Unsettled>),
     /// A job that was submitted to another node.
@@ -134,11 +135,13 @@ pub(crate) struct CheckpointRequest {
     pub is_upload: bool,
 }
 
-/// Jobs that need further lookups.
+/// Jobs that need further lookups or messages.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
     /// Unfinished jobs of other nodes that this node has not loaded.
     pub unknown: Vec<JobId>,
     /// Jobs loaded here that the database no longer lists as unfinished.
     pub gone: Vec<JobId>,
+    /// Jobs for which this node has idle slots, but no shards.
+    pub spare: Vec<(JobId, SpareSlots)>,
 }

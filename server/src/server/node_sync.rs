@@ -5,10 +5,11 @@
 //! a job's shards.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler::Ending;
+use scheduler::{Ending, SpareSlots};
 use shared::ids::{Digest32, JobId};
 use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
 use store::nodes::{CommonSetting, Mark, NodeFigures, SharedJobEnd};
@@ -100,6 +101,7 @@ pub(crate) async fn follow(app: App, url: String, leave: CancellationToken) {
         gone: BTreeMap::new(),
         quick_until: Instant::now(),
         beaten: None,
+        announced: BTreeMap::new(),
     };
     let polls = async {
         loop {
@@ -154,6 +156,8 @@ struct Follower {
     gone: BTreeMap<JobId, Instant>,
     quick_until: Instant,
     beaten: Option<Instant>,
+    /// Jobs for which idle slots were announced within the last polling interval.
+    announced: BTreeMap<JobId, Instant>,
 }
 
 impl Follower {
@@ -181,9 +185,20 @@ impl Follower {
         let Ok(unsettled) = self.app.dispatch.apply_changes(changes, seen).await else {
             return Ok(());
         };
+        self.announce(&unsettled.spare).await;
         self.settle(unsettled).await?;
         self.mark = mark;
         Ok(())
+    }
+
+    async fn announce(&mut self, spare: &[(JobId, SpareSlots)]) {
+        self.announced.retain(|_, at| at.elapsed() < POLL_INTERVAL);
+        for &(job, spare) in spare {
+            if let Entry::Vacant(entry) = self.announced.entry(job) {
+                entry.insert(Instant::now());
+                self.app.node_client.broadcast_spare_slots(job, spare).await;
+            }
+        }
     }
 
     async fn beat(&self) -> Result<(), StoreError> {

@@ -50,6 +50,7 @@ async fn handle_message(app: App, from: NodeId, message: Message) {
         Message::ReputationUpdate(reputation) => app.dispatch.learn(reputation.into()).await,
         Message::Failed(failed) => app.limits.count_failed(&failed),
         Message::Progress(jobs) => app.dispatch.note_progress(from, jobs).await,
+        Message::SpareSlots(job, spare) => app.dispatch.offer_slots(job, spare).await,
         Message::Stored => app.node_client.note_stored(),
         // The first call closes a dead connection that went unnoticed, and the second ends the session.
         Message::Arrived(session) => {

@@ -37,6 +37,10 @@ pub(super) struct Shared {
     asked: Option<u64>,
     /// Released shards that are not in a delta yet.
     giving: RangeSetBlaze<u64>,
+    /// This node has just released shards for another's idle slots, and must not claim them back.
+    is_lending: bool,
+    /// No shard was free at some poll, so any that is free now was released.
+    was_exhausted: bool,
     shard_votes: ShardVotes,
     /// The job's completed count, across all nodes, when this node last passed on other nodes' votes without adding
     /// one. While that count stays the same, the job lacks devices.
@@ -63,6 +67,8 @@ impl Shared {
             seen: None,
             asked: None,
             giving: RangeSetBlaze::new(),
+            is_lending: false,
+            was_exhausted: share.elsewhere.free == 0,
             shard_votes: ShardVotes::new(),
             passed_on_at: None,
             published: None,
@@ -130,6 +136,7 @@ impl Job {
         };
         self.is_open()
             && shared.asked.is_none()
+            && !shared.is_lending
             && shared.elsewhere.free > 0
             && self.claimable(slots.max(1)) > 0
             && self.pending_shards.fresh() <= self.claim(slots.max(1)) / 2
@@ -148,12 +155,34 @@ impl Job {
         let share = (own + others.free + others.open)
             .saturating_mul(slots)
             .div_ceil(slots + others.slots);
-        let is_adopted = shared
-            .seen
-            .is_some_and(|(first, last)| last.since(first) >= ADOPTION_MS);
+        let is_adopted = shared.was_exhausted
+            || shared
+                .seen
+                .is_some_and(|(first, last)| last.since(first) >= ADOPTION_MS);
         share
             .max(u64::from(is_adopted) * FIRST_PER_SLOT * slots)
             .saturating_sub(own)
+    }
+
+    /// Whether all shards have an owner, and may move between nodes by speed.
+    pub(crate) fn may_lend(&self) -> bool {
+        let is_settled =
+            |it: &Shared| it.elsewhere.free == 0 && it.asked.is_none() && it.giving.is_empty();
+        self.shared.as_deref().is_some_and(is_settled) && self.is_open() && !self.is_checked()
+    }
+
+    /// Whether this node has nothing left to assign, while others have unfinished shards.
+    pub(crate) fn waits_for_other_nodes(&self) -> bool {
+        let has_open = |it: &Shared| it.elsewhere.open > 0;
+        self.may_lend()
+            && self.pending_shards.remaining() == 0
+            && self.shared.as_deref().is_some_and(has_open)
+    }
+
+    pub(crate) fn set_lending(&mut self, is_lending: bool) {
+        if let Some(shared) = &mut self.shared {
+            shared.is_lending = is_lending;
+        }
     }
 
     /// Returns the unassigned shards, without those that are left to other nodes.
@@ -218,6 +247,7 @@ impl Job {
         };
         shared.asked = None;
         shared.elsewhere.free = *free;
+        shared.was_exhausted |= *free == 0;
         for range in shards.ranges() {
             self.pending_shards.grant(*range.start()..range.end() + 1);
         }
@@ -321,6 +351,7 @@ impl Job {
             self.pending_shards.set_ungranted(elsewhere.free);
         }
         shared.seen.get_or_insert((seen, seen)).1 = seen;
+        shared.was_exhausted |= elsewhere.free == 0;
         let is_paused = elsewhere.is_paused;
         shared.elsewhere = RemoteState {
             free: match shared.asked {

@@ -186,6 +186,7 @@ impl Checks {
             | Event::DevicePardoned { .. }
             | Event::Granted { .. }
             | Event::JobChange { .. }
+            | Event::SpareSlots { .. }
             | Event::JobOver { .. }
             | Event::Tick => {}
         }

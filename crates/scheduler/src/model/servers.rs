@@ -308,6 +308,11 @@ impl Cluster {
                 };
                 self.step(node, event);
             }
+            for (job, spare) in self.servers[node].scheduler.spare_slots() {
+                for other in (0..self.servers.len()).filter(|it| *it != node) {
+                    self.step(other, Event::SpareSlots { job, spare });
+                }
+            }
         }
     }
 

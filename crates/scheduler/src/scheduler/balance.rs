@@ -21,7 +21,7 @@ const WORKERS_PER_LOOK: usize = 16;
 const ATTEMPTS_PER_LOOK: usize = 128;
 
 /// A copy must save at least this share of the time that it costs, plus these milliseconds.
-const COPY_MARGIN: (f64, f64) = (0.4, 50.0);
+pub(super) const COPY_MARGIN: (f64, f64) = (0.4, 50.0);
 
 /// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.
 const SLOTS_PER_GUESS: u64 = 32;
@@ -254,7 +254,7 @@ impl Scheduler {
     }
 
     /// Whether a revocation would arrive before the attempt starts. Workers pass short shards to their executors early.
-    fn is_revocable(&self, job: &Job, holder: Holder, outlook: Outlook) -> bool {
+    pub(super) fn is_revocable(&self, job: &Job, holder: Holder, outlook: Outlook) -> bool {
         let session = &self.sessions[&holder.session];
         let run_ms = self.run_ms(session, job);
         let is_long = self.model.workload(job.environment).is_measured()

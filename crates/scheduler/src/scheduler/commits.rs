@@ -135,6 +135,7 @@ impl Scheduler {
         for timer in [
             Timer::Retry(id),
             Timer::Reclaim(id),
+            Timer::Lent(id),
             Timer::Backoff(id),
             Timer::CompileError(id),
         ] {

@@ -22,7 +22,7 @@ pub(super) const MARGIN_MS: f64 = 10.0;
 /// A job with more unassigned shards than this for each slot has no horizon yet.
 const MAX_ROUNDS: u64 = 32;
 /// Workers from which the horizon of a larger fleet is extrapolated. Session IDs are random, so the first are a sample.
-const MAX_SAMPLE: usize = 128;
+pub(super) const MAX_SAMPLE: usize = 128;
 /// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy on a worker
 /// whose shards take less than that time.
 const OVERDUE_REST: f64 = 1.4;
@@ -196,7 +196,7 @@ impl Scheduler {
         useful.max(retests.saturating_sub(session.held()))
     }
 
-    fn horizon_ms(&mut self, id: JobId, backlog: u64) -> f64 {
+    pub(super) fn horizon_ms(&mut self, id: JobId, backlog: u64) -> f64 {
         let job = &self.jobs[&id];
         // Assignments follow the horizon, and so do not move it.
         let is_valid = |it: &Horizon| {

@@ -31,6 +31,7 @@ mod groups;
 mod happy_path;
 mod hostile;
 mod late_results;
+mod lending;
 mod limits;
 mod long_shards;
 mod policy;

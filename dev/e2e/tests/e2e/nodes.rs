@@ -10,6 +10,7 @@ mod limits;
 mod moving;
 mod outages;
 mod rotation;
+mod uneven;
 mod upgrade;
 
 use std::fs;
