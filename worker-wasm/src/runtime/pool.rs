@@ -457,6 +457,7 @@ impl Pool {
             self.current.forget(job);
         }
         self.keep_spare(now);
+        self.adjust_spares(now);
     }
 
     /// When [`Pool::tick`] is due.

@@ -307,6 +307,29 @@ fn a_spare_is_ready_before_any_work_and_is_replaced_when_taken() {
 }
 
 #[test]
+fn spares_follow_the_slots_that_a_recent_job_used() {
+    let mut tab = Tab::new(2);
+    let spares = |tab: &Tab| {
+        tab.pool
+            .executors
+            .values()
+            .filter(|it| it.job().is_none())
+            .count()
+    };
+    tab.give(ONE, 1, 0);
+    tab.give(ONE, 1, 0);
+    assert_eq!(spares(&tab), 1);
+    tab.wait(1_000);
+    assert_eq!(spares(&tab), 2);
+    for index in [0, 1] {
+        tab.report_rows(index, &[0]);
+    }
+    tab.pool.forget_job(ONE);
+    tab.wait(1_000);
+    assert_eq!(spares(&tab), 1);
+}
+
+#[test]
 fn job_of_unknown_speed_gets_one_shard_per_slot() {
     let mut tab = Tab::new(2);
     assert_eq!(tab.capacity_for(ONE), Some(1));

@@ -6,7 +6,7 @@ use shared::wire::WorkerStatus;
 
 use super::executor::Executor;
 use super::idle_watch::IdleAction;
-use super::{Command, ExecutorId, Pool};
+use super::{Command, ExecutorId, Frame, Pool};
 use crate::runtime::work::Purpose;
 
 /// Executors that are kept for each slot, memory permitting.
@@ -86,6 +86,26 @@ impl Pool {
                 }
                 Some(_) | None => return,
             };
+        }
+    }
+
+    /// Moves one step towards a spare for each slot that a recent job without a session used, since the next such job
+    /// will need as many new executors. Waits for other starts, which are more urgent.
+    pub(super) fn adjust_spares(&mut self, now: Millis) {
+        if self.frame != Frame::Open || self.executors.values().any(Executor::is_starting) {
+            return;
+        }
+        let payloads = self.executors.values().filter_map(Executor::payload);
+        let used = payloads
+            .filter(|it| it.environment_digest.is_none())
+            .count();
+        let wanted = used.min(self.slots).max(1);
+        let spares = self.executors.iter().filter(|(_, it)| it.job().is_none());
+        let spares: Vec<ExecutorId> = spares.map(|(id, _)| *id).collect();
+        if spares.len() < wanted {
+            self.spawn(now);
+        } else if let Some(surplus) = spares.get(wanted) {
+            self.remove(*surplus);
         }
     }
 
