@@ -1,6 +1,6 @@
 //! `cluster doctor` against the real server, through a proxy that breaks one thing per test.
 //!
-//! An unreachable server is covered by `crates/cli/tests/doctor.rs`.
+//! An unreachable server is covered by `crates/cli/tests/cli/doctor.rs`.
 
 mod fronts;
 mod jobs;

@@ -1,16 +1,12 @@
 //! Tests of `cluster bench` without a browser, with custom scripts and presets, and against a mock server.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-mod support;
-
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use support::Server;
+use crate::support::Server;
 use tempfile::TempDir;
 
 /// Builds a local benchmark command with an empty environment, and `directory` as its `PATH` and working directory.

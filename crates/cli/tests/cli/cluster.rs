@@ -1,14 +1,10 @@
 //! Tests of the output lines, streams and exit codes that scripts rely on, against a mock server.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-mod support;
-
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Output};
 
-use support::Server;
+use crate::support::Server;
 
 fn cluster(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_cluster"))

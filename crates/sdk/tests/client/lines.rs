@@ -1,10 +1,5 @@
 //! Tests of connections that are cut, stalled or refused for a while.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-#[path = "../../cli/tests/support/routes.rs"]
-mod routes;
-
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,7 +8,7 @@ use std::time::{Duration, Instant};
 use sdk::{CallError, Client, Http, HttpOptions, Line, PollOptions};
 use serde_json::Value;
 
-use routes::{Reply, Request, Routes};
+use crate::routes::{Reply, Request, Routes};
 
 fn client(host: &str) -> Client {
     Client::new(host.parse().unwrap(), "key")

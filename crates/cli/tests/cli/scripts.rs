@@ -1,15 +1,11 @@
 //! Tests of how `cluster run-js` reads scripts, arguments and numbers, against a mock server.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-mod support;
-
 use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Command, Output, Stdio};
 
+use crate::support::Server;
 use serde_json::{Value, json};
-use support::Server;
 
 const DONE: &str = r#"{"jobId":"id-1","status":"done","executionModel":"single","result":1}"#;
 

@@ -1,17 +1,12 @@
 //! Tests of `cluster map`, `run`, `results` and `login` against a mock server.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-#[path = "support/routes.rs"]
-mod routes;
-
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use routes::{Reply, Request, Routes};
+use crate::routes::{Reply, Request, Routes};
 use serde_json::{Value, json};
 
 const JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";

@@ -1,7 +1,5 @@
 //! Tests of `cluster doctor` with unreachable servers. Those with real servers and proxies are in `dev/e2e`.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::Command;

@@ -1,14 +1,9 @@
 //! Tests of redirects, within the same host and to another one.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-#[path = "../../cli/tests/support/routes.rs"]
-mod routes;
-
 use sdk::{CallError, Client};
 use serde_json::{Value, json};
 
-use routes::{Reply, Request, Routes};
+use crate::routes::{Reply, Request, Routes};
 
 fn client(host: &str) -> Client {
     Client::new(host.parse().unwrap(), "key")

@@ -1,17 +1,12 @@
 //! Tests of API calls against a mock server.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-#[path = "../../cli/tests/support/mod.rs"]
-mod support;
-
 use std::time::Duration;
 
 use sdk::{CallError, Client, Host, Http, HttpOptions, Line, PollOptions};
 use serde_json::{Value, json};
 use shared::api::{Health, JobStatus};
 
-use support::Server;
+use crate::support::Server;
 
 fn client(server: &Server) -> Client {
     Client::new(server.host.parse().unwrap(), "key")

@@ -1,0 +1,11 @@
+//! Tests of the real `cluster` command, in one binary.
+
+#![allow(clippy::unwrap_used, reason = "test helpers")]
+
+mod bench;
+mod cluster;
+mod doctor;
+mod programs;
+mod routes;
+mod scripts;
+mod support;
