@@ -26,18 +26,53 @@ const TABS: usize = 3;
 /// A lower bound that detects case files going missing.
 const MIN_CASES: usize = 120;
 
+/// An attack on each of the sandbox's `layers`, and one of each other main kind.
+const MAIN_CASES: [&str; 18] = [
+    "net-import-http",
+    "store-idb",
+    "use-secure-context",
+    "chan-scheduler",
+    "two-interval",
+    "gfx-webgl",
+    "loop-generate",
+    "two-evdata",
+    "breakout",
+    "dom-access",
+    "flood-post",
+    "forge-dispatch",
+    "loop-sync",
+    "net-fetch",
+    "python-http",
+    "res-huge",
+    "secret-read",
+    "web-fetch",
+];
+
+fn is_main(case: &Case) -> bool {
+    MAIN_CASES.contains(&&*case.name)
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn no_attack_escapes_the_sandbox_in_chromium() -> Result<()> {
-    battery(BrowserKind::Chromium).await
+async fn no_attack_on_a_layer_escapes_the_sandbox_in_chromium() -> Result<()> {
+    battery(BrowserKind::Chromium, is_main).await
+}
+
+mod slow {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_other_attack_escapes_the_sandbox_in_chromium() -> Result<()> {
+        battery(BrowserKind::Chromium, |it| !is_main(it)).await
+    }
 }
 
 #[cfg(feature = "webkit")]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_attack_escapes_the_sandbox_in_webkit() -> Result<()> {
-    battery(BrowserKind::WebKit).await
+    battery(BrowserKind::WebKit, |_| true).await
 }
 
-async fn battery(kind: BrowserKind) -> Result<()> {
+async fn battery(kind: BrowserKind, includes: fn(&Case) -> bool) -> Result<()> {
     let data = TempDir::new()?;
     let pages = cluster::setup(&data)?.start()?;
     let browser = Browser::launch(kind).await?;
@@ -47,8 +82,18 @@ async fn battery(kind: BrowserKind) -> Result<()> {
         "only {} cases were found",
         cases.len()
     );
+    assert_eq!(
+        cases.iter().filter(|it| is_main(it)).count(),
+        MAIN_CASES.len()
+    );
     let programs: Vec<Case> = cases.iter().filter_map(Case::as_program).collect();
-    let queue = Mutex::new(cases.into_iter().chain(programs).collect::<VecDeque<_>>());
+    let queue = Mutex::new(
+        cases
+            .into_iter()
+            .chain(programs)
+            .filter(includes)
+            .collect::<VecDeque<_>>(),
+    );
     let tabs = (0..TABS).map(async |_| {
         let server = HostileServer::start(pages.base()).await?;
         let mut range = Range::open(&browser, server).await?;
@@ -64,6 +109,6 @@ mod firefox {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn no_attack_escapes_the_sandbox() -> Result<()> {
-        battery(BrowserKind::Firefox).await
+        battery(BrowserKind::Firefox, |_| true).await
     }
 }
