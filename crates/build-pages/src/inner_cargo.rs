@@ -20,8 +20,10 @@ const OTHERS: [&str; 3] = ["RUSTDOCFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER
 pub fn inner_cargo() -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os() {
-        if is_of_outer_build(&name.to_string_lossy()) {
+    for (name, value) in std::env::vars_os() {
+        // Optimised pages are never incremental, so this only speeds up a first development build.
+        let skips_cache = name == "CARGO_INCREMENTAL" && value == "0";
+        if is_of_outer_build(&name.to_string_lossy()) && !skips_cache {
             command.env_remove(name);
         }
     }

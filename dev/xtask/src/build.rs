@@ -1,6 +1,7 @@
 //! `cargo xtask build`: builds the two release binaries.
 
-use std::thread;
+use std::process::Command;
+use std::{env, fs, thread};
 
 use anyhow::Result;
 use build_pages::Mode;
@@ -41,6 +42,21 @@ pub(crate) fn run() -> Result<()> {
         println!("{} ({:.1} MB)", path.display(), bytes as f64 / 1e6);
     }
     Ok(())
+}
+
+/// Restarts this program without incremental compilation, unless the edit loop has filled its cache. Filling it slows a
+/// first build.
+pub(crate) fn skip_unused_cache() -> Result<()> {
+    const SETTING: &str = "CARGO_INCREMENTAL";
+    let cache = fs::read_dir(tools::target_dir()?.join("debug/incremental"));
+    let mut crates = cache.into_iter().flatten().flatten();
+    let is_filled = crates.any(|it| it.file_name().to_string_lossy().starts_with("server-"));
+    // Other systems cannot replace a process.
+    if is_filled || env::var_os(SETTING).is_some() || !cfg!(unix) {
+        return Ok(());
+    }
+    let mut again = Command::new(env::current_exe()?);
+    tools::exec(again.args(env::args_os().skip(1)).env(SETTING, "0"))
 }
 
 /// Builds the pages and every program that tests drive. With less than the whole workspace, features would differ and

@@ -29,7 +29,17 @@ pub(crate) struct Args {
 
 /// The cluster stops when its input closes, so it also ends if this function fails or the process is killed.
 pub(crate) fn run(args: &Args) -> Result<()> {
-    tools::ensure_browser(BrowserKind::Chromium)?;
+    build::skip_unused_cache()?;
+    if tools::ensure_browser(BrowserKind::Chromium)?.is_none() {
+        println!(
+            "This machine may have no browser to compute with: {}.",
+            BrowserKind::Chromium.how_to_get()
+        );
+    }
+    ensure!(
+        tools::ensure_node()? && tools::ensure_npm()?,
+        "the demo needs Node.js 20 or later, with npm, to build its Python runtime: install it"
+    );
     build::for_demo()?;
     let target = tools::target_dir()?;
     let cluster = executable(&target.join("debug"), "cluster");
