@@ -38,7 +38,7 @@ impl FakeClock {
     }
 }
 
-/// Finds `libfaketime`.
+/// Finds the thread-safe build of `libfaketime`. In the other, a thread sometimes reads the time without the offset.
 fn library() -> PathBuf {
     let roots = ["/usr/lib", "/usr/local/lib"].map(Path::new);
     let below = |root: &Path| std::fs::read_dir(root).into_iter().flatten().flatten();
@@ -47,7 +47,7 @@ fn library() -> PathBuf {
         .flat_map(|root| below(root).map(|entry| entry.path()));
     let mut candidates: Vec<_> = directories
         .flat_map(|directory| [directory.join("faketime"), directory])
-        .map(|directory| directory.join("libfaketime.so.1"))
+        .map(|directory| directory.join("libfaketimeMT.so.1"))
         .filter(|path| path.is_file())
         .collect();
     candidates.sort();
