@@ -151,11 +151,11 @@ pub fn old_clients_directory(target: &Path) -> PathBuf {
     target.join(format!("clients-{OLD_COMMIT:.7}"))
 }
 
-/// Returns the directory with the old clients, or an error if they have not been built.
+/// Returns the directory with the old clients, or an error if they are not installed.
 pub fn old_clients() -> Result<PathBuf> {
     let directory = old_clients_directory(&target_dir()?);
     existing(
-        directory.join("cluster"),
+        directory.join("venv/bin/pytest"),
         "cargo xtask test --tier extended",
     )?;
     Ok(directory)

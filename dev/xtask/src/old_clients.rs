@@ -15,12 +15,11 @@ pub(crate) fn are_available() -> bool {
     found.is_ok_and(|it| it.status.success())
 }
 
-/// Builds the old clients if the history has their commit and they are not built yet.
+/// Installs the old Python and JavaScript clients, unless they are there.
 pub(crate) fn ensure() -> Result<()> {
     let directory = old_clients_directory(&tools::target_dir()?);
-    // The CLI is written last, so it marks a complete directory.
-    let cli = directory.join("cluster");
-    if cli.exists() || !are_available() {
+    // This program is installed last, so it marks a complete directory.
+    if directory.join("venv/bin/pytest").exists() {
         return Ok(());
     }
     extract(&directory)?;
@@ -28,7 +27,16 @@ pub(crate) fn ensure() -> Result<()> {
     // Their tests start Python with `-I`, so the client must be installed, and apart from today's.
     let packages = ["./clients/python", "pytest", "ipython"];
     tools::ensure_python_program(&directory.join("venv"), "pytest", &packages, &directory)?;
+    Ok(())
+}
 
+/// Builds the old CLI from the sources that [`ensure`] has extracted, unless it is there.
+pub(crate) fn ensure_cli() -> Result<()> {
+    let directory = old_clients_directory(&tools::target_dir()?);
+    let cli = directory.join("cluster");
+    if cli.exists() {
+        return Ok(());
+    }
     // In the shared target directory, this build would replace today's CLI and the crates that kept their names.
     let target = directory.join("target");
     let mut cargo = tools::cargo(["build", "--quiet", "--locked", "--package=cluster"])?;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 
-use crate::{cross, lint, tools, wasm};
+use crate::{build, cross, lint, tools, wasm};
 use listing::Test;
 use prerequisites::Need;
 use tiers::Tier;
@@ -29,8 +29,6 @@ pub(crate) struct Args {
 }
 
 /// With the whole workspace selected, dependencies have the same features in every build and compile once.
-const ALL_TARGETS: [&str; 2] = ["--workspace", "--tests"];
-
 const QUICK_TARGETS: [&str; 6] = [
     "--workspace",
     "--lib",
@@ -59,16 +57,17 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if let Some(filter) = &args.filter {
         return matching(filter);
     }
+    build::skip_unused_cache()?;
     tools::step("prerequisites", prerequisites::ensure_basics)?;
     if args.all {
         lint::run()?;
     }
-    let is_full = args.all || args.tier == Tier::Full;
-    let targets = ALL_TARGETS
-        .into_iter()
-        .chain(is_full.then_some(OPTIMISED_PARSERS));
+    let highest = if args.all { Tier::Full } else { args.tier };
+    let is_full = highest == Tier::Full;
+    let mut targets = selection::cargo_arguments(&selection::up_to(highest)?);
+    targets.extend(is_full.then(|| OPTIMISED_PARSERS.into()));
     let plan = Plan {
-        targets: targets.map(String::from).collect(),
+        targets,
         includes: &|test| args.all || tiers::runs_in(&test.path, args.tier),
         pages: if is_full {
             Mode::WithinBudget
@@ -81,16 +80,19 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let build = || wasm::build_beside(plan.pages, || plan.build());
     let tests = tools::beside(|| Need::Wheels.prepare(plan.pages), build)?;
     let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
-    let stale = tiers::stale_modules(&paths);
+    let stale = tiers::stale_modules(&paths, highest);
     ensure!(
         stale.is_empty(),
         "there are no tests in {stale:?}: update dev/xtask/src/test/tiers.rs"
     );
-    let outcome = match args.all || args.tier == Tier::Extended {
+    let outcome = match is_full {
         true => tools::beside(cross::check_when_idle, || plan.run(&tests)),
         false => plan.run(&tests),
     };
-    report_left_out(&tests, plan.includes);
+    if !args.all {
+        println!("Left out: the other tiers, which `cargo xtask test --all` runs.");
+    }
+    println!("Left out: ignored tests, whose commands are in docs/TESTING.md.");
     outcome
 }
 
@@ -173,23 +175,4 @@ impl Plan<'_> {
             Ok(())
         })
     }
-}
-
-fn report_left_out(tests: &[Test], includes: &dyn Fn(&Test) -> bool) {
-    let (ignored, others): (Vec<&Test>, Vec<&Test>) = tests.iter().partition(|it| it.is_ignored);
-    for (tier, command) in [
-        (Tier::Default, "cargo xtask test"),
-        (Tier::Extended, "cargo xtask test --tier extended"),
-        (Tier::Full, "cargo xtask test --all"),
-    ] {
-        let is_left_out = |test: &&&Test| !includes(test) && tiers::tier_of(&test.path) == tier;
-        match others.iter().filter(is_left_out).count() {
-            0 => {}
-            count => println!("Left out: {count} tests that `{command}` runs."),
-        }
-    }
-    println!(
-        "Left out: {} ignored tests, whose commands are in docs/TESTING.md.",
-        ignored.len()
-    );
 }

@@ -25,30 +25,34 @@ async fn the_old_python_client_passes_its_tests() -> Result<()> {
     pass_with_workers(pytest, None, "needs a server with devices").await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_old_cli_maps_a_table() -> Result<()> {
-    let net = Cluster::start().await?;
-    net.join().await?;
-    let directory = tempfile::tempdir()?;
-    let file = |name| directory.path().join(name);
-    let program = "export default (item, job) => ({ power: item.n ** job.args.exponent });";
-    fs::write(file("power.js"), program)?;
-    let numbers: String = (0..500).map(|n| format!("{n}\n")).collect();
-    fs::write(file("in.csv"), format!("n\n{numbers}"))?;
+mod cli {
+    use super::*;
 
-    let mut map = Command::new(artifacts::old_clients()?.join("cluster"));
-    map.args(["map", "power.js", "--input=in.csv", "--output=out.csv"])
-        .args(["--arg", "exponent=2", "--host", net.server.base()])
-        .env_clear()
-        .env("HOME", directory.path())
-        .env("CLIENT_API_KEY", KEY)
-        .current_dir(&directory);
-    let output = tokio::task::spawn_blocking(move || map.output()).await??;
-    ensure!(output.status.success(), "{output:?}");
-    let rows: String = (0..500).map(|n| format!("{n},{}\r\n", n * n)).collect();
-    assert_eq!(
-        fs::read_to_string(file("out.csv"))?,
-        format!("n,power\r\n{rows}")
-    );
-    net.close().await
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_old_cli_maps_a_table() -> Result<()> {
+        let net = Cluster::start().await?;
+        net.join().await?;
+        let directory = tempfile::tempdir()?;
+        let file = |name| directory.path().join(name);
+        let program = "export default (item, job) => ({ power: item.n ** job.args.exponent });";
+        fs::write(file("power.js"), program)?;
+        let numbers: String = (0..500).map(|n| format!("{n}\n")).collect();
+        fs::write(file("in.csv"), format!("n\n{numbers}"))?;
+
+        let mut map = Command::new(artifacts::old_clients()?.join("cluster"));
+        map.args(["map", "power.js", "--input=in.csv", "--output=out.csv"])
+            .args(["--arg", "exponent=2", "--host", net.server.base()])
+            .env_clear()
+            .env("HOME", directory.path())
+            .env("CLIENT_API_KEY", KEY)
+            .current_dir(&directory);
+        let output = tokio::task::spawn_blocking(move || map.output()).await??;
+        ensure!(output.status.success(), "{output:?}");
+        let rows: String = (0..500).map(|n| format!("{n},{}\r\n", n * n)).collect();
+        assert_eq!(
+            fs::read_to_string(file("out.csv"))?,
+            format!("n,power\r\n{rows}")
+        );
+        net.close().await
+    }
 }

@@ -31,6 +31,7 @@ pub(super) enum Need {
     Pages,
     WasmCheck,
     OldClients,
+    OldCli,
     Wine,
 }
 
@@ -71,6 +72,7 @@ impl Need {
             Self::Pages => wasm::build(pages),
             Self::WasmCheck => wasm::build_check(),
             Self::OldClients => old_clients::ensure(),
+            Self::OldCli => old_clients::ensure_cli(),
             Self::Wine => cross::build_windows(),
         }
     }

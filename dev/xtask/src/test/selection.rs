@@ -1,4 +1,4 @@
-//! Target selection for `cargo xtask test NAME`: finds the cargo targets that can hold a test, without building any.
+//! Finds the cargo targets that can hold the tests of a name or a tier, without building any.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use super::tiers::{self, Tier};
 use crate::source::{self, File};
 use crate::tools;
 
@@ -15,6 +16,9 @@ pub(super) struct Target {
     pub(super) package: String,
     /// The cargo flag that selects the target: `--lib`, `--bin=NAME` or `--test=NAME`.
     flag: String,
+    crate_name: String,
+    /// The root source file.
+    main: String,
 }
 
 impl Target {
@@ -30,8 +34,21 @@ impl Target {
 
 /// The targets whose sources can define a test with `filter` in its path.
 pub(super) fn containing(filter: &str) -> Result<Vec<Target>> {
+    let files = source::read_all(&tools::root())?;
+    let mut targets = all()?;
+    targets.retain(|it| may_define(&files, &it.main, filter));
+    Ok(targets)
+}
+
+/// The targets without those whose tests are all in later tiers.
+pub(super) fn up_to(tier: Tier) -> Result<Vec<Target>> {
+    let mut targets = all()?;
+    targets.retain(|it| tiers::lowest_tier_in(&it.crate_name) <= tier);
+    Ok(targets)
+}
+
+fn all() -> Result<Vec<Target>> {
     let root = tools::root();
-    let files = source::read_all(&root)?;
     let output = tools::cargo(["metadata", "--no-deps", "--format-version=1"])?.output()?;
     ensure!(output.status.success(), "`cargo metadata` failed");
     let metadata: Value = serde_json::from_slice(&output.stdout)?;
@@ -49,10 +66,12 @@ pub(super) fn containing(filter: &str) -> Result<Vec<Target>> {
                 _ => "--lib".to_owned(),
             };
             let main = source::relative(Path::new(&text(&target["src_path"])), &root);
-            if may_define(&files, &main, filter) {
-                let package = text(&package["name"]);
-                targets.push(Target { package, flag });
-            }
+            targets.push(Target {
+                package: text(&package["name"]),
+                flag,
+                crate_name: name.replace('-', "_"),
+                main,
+            });
         }
     }
     Ok(targets)
@@ -95,6 +114,19 @@ mod tests {
 
     fn arguments(filter: &str) -> Vec<String> {
         cargo_arguments(&containing(filter).unwrap())
+    }
+
+    #[test]
+    fn a_tier_builds_no_target_of_a_later_one() {
+        let builds =
+            |tier, flag: &str| cargo_arguments(&up_to(tier).unwrap()).contains(&flag.into());
+        for flag in ["--workspace", "--lib", "--bin=cluster", "--test=e2e"] {
+            assert!(builds(Tier::Default, flag), "{flag}");
+        }
+        assert!(
+            !builds(Tier::Default, "--test=affinity") && builds(Tier::Extended, "--test=affinity")
+        );
+        assert!(!builds(Tier::Extended, "--test=liars") && builds(Tier::Full, "--test=liars"));
     }
 
     #[test]

@@ -11,8 +11,8 @@ pub(super) enum Tier {
     Default,
     /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and more browser tests.
     Extended,
-    /// Wine, Valgrind, full-size models, installer machines, endurance, benchmarks and the remaining browser tests, with
-    /// optimised pages.
+    /// Other systems, Valgrind, full-size models, installer machines, endurance, benchmarks and the remaining browser
+    /// tests, with optimised pages.
     Full,
 }
 
@@ -30,6 +30,8 @@ const ROWS: &[Row] = {
         (&["e2e::readme"], Default, &[Wheels]),
 
         (&["*::slow", "affinity"], Extended, &[]),
+        // The unit tests of development tools, whose dependencies nothing else needs.
+        (&["page_builder", "xtask"], Extended, &[]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
         (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
@@ -37,10 +39,11 @@ const ROWS: &[Row] = {
         (&["server::https::acme", "e2e::https"], Extended, &[Pebble]),
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
         (&["e2e::compatibility"], Extended, &[OldClients]),
-        (&["wasm_vectors"], Extended, &[WasmCheck]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
-        (&["e2e::layers", "e2e::endurance", "liars"], Full, &[]),
+        (&["e2e::layers", "e2e::endurance", "liars", "package", "bench"], Full, &[]),
+        (&["wasm_vectors"], Full, &[WasmCheck]),
+        (&["e2e::compatibility::cli"], Full, &[OldCli]),
         (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
         (LONG_SIDE_PATHS, Full, &[]),
         (&["e2e::windows"], Full, &[Wine]),
@@ -74,6 +77,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::asleep",
     "e2e::bad_frames",
     "e2e::bench",
+    "e2e::browser",
     "e2e::client_file",
     "e2e::client_page",
     "e2e::clients::scientific::side_paths",
@@ -81,23 +85,36 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::contract_client",
     "e2e::controls",
     "e2e::crash",
+    "e2e::doctor",
     "e2e::editor",
     "e2e::error_pages",
     "e2e::examples",
     "e2e::first_use",
     "e2e::gallery",
     "e2e::gpu",
+    "e2e::liars::firefox",
+    "e2e::low_disk",
+    "e2e::nodes::commands",
+    "e2e::nodes::dashboard",
     "e2e::nodes::groups",
+    "e2e::nodes::limits",
     "e2e::nodes::outages",
     "e2e::nodes::rotation",
     "e2e::odd_devices",
     "e2e::plain_pages",
     "e2e::politeness",
+    "e2e::programs::firefox",
     "e2e::projects::models",
     "e2e::python_packages::builders",
+    "e2e::python_packages::firefox",
+    "e2e::restart::firefox",
     "e2e::restart::slow",
+    "e2e::reuse::postgres",
+    "e2e::scripts::firefox",
+    "e2e::spinning",
     "e2e::translated",
     "e2e::views",
+    "e2e::volunteers::postgres",
 ];
 
 /// The browser tests of `cargo xtask check`.
@@ -119,6 +136,11 @@ pub(super) fn tier_of(test: &str) -> Tier {
     rows_of(test).map(|row| row.1).fold(lowest, Tier::max)
 }
 
+pub(super) fn lowest_tier_in(crate_name: &str) -> Tier {
+    let rows = ROWS.iter().filter(|row| row.0.contains(&crate_name));
+    rows.map(|row| row.1).fold(Tier::Default, Tier::max)
+}
+
 pub(super) fn runs_in(test: &str, tier: Tier) -> bool {
     tier_of(test) == tier || (tier == Tier::Full && is_in(test, &MODELS))
 }
@@ -133,12 +155,18 @@ pub(super) fn needs_of(test: &str) -> impl Iterator<Item = Need> {
     rows_of(test).flat_map(|row| row.2).copied()
 }
 
-/// Returns the module paths of this file that contain none of `tests`.
-pub(super) fn stale_modules(tests: &[&str]) -> Vec<&'static str> {
+/// Returns the module paths of this file that contain none of `tests`, which are those of the crates that `tier` builds.
+pub(super) fn stale_modules(tests: &[&str], tier: Tier) -> Vec<&'static str> {
     let lists = [&MAIN_PATHS[..], &SMOKE, &NOT_QUICK, &MODELS];
     let modules = ROWS.iter().map(|row| row.0).chain(lists).flatten().copied();
     let is_stale = |module: &&str| !tests.iter().any(|test| is_in(test, &[module]));
-    modules.filter(is_stale).collect()
+    let is_built = |module: &&str| {
+        module
+            .split("::")
+            .take(1)
+            .all(|it| lowest_tier_in(it) <= tier)
+    };
+    modules.filter(is_built).filter(is_stale).collect()
 }
 
 fn rows_of(test: &str) -> impl Iterator<Item = &'static Row> {
@@ -187,7 +215,8 @@ mod tests {
 
     #[test]
     fn module_without_tests_is_stale() {
-        let stale = stale_modules(&["e2e::pi::runs"]);
+        let stale = stale_modules(&["e2e::pi::runs"], Tier::Extended);
+        assert!(stale.contains(&"affinity") && !stale.contains(&"liars"));
         assert!(stale.contains(&"e2e::tutorial") && !stale.contains(&"e2e::pi"));
     }
 }
