@@ -1,4 +1,4 @@
-//! `cargo xtask lint`: formatting, repository rules, linters, type checkers and dependency checks, cheapest first.
+//! `cargo xtask lint`: formatting, repository rules, linters, type checkers and dependency checks.
 
 use anyhow::Result;
 
@@ -9,12 +9,17 @@ const PAGE_CRATES: [&str; 2] = ["--package=worker-wasm", "--package=client-wasm"
 
 pub(crate) fn run() -> Result<()> {
     tools::ensure_wasm_target()?;
-    tools::step("script linters", clients::lint)?;
-    tools::step("dependencies", deny::check_with_snapshot)?;
-    tools::step("dashboard editor", editor::check)?;
-    quick()?;
-    tools::step("clippy for wasm32", || {
-        clippy(&[["--target", tools::WASM_TARGET], PAGE_CRATES].concat())
+    // These use one CPU core each, and so does clippy for much of its time.
+    let others = || {
+        tools::step("script linters", clients::lint)?;
+        tools::step("dependencies", deny::check_with_snapshot)?;
+        tools::step("dashboard editor", editor::check)
+    };
+    tools::beside(others, || {
+        quick()?;
+        tools::step("clippy for wasm32", || {
+            clippy(&[["--target", tools::WASM_TARGET], PAGE_CRATES].concat())
+        })
     })
 }
 
