@@ -98,6 +98,10 @@ impl Scheduler {
                 || it.finish_ms.is_infinite()
                 || !waiting.contains(&it.run.job)
         });
+        // The revocation of an attempt of this step would be sent before its assignment.
+        outlooks.retain(|(it, _)| {
+            self.sessions[&it.session].batches[&it.attempt.nonce].serial < self.first_serial
+        });
         // A move is a certain gain, and the copy of an overdue shard a guess.
         outlooks.sort_by_key(|(_, it)| it.phase == Phase::Overdue);
         let mut jobs = BTreeMap::new();
@@ -123,24 +127,14 @@ impl Scheduler {
         shortest_ms
     }
 
-    /// Forecasts the attempts of the next busy workers. Those of this step are left out: their revocation would be sent
-    /// before their assignment.
+    /// Forecasts the attempts of the next busy workers.
     fn latest_first(&mut self) -> Vec<(Holder, Outlook)> {
         let mut outlooks = Vec::new();
         for _ in 0..self.queues.busy.len() {
             for id in self.busy_round.look(&self.queues.busy, 1) {
-                let session = &self.sessions[&id];
-                self.forecast(session, |outlook| {
-                    let attempt = outlook.run.attempt;
-                    if session.batches[&attempt.nonce].serial < self.first_serial {
-                        outlooks.push((
-                            Holder {
-                                session: id,
-                                attempt,
-                            },
-                            outlook,
-                        ));
-                    }
+                self.forecast(&self.sessions[&id], |outlook| {
+                    let (session, attempt) = (id, outlook.run.attempt);
+                    outlooks.push((Holder { session, attempt }, outlook));
                 });
             }
             if outlooks.len() >= ATTEMPTS_PER_LOOK * self.config.looks {

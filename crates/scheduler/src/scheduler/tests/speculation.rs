@@ -131,6 +131,23 @@ fn long_job_copies_few_overdue_shards_at_once() {
 }
 
 #[test]
+fn returned_shard_gets_an_idle_slot_before_a_copy_does() {
+    let mut bench = Bench::new();
+    bench.submit(1, 60);
+    let (alice, bob) = (bench.join(1, 2), bench.join(2, 1));
+    while let Some(&first) = bench.held(bob).first() {
+        bench.now += 1;
+        bench.work(bob, &[first]);
+    }
+    let (carol, returned) = (bench.join(3, 1), bench.held(alice).split_off(2));
+    bench.now += 1_000;
+    bench.refuse(alice, &returned, RejectionReason::ExpiredInQueue);
+    assert_eq!(shards(&bench.held(bob)), [2, 3]);
+    bench.wait(1_000);
+    assert_eq!(shards(&bench.given_ever(carol)), [3]);
+}
+
+#[test]
 fn speculation_can_be_disabled() {
     let (mut bench, _, _, bob) = straggling_with(Policy {
         speculation: false,
