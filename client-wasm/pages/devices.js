@@ -121,7 +121,7 @@ export default (root, host) => {
         put(name, offer.deviceName ?? '');
         put(unused, unusedText(offer));
         put(device, [facts(it), offerText(offer)].filter(Boolean).join(' · '));
-        put(state, bannedIds.has(workerId) ? 'banned' : it.draining ? 'draining' : it.state);
+        put(state, bannedIds.has(workerId) ? 'banned' : it.draining ? 'draining' : it.silent ? 'silent' : it.state);
         dot.classList.toggle('on', it.state === 'busy');
         dot.classList.toggle('off', !it.connected);
         job.hidden = it.currentJobId === undefined;

@@ -660,6 +660,7 @@ pub struct WorkerView {
     pub in_flight: u32,
     /// False during the grace period.
     pub connected: bool,
+    pub is_silent: bool,
     /// The job of which it holds the most attempts.
     pub job: Option<JobId>,
     /// Strikes: jobs in which its device was outvoted.

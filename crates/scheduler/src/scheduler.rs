@@ -255,6 +255,7 @@ impl Scheduler {
                 slots: u16::try_from(session.slots).expect("slots are at most MAX_SLOTS"),
                 in_flight: session.held(),
                 connected: session.is_connected,
+                is_silent: session.silence.is_some(),
                 job: session.main_job(),
                 strikes: self.trust.strikes(session.device.profile),
                 confirmed: self.trust.confirmed(session.device.profile),

@@ -190,6 +190,7 @@ fn without_device(row: &WorkerMetrics) -> WorkerMetrics {
         capabilities: None,
         condition: WorkerCondition {
             draining: row.condition.draining,
+            silent: row.condition.silent,
             ..WorkerCondition::default()
         },
         ..row.clone()

@@ -190,6 +190,7 @@ impl Sessions {
         let socket = session.and_then(|session| session.socket.as_ref());
         WorkerCondition {
             draining: is_draining,
+            silent: view.is_silent,
             group: session.and_then(|it| it.group.clone()),
             current_job_id: view.job,
             round_trip_ms: socket.and_then(|socket| socket.round_trip_ms),

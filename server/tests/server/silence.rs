@@ -16,6 +16,10 @@ async fn shard_of_a_silent_worker_goes_to_another_and_its_late_result_counts() {
     let mut other = server.worker().await;
     let second = other.assigned().await;
     assert_eq!(second.leaf.jobs[0].job, first.leaf.jobs[0].job);
+    let list = server.client.get("/api/workers").await.json();
+    let mut rows = list["workers"].as_array().unwrap().iter();
+    let row = rows.find(|it| it["workerId"] == first.leaf.worker.as_str());
+    assert_eq!(row.unwrap()["silent"], true);
 
     silent.compute(&first).await;
     assert_eq!(silent.disposed().await[0].disposition, Disposition::Durable);

@@ -72,6 +72,9 @@ pub struct WorkerCondition {
     /// Whether the worker gets no new shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
+    /// Whether the worker has stopped responding, and gets no shards until it does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub silent: bool,
     /// The group of its invite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
@@ -266,6 +269,7 @@ mod tests {
         let mut row = row(0);
         row.condition = WorkerCondition {
             draining: true,
+            silent: false,
             group: None,
             current_job_id: Some(JobId::from_random([1; 16])),
             round_trip_ms: Some(12),

@@ -120,9 +120,14 @@ fn job_row(job: &JobView) -> Vec<String> {
 
 fn worker_row(worker: &WorkerMetrics) -> Vec<String> {
     let busy = worker.max_slots.saturating_sub(worker.available_slots);
+    let state = match busy {
+        _ if worker.condition.silent => "silent",
+        0 => "idle",
+        _ => "busy",
+    };
     vec![
         worker.worker_id.to_string(),
-        if busy > 0 { "busy" } else { "idle" }.to_owned(),
+        state.to_owned(),
         format!("{busy}/{}", worker.max_slots),
         worker.work.completed_jobs.to_string(),
         format!("{:.0}", worker.throughput_units_per_sec.0),

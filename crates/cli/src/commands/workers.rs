@@ -61,6 +61,7 @@ fn columns(row: &WorkerView) -> Vec<String> {
     let is_limited = row.data_limit_reached;
     let state = match row.state {
         _ if row.condition.draining => "draining",
+        _ if row.condition.silent => "silent",
         WorkerActivity::Idle if is_limited => "limited",
         WorkerActivity::Idle => "idle",
         WorkerActivity::Busy => "busy",

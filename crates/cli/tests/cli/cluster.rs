@@ -773,7 +773,8 @@ fn workers_are_listed_and_controlled_by_id() {
             r#"{"count":2,"totalSlots":6,"workers":[{"workerId":"worker-ab12cd","state":"busy",
                "maxSlots":4,"inFlightCount":9},{"workerId":"worker-e","state":"busy","draining":true,
                "maxSlots":2,"inFlightCount":1},{"workerId":"worker-f","state":"idle","maxSlots":1,
-               "inFlightCount":0,"memoryMb":2000,"gpu":true,"dataLimitReached":true}]}"#,
+               "inFlightCount":0,"memoryMb":2000,"gpu":true,"dataLimitReached":true},
+               {"workerId":"worker-g","state":"idle","silent":true,"maxSlots":2,"inFlightCount":0}]}"#,
         ),
         (
             200,
@@ -786,7 +787,8 @@ fn workers_are_listed_and_controlled_by_id() {
         0,
         "worker-ab12cd  busy      4 slots  9 held\n\
          worker-e       draining  2 slots  1 held\n\
-         worker-f       limited   1 slots  0 held  2000 MB  GPU  daily data limit reached\n",
+         worker-f       limited   1 slots  0 held  2000 MB  GPU  daily data limit reached\n\
+         worker-g       silent    2 slots  0 held\n",
         "",
     );
     assert_output(
