@@ -161,6 +161,7 @@ fn explanation(
             duration(it.usual_us)
         )
     });
+    let is_overtaken = straggler.is_some_and(|it| it.attempt.kind == SpanKind::Overtaken);
     let such_as = |word| straggler.map_or_else(String::new, |_| format!(", {word} {device}"));
     match cause {
         LossCause::TooFewCalls => (
@@ -175,9 +176,9 @@ fn explanation(
             "submit the next calls before handling the last results, or move that work into the calls",
         ),
         LossCause::Loading => (
-            "loading the runtime, packages and files".into(),
+            "loading the program".into(),
             format!(
-                "devices load each set of packages once, so use fewer, or {}",
+                "{}, and drop any packages and files that it does not need",
                 match part.is_calls {
                     true => "do more work in one run",
                     false => "give your jobs one --session",
@@ -204,6 +205,13 @@ fn explanation(
                 },
             )
         }
+        // Nothing waited for the end of an overtaken attempt, so its length is unknown.
+        LossCause::SlowDevice if is_overtaken => (
+            format!(
+                "slow devices whose {unit}s others finished first, such as {device} (more than {took})"
+            ),
+            format!("use more and shorter {unit}s, so that they can help"),
+        ),
         LossCause::SlowDevice => (
             format!(
                 "idle slots at the end; the longest {unit} ran on the slow device {device} ({took})"

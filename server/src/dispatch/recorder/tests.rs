@@ -8,6 +8,7 @@ use scheduler::{
 };
 use shared::api::{Language, LossCause, Timeline};
 use shared::ids::{Nonce, SessionId};
+use shared::job::Policy;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Reducer, Sum};
 use shared::time::UnixMillis;
@@ -38,6 +39,7 @@ struct Fleet {
     run_ms: fn(usize, u64) -> u64,
     transfer_ms: u64,
     status: ResultStatus,
+    policy: Policy,
 }
 
 struct Lookup(Option<u32>);
@@ -68,6 +70,7 @@ impl Fleet {
             run_ms: |_, _| 1_000,
             transfer_ms: 0,
             status: ResultStatus::Returned,
+            policy: Policy::default(),
         };
         (0..devices).for_each(|_| fleet.join(1));
         fleet
@@ -140,7 +143,7 @@ impl Fleet {
             failed_shards: 0,
             reducer_state: reducer.initial(),
             reducer: Some(reducer),
-            policy: Default::default(),
+            policy: self.policy,
             redundancy: Default::default(),
             known: Vec::new(),
             timeout_ms: 0,
@@ -358,9 +361,26 @@ fn slow_device_is_named() {
     assert_blames(
         &timeline,
         LossCause::SlowDevice,
-        "ran on the slow device Laptop 2",
+        "others finished first, such as Laptop 2 (more than",
     );
     assert!(has(&timeline, SpanKind::Copy) && has(&timeline, SpanKind::Overtaken));
+    assert!(!timeline.verdict.text.contains("drain"));
+}
+
+#[test]
+fn slow_device_that_the_job_waited_for_is_named() {
+    let mut fleet = Fleet::of(4);
+    fleet.policy.speculation = false;
+    fleet.run_ms = |device, shard| match (device, shard) {
+        (2, ..8) => 3_000,
+        (2, _) => 30_000,
+        _ => 1_000,
+    };
+    assert_blames(
+        &fleet.run(40),
+        LossCause::SlowDevice,
+        "ran on the slow device Laptop 2 (30.0 s against a usual 1.0 s)",
+    );
 }
 
 #[test]
