@@ -36,10 +36,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             BrowserKind::Chromium.how_to_get()
         );
     }
-    ensure!(
-        tools::ensure_node()? && tools::ensure_npm()?,
-        "the demo needs Node.js 20 or later, with npm, to build its Python runtime: install it"
-    );
+    tools::require_node()?;
     build::for_demo()?;
     let target = tools::target_dir()?;
     let cluster = executable(&target.join("debug"), "cluster");

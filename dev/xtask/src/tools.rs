@@ -110,9 +110,14 @@ pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
     Ok(kind.find())
 }
 
-/// Installs Node.js with apt if it is missing and we are root. Returns whether it is available.
-pub(crate) fn ensure_node() -> Result<bool> {
-    Ok(is_installed("node") || (install("nodejs")? && is_installed("node")))
+/// Installs Node.js and npm with apt if they are missing and we are root.
+pub(crate) fn require_node() -> Result<()> {
+    let has_node = is_installed("node") || (install("nodejs")? && is_installed("node"));
+    ensure!(
+        has_node && ensure_npm()?,
+        "the Python runtime is built with Node.js 20 or later and npm: install them"
+    );
+    Ok(())
 }
 
 /// Installs npm if it is missing and we can. Returns whether it is available.

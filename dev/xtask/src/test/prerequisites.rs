@@ -80,10 +80,7 @@ impl Need {
 
 /// Checks the prerequisites of the default tier, before anything is compiled.
 pub(super) fn ensure_basics() -> Result<()> {
-    installed(
-        tools::ensure_node()? && tools::ensure_npm()?,
-        "Node 20 or later, with npm",
-    )?;
+    tools::require_node()?;
     installed(
         tools::ensure_python()?,
         "Python 3.10 or later, with its venv module",
