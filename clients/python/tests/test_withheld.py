@@ -139,6 +139,7 @@ def test_interned_strings_stay_interned(pool):
 
 @pytest.mark.interpreters
 @pytest.mark.parametrize("version", ["3.15"])
+@pytest.mark.usefixtures("real_pool")  # The test server would run the calls in this Python, which may be older.
 def test_names_of_a_newer_python_are_translated_or_explained(account, python, tmp_path, monkeypatch):
     (tmp_path / "script.py").write_text(NEWER)
     monkeypatch.setenv("PYTHONPATH", f"{sys.modules['cluster_client'].__path__[0]}/..")

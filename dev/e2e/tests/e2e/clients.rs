@@ -74,9 +74,9 @@ mod slow {
 mod interpreters {
     use super::*;
 
-    #[test]
-    fn values_round_trip_in_oldest_and_newest_python() -> Result<()> {
-        pass(pytest("interpreters")?, SKIPPED)
+    #[tokio::test(flavor = "multi_thread")]
+    async fn values_round_trip_in_oldest_and_newest_python() -> Result<()> {
+        pass_with_workers(pytest("interpreters")?, None, SKIPPED).await
     }
 }
 
