@@ -119,7 +119,9 @@ pub(super) fn wanted(
     let held = share.map_or(0, |share| share.held);
     let remaining = job.pending_shards.remaining();
     let has_two_rounds = remaining + job.pending_shards.in_flight() >= 2 * all_slots;
-    let prefetches = (filling.is_refill || has_two_rounds)
+    // In a cross-checked job, each result that arrives after the last assignment costs a check of its own.
+    let prefetches = !job.is_checked()
+        && (filling.is_refill || has_two_rounds)
         && session.latency.delay_ms() > MIN_HIDDEN_SHARE * run_ms;
     let prefetched = if prefetches { 2 * session.slots } else { 0 };
     let most = capacity.min(guided(session, job, remaining, all_slots).max(prefetched));
