@@ -208,6 +208,10 @@ impl Scheduler {
         } else {
             COPY_MARGIN
         };
+        let to_beat_ms = match takeover == Takeover::Move && job.is_checked() {
+            true => outlook.finish_ms - self.excess_ms(holder.session, job),
+            false => outlook.finish_ms,
+        };
         let mut end_ms = outlook.finish_ms;
         for position in (0..scan.offers.len()).rev().take(self.config.looks) {
             let mut offer = scan.offers[position];
@@ -216,7 +220,7 @@ impl Scheduler {
                 offer.ready_ms,
                 size * offer.run_ms,
             );
-            let limit_ms = outlook.finish_ms - margin * run_ms - margin_ms;
+            let limit_ms = to_beat_ms - margin * run_ms - margin_ms;
             if ready_ms + run_ms >= limit_ms {
                 break;
             }
@@ -245,6 +249,14 @@ impl Scheduler {
         if takeover != Takeover::Guess && end_ms.is_finite() {
             scan.end_ms = scan.end_ms.max(end_ms);
         }
+    }
+
+    /// Returns how much longer than a typical worker this one needs for a shard. Takers of a cross-checked job count as
+    /// typical, so its holders must too: otherwise two slow workers would pass a waiting shard back and forth.
+    fn excess_ms(&self, id: SessionId, job: &Job) -> f64 {
+        let session = &self.sessions[&id];
+        let own_ms = session.latency.delay_ms() + self.run_ms(session, job);
+        (own_ms - self.model.typical_ms(job.environment)).max(0.0)
     }
 
     /// Whether a revocation would arrive before the attempt starts. Workers pass short shards to their executors early.
