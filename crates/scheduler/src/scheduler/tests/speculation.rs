@@ -1,3 +1,6 @@
+use shared::job::CheckRule;
+
+use super::checks::checked;
 use super::*;
 
 /// Twenty shards of a tenth of a second, all done but the last one, which `alice` has; `bob` is idle.
@@ -145,6 +148,43 @@ fn returned_shard_gets_an_idle_slot_before_a_copy_does() {
     assert_eq!(shards(&bench.held(bob)), [2, 3]);
     bench.wait(1_000);
     assert_eq!(shards(&bench.given_ever(carol)), [3]);
+}
+
+#[test]
+fn slow_workers_do_not_trade_a_shard_that_waits_for_its_executor() {
+    for rule in [CheckRule::None, CheckRule::Quorum(2)] {
+        let mut bench = Bench::new();
+        let fast = bench.join(1, 1);
+        let slow = [2, 3, 4].map(|name| bench.join(name, 1));
+        let earlier = bench.submit(1, 1_000);
+        for tick in 1..=200 {
+            bench.now += 100;
+            bench.run_us = 100_000;
+            bench.work(fast, &bench.held(fast)[..1]);
+            for session in slow.into_iter().filter(|_| tick % 20 == 0) {
+                bench.run_us = 2_000_000;
+                bench.work(session, &bench.held(session)[..1]);
+            }
+        }
+        let (job, command) = (earlier, Command::Cancel);
+        bench.step(Event::Control { job, command });
+        bench.commit(&bench.delta());
+        bench.step(Event::WorkerLeft { session: fast });
+        for session in slow {
+            bench.beat(session, &[], Stage::Running);
+            bench.report(session, |_| {});
+        }
+
+        bench.assigned.clear();
+        bench.submit_with(2, 1, |outline| {
+            outline.start_ms = 1_000;
+            checked(rule)(outline);
+        });
+        let first = bench.assigned.clone();
+        assert!(!first.is_empty());
+        bench.wait(900);
+        assert_eq!(bench.assigned, first, "{rule:?}");
+    }
 }
 
 #[test]
