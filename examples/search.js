@@ -1,6 +1,6 @@
 // Finds the lines of text files that match a regular expression.
 //
-//   cluster map examples/search.js --input examples/logs --arg "find= 5\d\d "
+//   cluster map examples/search.js --input examples/logs --arg "find= 5\d\d \d+ ms"
 //
 // Each file of the directory is an item.
 export default ({ name, file }, { args }) => {

@@ -43,7 +43,7 @@ async fn readme_map_examples_work() -> Result<()> {
     let found = run(
         "examples/search.js",
         "examples/logs",
-        &["--arg", r"find= 5\d\d "],
+        &["--arg", r"find= 5\d\d \d+ ms"],
     )
     .await?;
     let files: Vec<serde_json::Value> = found
@@ -53,7 +53,7 @@ async fn readme_map_examples_work() -> Result<()> {
     let counts = files
         .iter()
         .map(|file| file["value"]["found"].as_array().map(Vec::len));
-    assert_eq!(counts.collect::<Vec<_>>(), [Some(4), Some(0), Some(5)]);
+    assert_eq!(counts.collect::<Vec<_>>(), [Some(4), Some(0), Some(4)]);
     assert_eq!(files[0]["value"]["name"], "monday.log");
 
     let measured = run("examples/words.py", "examples/logs", &[]).await?;
