@@ -14,7 +14,7 @@ from multiprocessing import get_context
 
 import pytest
 
-from cluster_client import ClusterExecutor, DeviceDiffers
+from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
 
 
 def divide():
@@ -191,6 +191,33 @@ def test_interpreter_is_replaced_after_max_tasks_per_child(state):
     with ClusterExecutor(1, initializer=start, max_tasks_per_child=2, mp_context=get_context("spawn")) as pool:
         assert [pool.submit(count, 0).result() for _ in range(3)] == [(2, 1), (3, 2), (2, 1)]
         assert list(pool.map(count, range(4), chunksize=2)) == [(3, 2), (4, 3), (2, 1), (3, 2)]
+
+
+@pytest.mark.parametrize("limit", [1, 2])
+def test_repeated_attempt_counts_towards_max_tasks_per_child(state, monkeypatch, limit):
+    run, lost = state._run, []
+
+    def run_after_lost_attempts(fields, item):
+        while len(lost) < limit:
+            lost.append(run(fields, item))
+        return run(fields, item)
+
+    monkeypatch.setattr(state, "_run", run_after_lost_attempts)
+    with ClusterExecutor(initializer=start, max_tasks_per_child=limit) as pool:
+        assert pool.submit(count, 0).result() == (2, 1)
+
+
+def test_device_cannot_decline_a_call_for_ever(state, monkeypatch):
+    run = state._run
+
+    def run_in_one_interpreter(fields, item):
+        return run({**fields, "session": "shared"}, item)
+
+    monkeypatch.setattr(state, "_run", run_in_one_interpreter)
+    with ClusterExecutor(initializer=start, max_tasks_per_child=1) as pool:
+        assert pool.submit(count, 0).result() == (2, 1)
+        with pytest.raises(ClusterError, match="keep declining"):
+            pool.submit(count, 0).result()
 
 
 def test_fresh_interpreter_on_real_devices(account, real_pool):

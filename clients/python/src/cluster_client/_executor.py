@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextvars
 import copy
-import itertools
 import sys
 import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -23,6 +22,7 @@ from ._dispatch._outcomes import SectionReader, exact_outcomes
 from ._dispatch._packing import ExactPacker, Packer
 from ._dispatch._script import stem_of
 from ._dispatch._sending import Call, Files, Options, Sending, Task
+from ._dispatch._task_limit import TaskLimit
 from ._errors import CannotTravel
 from ._files._paths import Paths
 from ._files._sharing import ItemFiles, Sharing, Submission
@@ -112,8 +112,8 @@ class ClusterExecutor(Session):
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
         super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
-        self._max_tasks, self._chunksize = max_tasks_per_child, max_tasks_per_child and 1
-        self._task_numbers = itertools.count()
+        self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
+        self._chunksize = max_tasks_per_child and 1
         self._notices = Notices()
         self._statements = Statements()
         # The `warnings` registry that suppresses repeated warnings from devices.
@@ -229,6 +229,7 @@ class ClusterExecutor(Session):
             files = ItemFiles(submission, origin, parts, source_paths.values())
             readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
             checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
+            checks |= {"spent": self._task_limit.reader()} if self._task_limit else {}
             read = partial(exact_outcomes, count=len(parts) - 1, source_paths=source_paths, name=name, classes=classes)
             read = partial(read, unpickles=sending.options.unpickles, policy=policy)
             task = Task(
@@ -240,8 +241,8 @@ class ClusterExecutor(Session):
             )
             task.state = state
             files.attach(task)
-            if self._max_tasks:  # Jobs of different sessions never share an interpreter.
-                task.session = f"{self._session_prefix}-{next(self._task_numbers) // self._max_tasks}"
+            if self._task_limit:
+                self._task_limit.assign(task)
             return task
 
         return new_task

@@ -30,7 +30,7 @@ class Item:
         self.is_checked: bool = not args["isCaptured"]
         #: Further parts of the result, by the names under which `exact_outcomes` has readers for them.
         self.sections: dict[str, Any] = {}
-        # Sections that ask the caller to resend the item with more files or modules. If any, they replace the result.
+        # Sections that ask the caller to resend the item, for example with more files. They replace the result.
         self.again: dict[str, Any] = {}
         # The item's file attachments (see `_files`). None without `share` and `outputs`.
         self.attached: dict[str, Any] | None = None

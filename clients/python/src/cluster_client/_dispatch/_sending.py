@@ -131,6 +131,8 @@ class Task(Call):
         #: The caller's state for a `ClusterExecutor`, and a session that replaces the client's. Both belong to a job.
         self.state: Snapshot | None = None
         self.session: str | None = None
+        #: How many tasks one interpreter of that session may run.
+        self.max_tasks: int | None = None
         #: Notebooks show output under the cell that this context names.
         self.context = contextvars.copy_context()
         self.is_accepted = False
@@ -295,6 +297,7 @@ class Batch:
         calls |= {"pickles": True} if options.unpickles else {}
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
         calls |= {"maySplit": True} if sending.may_split else {}
+        calls |= {"maxTasks": self.tasks[0].max_tasks} if self.tasks[0].max_tasks else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
