@@ -92,10 +92,7 @@ fn show_start(output: impl BufRead) -> Result<(String, String)> {
         if line.starts_with("Ready.") {
             return account.context("`cluster up` printed no dashboard link");
         }
-        // The hint of `cluster up` needs the command on the PATH, and the demo runs a job itself.
-        if !line.starts_with("In another terminal") {
-            println!("{line}");
-        }
+        println!("{line}");
         let link = line.strip_prefix("Dashboard: ");
         let parts = link.and_then(|link| link.split_once("/client#key="));
         account = account.or(parts.map(|(host, key)| (host.to_owned(), key.to_owned())));

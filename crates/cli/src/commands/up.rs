@@ -260,9 +260,18 @@ fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
             "To compute on this machine, open {} in a browser and press Start.",
             links.local_invite
         ),
-        false => "In another terminal, try `cluster submit --a 2 --b 40`.".to_owned(),
+        false => format!(
+            "In another terminal, try `{} submit --a 2 --b 40`.",
+            own_command()
+        ),
     };
     output::out(&format!("{next}\nReady. Ctrl-C stops the cluster."));
+}
+
+/// Returns this program's name as it was typed, because it may not be on the PATH.
+fn own_command() -> String {
+    let typed = std::env::args_os().next().unwrap_or("cluster".into());
+    output::shell_quoted(&typed.to_string_lossy())
 }
 
 fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {

@@ -133,6 +133,10 @@ fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     assert!(!up.printed.contains("press Start"), "{}", up.printed);
     assert!(!up.host().contains("shop"), "{}", up.printed);
     assert!(home.run("submit --a 2 --b 40").contains("42"));
+    let (_, hint) = up.printed.split_once("try `").expect(&up.printed);
+    let mut pasted = home.command_of("/bin/sh".into(), "-c");
+    pasted.args(hint.split('`').next()).env("PATH", "");
+    assert!(succeeded(pasted.output()?).contains("42"));
     let published = home.at(".local/share/cluster/local.json");
     assert_eq!(published.metadata()?.permissions().mode() & 0o777, 0o600);
     assert!(home.fails("up").contains("already running on port"));
