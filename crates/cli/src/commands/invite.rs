@@ -97,13 +97,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("Network Invite URL: {url}"));
     }
     let scanned = network.unwrap_or(links);
-    let is_scanned = args.qr == Some(true) || args.qr_file.is_some();
-    if is_scanned && is_loopback_url(shortest_url(scanned)) {
-        output::note(
-            "this QR code points to localhost, so other devices cannot use it. Use an address that others can reach, such as \
-             --host http://192.168.1.5:8080",
-        );
-    }
+    output::note(&sharing_note(shortest_url(scanned)));
     if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
@@ -112,6 +106,16 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("QR PNG: {}", written.display()));
     }
     Ok(())
+}
+
+/// Says which of the printed links to give to volunteers.
+fn sharing_note(url: &str) -> String {
+    match is_loopback_url(url) {
+        true => "this invite points to localhost, so other devices cannot use it. Use an address that others can reach, \
+                 such as --host http://192.168.1.5:8080"
+            .to_owned(),
+        false => format!("the link to share is {}", output::one_line(url)),
+    }
 }
 
 /// Returns a note if the server changed the requested lifetime to fit its bounds.
@@ -188,6 +192,7 @@ mod tests {
             ("http://192.168.1.5:8080/j/k7m2xqa", false),
         ] {
             assert_eq!(is_loopback_url(url), is_none, "{url}");
+            assert_eq!(sharing_note(url).ends_with(url), !is_none, "{url}");
         }
     }
 }
