@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import sqlite3
+import sys
 import tempfile
 import time
 import warnings
@@ -427,3 +428,13 @@ def test_libraries_read_and_write_by_path(sharing):
     assert (read("out/dropped"), read("out/returned")) == ("AA", "BB")
     assert read("tables/2026/t.csv") == ",a\n0,1\n"
     assert pd.read_csv("out/t.csv.gz").a.tolist() == [1] and np.load("out/sum.npy").tolist() == [1, 2, 3]
+
+
+def test_rerun_for_a_file_gets_a_new_interpreter_with_max_tasks_per_child(sharing, items):
+    def count_and_read(number):
+        sys.runs = getattr(sys, "runs", 0) + 1
+        return sys.runs, read(f"data/{number}.txt")
+
+    write({"data/1.txt": "one"})
+    assert sharing(share="data", max_tasks_per_child=1).submit(count_and_read, 1).result() == (1, "one")
+    assert (items[0], items[-1]) == ([], ["1.txt"])

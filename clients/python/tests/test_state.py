@@ -220,6 +220,12 @@ def test_device_cannot_decline_a_call_for_ever(state, monkeypatch):
             pool.submit(count, 0).result()
 
 
+def test_max_tasks_per_child_warns_if_results_are_cross_checked(state):
+    pool = ClusterExecutor(max_tasks_per_child=1, redundancy="quorum")
+    with pool, pytest.warns(DeviceDiffers, match="despite max_tasks_per_child"):
+        assert pool.submit(abs, -1).result() == 1
+
+
 def test_fresh_interpreter_on_real_devices(account, real_pool):
     with ClusterExecutor(**account, initializer=start, max_tasks_per_child=1, progress=False) as pool:
         assert list(pool.map(count, range(3))) == [(2, 1)] * 3

@@ -52,6 +52,10 @@ _OTHER_POOL_ARGUMENTS = {
     "context": "omit it",
     "thread_name_prefix": "calls do not run in threads, so omit it",
 }
+_CHECKED_LIMIT = (
+    "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
+    "max_tasks_per_child. Reset the state that your function depends on at its start"
+)
 _CHECKED_LOGS = (
     "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
     "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
@@ -204,7 +208,7 @@ class ClusterExecutor(Session):
         kinds |= import_kinds(self._finder, sending.options.packages)
         has_data, has_group = bool(sending.options.files), group_of(sending.options.fields) is not None
         submission = Submission(self._sharing, self._uploads, notices, has_data=has_data, has_group=has_group)
-        sending.shared_bytes = submission.shared_bytes
+        sending.shared_bytes, sending.task_limit = submission.shared_bytes, self._task_limit
         checked: Packed | None = None
         policy = _registry.Policy(sending.options.result_types, is_strict=CAN_RUN_LOCALLY.get())
 
@@ -242,7 +246,7 @@ class ClusterExecutor(Session):
             task.state = state
             files.attach(task)
             if self._task_limit:
-                self._task_limit.assign(task)
+                task.session, task.may_run_again = self._task_limit.next_session(), True
             return task
 
         return new_task
@@ -254,6 +258,8 @@ class ClusterExecutor(Session):
                 self._warn_once(problem)
         if "logging" in imports and not sending.options.is_captured:
             self._warn_once(_CHECKED_LOGS)
+        if self._task_limit and not sending.options.is_captured:
+            self._warn_once(_CHECKED_LIMIT)
         if text := self._statements.warning(definitions, self._options.initializer):
             self._warn_once(text)
 

@@ -27,8 +27,6 @@ class PendingTask(Protocol):
     """A `Task` whose input may still change."""
 
     parts: Sequence[Part]
-    session: str | None
-    max_tasks: int | None
     may_run_again: bool
     read: Callable[..., Any]
 

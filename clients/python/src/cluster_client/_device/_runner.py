@@ -65,7 +65,7 @@ _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
-_tasks_done = 0
+_tasks_started = 0
 
 
 def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
@@ -157,16 +157,17 @@ def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[An
     """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
     warnings, sections)`.
     """
-    global _tasks_done
+    global _tasks_started
     notices: list[list[Notice]] = [[] for _ in calls]
     with contextlib.ExitStack() as ends:
         for concern in _CONCERNS:
             concern.begin_item(item)
             ends.callback(concern.end_item, item)
         # A refusal would count as a dissent in a cross-checked job.
-        if _tasks_done >= item.args.get("maxTasks", math.inf) and not item.is_checked:
+        if _tasks_started >= item.args.get("maxTasks", math.inf) and not item.is_checked:
             item.again["spent"] = True
         if not item.again:
+            _tasks_started += 1
             encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
     notices[-1] += _notices.taken()
     if item.drops_definitions:
@@ -175,7 +176,6 @@ def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[An
         _initialized.clear()
     if item.again:
         return dumps(([None] * len(calls), {}, [], [], item.again))
-    _tasks_done += 1
     if any(notices):
         item.sections["notices"] = [(position, *it) for position, own in enumerate(notices) for it in own]
     rest = encoder.members((failures, _output.pieces(), _output.warnings, item.sections))

@@ -390,6 +390,8 @@ class Dispatcher:
         with self._lock:
             if job := self._open.get(task):
                 again.change(task)
+                if limit := task.sending.task_limit:
+                    task.session = limit.next_session()
                 task.replayed, self._open[task] = shown, None
                 self._queue.appendleft(task)
                 self._leave(job, task)

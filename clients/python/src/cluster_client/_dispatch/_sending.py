@@ -25,6 +25,7 @@ from .._state._snapshot import Snapshot
 from .._storage import Blob, Uploads
 from .._task import Part
 from ._script import Script
+from ._task_limit import TaskLimit
 from ._waiting import wait_for
 
 #: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
@@ -84,6 +85,7 @@ class Sending:
         self.has_bar = False
         #: Whether a device returns the rest of a chunk after a slow call.
         self.may_split = False
+        self.task_limit: TaskLimit | None = None
         # Returns the total size of the shared files that a call names.
         self.shared_bytes: Callable[[Part], int] = lambda _: 0
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
@@ -131,8 +133,6 @@ class Task(Call):
         #: The caller's state for a `ClusterExecutor`, and a session that replaces the client's. Both belong to a job.
         self.state: Snapshot | None = None
         self.session: str | None = None
-        #: How many tasks one interpreter of that session may run.
-        self.max_tasks: int | None = None
         #: Notebooks show output under the cell that this context names.
         self.context = contextvars.copy_context()
         self.is_accepted = False
@@ -297,7 +297,7 @@ class Batch:
         calls |= {"pickles": True} if options.unpickles else {}
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
         calls |= {"maySplit": True} if sending.may_split else {}
-        calls |= {"maxTasks": self.tasks[0].max_tasks} if self.tasks[0].max_tasks else {}
+        calls |= {"maxTasks": sending.task_limit.max_tasks} if sending.task_limit else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),

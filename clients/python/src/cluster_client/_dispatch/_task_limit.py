@@ -10,7 +10,7 @@ import itertools
 from collections.abc import Callable
 
 from .._errors import ClusterError
-from .._task import PendingTask, RunAgain
+from .._task import RunAgain
 
 #: Devices are untrusted, and could otherwise keep a task going round.
 _MAX_REFUSALS = 32
@@ -18,12 +18,12 @@ _MAX_REFUSALS = 32
 
 class TaskLimit:
     def __init__(self, prefix: str, max_tasks: int) -> None:
-        self._prefix, self._max_tasks = prefix, max_tasks
+        self._prefix, self.max_tasks = prefix, max_tasks
         self._numbers = itertools.count()
 
-    def assign(self, task: PendingTask) -> None:
-        task.session = f"{self._prefix}-{next(self._numbers) // self._max_tasks}"
-        task.max_tasks, task.may_run_again = self._max_tasks, True
+    def next_session(self) -> str:
+        """Returns the session for one run of a task. A rerun counts too, since the stopped run has left its state."""
+        return f"{self._prefix}-{next(self._numbers) // self.max_tasks}"
 
     def reader(self) -> Callable[[object], None]:
         """Returns one task's reader of the section `spent`."""
@@ -32,6 +32,6 @@ class TaskLimit:
         def read(_: object) -> None:
             if next(refusals) > _MAX_REFUSALS:
                 raise ClusterError("Devices keep declining this call: try again without max_tasks_per_child")
-            raise RunAgain(self.assign)
+            raise RunAgain(lambda _: None)
 
         return read
