@@ -99,16 +99,34 @@ async fn assert_survives<H: FnOnce()>(
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
     let working = Working::at(&server, 16).await;
     working.more_than(0).await;
+    // The busy worker may still receive acknowledgements of commits from before the outage. This one sends its first
+    // results during the outage, so it must receive none.
+    let offer = Offer {
+        worker: "worker-late".into(),
+        ..Offer::invited(&server.client.invite().await)
+    };
+    let mut late = Worker::offer(&server.url, &offer).await;
+    let assigned = late.assigned().await;
 
     let heal = fail();
-    let durable = assert_stands_still(&server, &working, text).await;
+    assert_eq!(
+        rejection(&server).await,
+        format!("The server cannot use its database: {text}.")
+    );
+    late.compute(&assigned).await;
+    assert_no_acknowledgement(&server, &mut late).await;
     let begun = logged();
     let line = format!("cannot write to the database: {text}");
     assert_eq!(begun.matches(&line).count(), 1, "{begun}");
     assert!(!begun.contains("can be written again"), "{begun}");
 
+    let before = working.durable();
     heal();
-    working.more_than(durable).await;
+    assert_eq!(
+        late.all_disposed(assigned.attempts()).await,
+        [(Disposition::Durable, assigned.attempts())].into()
+    );
+    working.more_than(before).await;
     let healed = logged();
     assert!(
         healed.contains("the database can be written again"),
@@ -120,27 +138,18 @@ async fn assert_survives<H: FnOnce()>(
         .await;
     working.task.abort();
     server.kill();
+    let durable = working.durable() + assigned.attempts();
     assert_ends_exactly(directory, &job, durable).await;
 }
 
-/// Asserts that submissions are rejected with the reason `text`, and that no result is acknowledged meanwhile. Returns
-/// the number acknowledged before.
-async fn assert_stands_still(server: &Process, working: &Working, text: &str) -> u32 {
-    let error = rejection(server).await;
-    assert_eq!(
-        error,
-        format!("The server cannot use its database: {text}.")
-    );
-    let durable = working.durable();
+async fn assert_no_acknowledgement(server: &Process, worker: &mut Worker) {
     for _ in 0..REJECTIONS {
-        rejection(server).await;
+        tokio::select! {
+            biased;
+            disposed = worker.disposed() => panic!("acknowledged during the outage: {disposed:?}"),
+            _ = rejection(server) => {}
+        }
     }
-    assert_eq!(
-        working.durable(),
-        durable,
-        "nothing is acknowledged meanwhile"
-    );
-    durable
 }
 
 /// Asserts that a restarted server has all acknowledged results, and finishes the job with the exact sum.
