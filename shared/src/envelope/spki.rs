@@ -7,10 +7,16 @@ use super::public_key::PublicKey;
 
 /// Returns `None` unless `spki` is exactly one RSA key.
 pub(super) fn read(spki: &[u8]) -> Option<PublicKey> {
+    let [modulus, exponent] = integers(spki)?;
+    PublicKey::new(modulus, exponent)
+}
+
+/// Returns the modulus and the exponent, big-endian and not yet validated.
+fn integers(spki: &[u8]) -> Option<[&[u8]; 2]> {
     let info = SubjectPublicKeyInfoRef::try_from(spki).ok();
     let info = info.filter(|info| info.algorithm == ALGORITHM_ID)?;
     let key = RsaPublicKeyRef::try_from(info.subject_public_key.as_bytes()?).ok()?;
-    PublicKey::new(key.modulus.as_bytes(), key.public_exponent.as_bytes())
+    Some([key.modulus.as_bytes(), key.public_exponent.as_bytes()])
 }
 
 #[cfg(test)]
@@ -32,12 +38,12 @@ mod tests {
     }
 
     /// Parses the key with the `rsa` crate, for comparison.
-    fn by_library(spki: &[u8]) -> Option<PublicKey> {
+    fn by_library(spki: &[u8]) -> Option<[Box<[u8]>; 2]> {
         let key = rsa::PublicKey::from_public_key_der(spki).ok()?;
-        PublicKey::new(
-            &key.n().to_be_bytes_trimmed_vartime(),
-            &key.e().to_be_bytes_trimmed_vartime(),
-        )
+        Some([
+            key.n().to_be_bytes_trimmed_vartime(),
+            key.e().to_be_bytes_trimmed_vartime(),
+        ])
     }
 
     #[test]
@@ -45,7 +51,8 @@ mod tests {
         for spki in keys() {
             let key = read(&spki);
             assert!(key.is_some());
-            assert_eq!(key, by_library(&spki));
+            let [modulus, exponent] = by_library(&spki).unwrap();
+            assert_eq!(key, PublicKey::new(&modulus, &exponent));
         }
     }
 
@@ -62,8 +69,9 @@ mod tests {
                 })
             });
             for bytes in cut.chain(changed).chain([longer]) {
-                if let Some(key) = read(&bytes) {
-                    assert_eq!(by_library(&bytes), Some(key));
+                // Equal integers give equal keys, which are slow to build without optimisation.
+                if integers(&bytes).map(|it| it.map(Box::from)) != by_library(&bytes) {
+                    assert_eq!(read(&bytes), None);
                 }
             }
         }
