@@ -320,6 +320,18 @@ def test_optional_modules_are_provided_when_a_call_imports_them(optional, real_p
         assert list(pool._finder._latest(()).sources) == ["acme", "acme-early", "acme-late"]
 
 
+@pytest.mark.slow
+def test_rerun_for_a_module_gets_a_new_interpreter_with_max_tasks_per_child(optional, real_pool, account):
+    features = optional.features
+
+    def count_and_import():
+        sys.runs = getattr(sys, "runs", 0) + 1
+        return sys.runs, features(0)
+
+    with ClusterExecutor(**account, max_tasks_per_child=1, progress=False) as pool:
+        assert pool.submit(count_and_import).result() == (1, ("early", "late"))
+
+
 def test_device_gets_only_offered_modules_and_each_once(optional, searches):
     session = Session()
     session.find("acme")
