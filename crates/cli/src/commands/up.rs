@@ -268,10 +268,14 @@ fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
     output::out(&format!("{next}\nReady. Ctrl-C stops the cluster."));
 }
 
-/// Returns this program's name as it was typed, because it may not be on the PATH.
+/// Returns a command that starts this program from any directory: its name if it was found on the PATH, else its path.
 fn own_command() -> String {
-    let typed = std::env::args_os().next().unwrap_or("cluster".into());
-    output::shell_quoted(&typed.to_string_lossy())
+    let typed = PathBuf::from(std::env::args_os().next().unwrap_or("cluster".into()));
+    let command = match typed.components().count() {
+        1 => typed,
+        _ => std::path::absolute(&typed).unwrap_or(typed),
+    };
+    output::shell_quoted(&command.to_string_lossy())
 }
 
 fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {

@@ -123,7 +123,8 @@ fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     let home = Home::new()?;
     // Settings of the user's own project, which are not meant for this server.
     fs::write(home.at(".env"), "BASE_PATH=/shop\n")?;
-    let mut command = home.command("up");
+    symlink(artifacts::program("cluster")?, home.at("cluster"))?;
+    let mut command = home.command_of("./cluster".into(), "up");
     command.envs([
         ("DATABASE_URL", "mysql:shop"),
         ("PORT", "many"),
@@ -136,7 +137,7 @@ fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     let (_, hint) = up.printed.split_once("try `").expect(&up.printed);
     let mut pasted = home.command_of("/bin/sh".into(), "-c");
     pasted.args(hint.split('`').next()).env("PATH", "");
-    assert!(succeeded(pasted.output()?).contains("42"));
+    assert!(succeeded(pasted.current_dir("/").output()?).contains("42"));
     let published = home.at(".local/share/cluster/local.json");
     assert_eq!(published.metadata()?.permissions().mode() & 0o777, 0o600);
     assert!(home.fails("up").contains("already running on port"));
