@@ -112,7 +112,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
 fn sharing_note(url: &str) -> String {
     match is_loopback_url(url) {
         true => "this invite points to localhost, so other devices cannot use it. Use an address that others can reach, \
-                 such as --host http://192.168.1.5:8080"
+                 such as --host http://192.168.1.5:8080, or start `cluster up` without --local-only"
             .to_owned(),
         false => format!("the link to share is {}", output::one_line(url)),
     }
