@@ -58,7 +58,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     } else {
         println!(
             "The cluster keeps running until Ctrl-C. The command is {}.\n\
-             This build is not optimised. For real work, run `cargo xtask build`.",
+             This build is not optimised. For real work, install Cluster (docs/INSTALL.md) and run `cluster up`.",
             cluster.display()
         );
     }
