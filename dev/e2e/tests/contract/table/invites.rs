@@ -69,10 +69,11 @@ fn scanned(known: &Captures) -> Value {
     let modules = meta.version.to_size() as f64;
     let left = (dark % width) as f64;
     let module = (width as f64 - 2.0 * left) / modules;
+    let margin = (left / module).floor();
     json!({
         "width": width, "height": height, "text": text,
         // The format bits of level M are 00.
-        "errorCorrection": meta.ecc_level, "margin": (left / module) as u64,
+        "errorCorrection": meta.ecc_level, "modulesAndMargin": format!("{modules}+{margin}"),
     })
 }
 
@@ -114,8 +115,9 @@ fn created() -> Vec<Row> {
             Act::Decode(scanned),
             Expect::seen(json!({
                 "width": 320, "height": 320, "text": "{base}/p/{token-slug}", "errorCorrection": 0,
-                // Modules are a whole number of pixels wide, so leftover width adds to the margin.
-                "margin": 4,
+                // The random phrase's length selects one of three sizes. Modules are a whole number of pixels wide,
+                // so leftover width adds to the minimum margin of 4.
+                "modulesAndMargin": "<one of 33+6 37+4 41+6>",
             })),
         ),
         row(
