@@ -156,18 +156,23 @@ fn submissions() -> Vec<Row> {
             &[],
         ),
         run(
-            "a job that does not end in time",
-            &["run-js", "--code", HELD, "--timeout-ms", "400"],
-            1,
-            &[&script[..], &["Status: running", "Execution Model: single"]].concat(),
-            &["Timed out after 400 ms waiting for job completion"],
-        ),
-        run(
             "a job that fails",
             &sharded(VALUES, &["--sum-fields", "hits"]),
             1,
             &unfolded,
             &[&error],
+        ),
+        // A sharded job is running from its submission, however long the dispatch takes.
+        run(
+            "a job that does not end in time",
+            &sharded(HELD, &["--timeout-ms", "400"]),
+            1,
+            &[
+                &script[..],
+                &["Status: running", "Execution Model: sharded"],
+            ]
+            .concat(),
+            &["Timed out after 400 ms waiting for job completion"],
         ),
     ]
 }
