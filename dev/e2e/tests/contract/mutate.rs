@@ -245,6 +245,8 @@ mod tests {
             (4, 3),
             "n may be any integer"
         );
+        let any_length = statistics(json!({"n": "<int>", "+list": "<list maybe uuid>"}));
+        assert_eq!(any_length.survivors, Vec::<String>::new());
         let lax = statistics(json!({"n": "<maybe int>", "list": ["<maybe text>"]}));
         assert_eq!(
             lax.survivors,

@@ -66,14 +66,21 @@ pub(crate) struct Expect {
 }
 
 impl Expect {
-    /// Whether the field at a path such as `body/workers/0/draining` is optional.
+    /// Whether the field at a path such as `body/workers/0/draining` is optional. So is each element of a
+    /// `<list>`, which may have any length.
     pub(crate) fn is_optional(&self, field: &str) -> bool {
         let pointer = field.strip_prefix("body");
         let Some((parent, name)) = pointer.and_then(|pointer| pointer.rsplit_once('/')) else {
             return false;
         };
-        let fields = self.body.pointer(parent).and_then(Value::as_object);
-        fields.is_some_and(|fields| fields.contains_key(&format!("+{name}?")))
+        let pattern = parent.split('/').skip(1).try_fold(&self.body, |it, step| {
+            let field = it.pointer(&format!("/{step}"));
+            field.or_else(|| it.get(format!("+{step}")))
+        });
+        pattern.is_some_and(|it| {
+            let is_list = it.as_str().is_some_and(|kind| kind.starts_with("<list "));
+            is_list || it.get(format!("+{name}?")).is_some()
+        })
     }
 
     fn with_type(status: u16, body: Value, media_type: &str) -> Self {
