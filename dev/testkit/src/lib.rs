@@ -20,6 +20,7 @@ pub mod native_worker;
 pub mod package_mirror;
 pub mod page;
 pub mod pebble;
+pub mod ports;
 pub mod postgres;
 pub mod process;
 pub mod process_stat;

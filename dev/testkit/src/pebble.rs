@@ -9,8 +9,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use ureq::tls::TlsConfig;
 
+use crate::ports::free_port;
 use crate::process::OwnedProcess;
-use crate::server::{ServerSetup, free_port};
+use crate::server::ServerSetup;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);

@@ -133,7 +133,7 @@ impl Postgres {
     /// Restarts the server on a free loopback port with extra arguments, and returns the port.
     pub fn restart_on_loopback(&mut self, arguments: &[&str]) -> Result<u16> {
         self.kill()?;
-        self.port = crate::server::free_port()?;
+        self.port = crate::ports::free_port()?;
         self.start_again_with(&[&["--listen_addresses=127.0.0.1"], arguments].concat())?;
         Ok(self.port)
     }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -13,6 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 
 use crate::api::ApiClient;
+use crate::ports::free_port;
 use crate::process::OwnedProcess;
 use crate::secrets::{LeakScanner, SETTINGS, Secrets};
 
@@ -333,16 +334,4 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> std::thread::JoinHandle<St
         let _ = pipe.read_to_string(&mut text);
         text
     })
-}
-
-/// Returns a loopback port that was free a moment ago.
-///
-/// It is below the range that the kernel gives to outgoing connections, one of which could otherwise take the port of a
-/// server that a test has killed and is about to restart.
-pub fn free_port() -> Result<u16> {
-    const PORTS: std::ops::Range<u16> = 20_000..32_000;
-    let first = getrandom::u32()? as usize % PORTS.len();
-    let mut candidates = PORTS.cycle().skip(first).take(PORTS.len());
-    let port = candidates.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    port.context("no loopback port is free")
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::address::Address;
-use crate::server::free_port;
+use crate::ports::free_port;
 
 /// Configures the WebDriver process with `profile` as its home directory. The driver launches the browser itself,
 /// always with empty storage.

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use tempfile::TempDir;
+use testkit::ports::free_port;
 use testkit::process::OwnedProcess;
-use testkit::server::free_port;
 use testkit::{Browser, BrowserKind, WorkerTab, artifacts};
 
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};

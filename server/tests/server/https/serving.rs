@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpListener;
 
 use serde_json::Value;
-use testkit::server::free_port;
+use testkit::ports::free_port;
 
 use super::{DOMAIN, ask, logged, port, tcp, tls, with_files, write_certificate};
 use crate::support::shown_on_terminal;
