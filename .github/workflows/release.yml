@@ -1,5 +1,5 @@
 # Builds the packages of a version tag, tries each wheel on its platform, and attaches everything to the GitHub
-# release. Nothing is published to a registry. See docs/RELEASING.md.
+# release. Nothing is published to a registry. See docs/dev/RELEASING.md.
 name: Release
 
 on:

@@ -1,4 +1,4 @@
-# Runs .ci/run for each push and pull request, and every test once a week. See docs/TESTING.md.
+# Runs .ci/run for each push and pull request, and every test once a week. See docs/dev/TESTING.md.
 name: Test
 
 on:

@@ -1,4 +1,4 @@
-"""The closed value format of docs/PYTHON_VALUES.md: its test vectors, and messages that no encoder writes."""
+"""The closed value format of docs/dev/PYTHON_VALUES.md: its test vectors, and messages that no encoder writes."""
 
 import array
 import collections
@@ -79,7 +79,7 @@ def test_invalid_vectors(vector):
 
 
 def test_every_tag_is_specified_and_has_a_vector():
-    specification = (HERE.parents[2] / "docs" / "PYTHON_VALUES.md").read_text("utf-8")
+    specification = (HERE.parents[2] / "docs" / "dev" / "PYTHON_VALUES.md").read_text("utf-8")
     heads = "".join(it["head"] for it in VECTORS["valid"])
     for tag in values.tags():
         assert f"`{tag}`" in specification and f'["{tag}"' in heads, tag

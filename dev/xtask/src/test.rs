@@ -92,7 +92,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if !args.all {
         println!("Left out: the other tiers, which `cargo xtask test --all` runs.");
     }
-    println!("Left out: ignored tests, whose commands are in docs/TESTING.md.");
+    println!("Left out: ignored tests, whose commands are in docs/dev/TESTING.md.");
     outcome
 }
 

@@ -1,6 +1,6 @@
 """Encoding of checkpoints: the Python client's closed value format, plus the names of the classes.
 
-docs/PYTHON_VALUES.md specifies the format.
+docs/dev/PYTHON_VALUES.md specifies the format.
 """
 
 import binascii

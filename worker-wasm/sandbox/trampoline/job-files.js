@@ -157,7 +157,7 @@ function missingFiles() {
 }
 
 /**
- * Logs the line that docs/PROJECTS.md promises for each file that the shard lacked, and returns a note for its result.
+ * Logs the line that docs/JAVASCRIPT.md promises for each file that the shard lacked, and returns a note for its result.
  * The lines come last, so that no other output displaces them. Uses only captured built-ins.
  */
 function reportMissingFiles() {

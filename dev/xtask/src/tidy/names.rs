@@ -10,10 +10,10 @@ use super::documents::outside_code;
 const DOCUMENTS: [&str; 6] = [
     "ARCHITECTURE.md",
     "docs/BOUNDS.md",
-    "docs/DECISIONS.md",
+    "docs/dev/DECISIONS.md",
     "docs/DURABILITY.md",
     "docs/SECURITY.md",
-    "docs/TESTING.md",
+    "docs/dev/TESTING.md",
 ];
 
 /// Directories of the scripts that documents may name without a path: attack cases and the sandbox.

@@ -49,7 +49,7 @@ pub(super) fn check(files: &[File], root: &Path) -> Result<Vec<String>> {
 
 /// Benchmarks, tests and the changelog name the versions that were used at the time.
 fn is_manual(path: &str) -> bool {
-    let is_record = ["benchmarks/", "dev/", "CHANGELOG", "docs/TESTING"]
+    let is_record = ["benchmarks/", "dev/", "CHANGELOG", "docs/dev/TESTING"]
         .iter()
         .any(|it| path.contains(it));
     path.ends_with(".md") && !is_record

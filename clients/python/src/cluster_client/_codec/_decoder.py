@@ -1,4 +1,4 @@
-"""The decoder of the closed value format, which docs/PYTHON_VALUES.md specifies. Also runs on devices.
+"""The decoder of the closed value format, which docs/dev/PYTHON_VALUES.md specifies. Also runs on devices.
 
 Messages are untrusted. A tag selects one of the functions below, and a message names nothing to call.
 

@@ -1,4 +1,4 @@
-"""The encoder of the closed value format, which docs/PYTHON_VALUES.md specifies. Also runs on devices."""
+"""The encoder of the closed value format, which docs/dev/PYTHON_VALUES.md specifies. Also runs on devices."""
 
 from __future__ import annotations
 
