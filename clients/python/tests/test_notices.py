@@ -19,7 +19,6 @@ import threading
 import time
 import urllib.request
 import warnings
-import zlib
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 
@@ -56,7 +55,7 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
         assert list(pool.map(read, ["SCALE", "LONG"])) == [None, None]
     assert messages == []
     states = [job.fields["args"]["calls"]["state"] for job in state.jobs]
-    sent = [zlib.decompress(base64.b64decode(text) if text else state.files[key]) for key, text in states]
+    sent = [base64.b64decode(text) if text else state.files[key] for key, text in states]
     sent += [*state.files.values(), *(json.dumps(job.fields).encode() for job in state.jobs)]
     assert not any(b"UNSENT_NAME" in it or b"unsent value" in it for it in sent)
 

@@ -18,6 +18,7 @@ from ._errors import (
     Refused,
     RemoteError,
     RemoteTraceback,
+    SecretUpload,
     Unreachable,
     UntrustedOutput,
 )
@@ -55,6 +56,7 @@ __all__ = [
     "RemoteError",
     "RemoteTraceback",
     "Result",
+    "SecretUpload",
     "Unreachable",
     "UntrustedOutput",
     "ValueChanged",

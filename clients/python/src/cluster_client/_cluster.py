@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
@@ -18,7 +19,7 @@ from ._options import CallOptions, JobOptions
 from ._pickling._libraries import Mode
 from ._pickling._program import Packed, packed
 from ._session import NewTask, Session
-from ._storage import Blob, DataSet, UploadFailed, store_data
+from ._storage import Blob, DataSet, UploadFailed
 from ._task import Part
 
 if TYPE_CHECKING:
@@ -141,12 +142,16 @@ class Cluster(Session):
             **fields,
         }
         job = {field: value for field, value in job.items() if value is not None}
+        text = json.dumps(job, ensure_ascii=False, separators=(",", ":"))
         try:
-            started = self._uploads.submitted(lambda: self._calls.post("/api/jobs/run", job), blobs)
+            started = self._uploads.submit(text, blobs, self._start_job, fields.get("env"))
         except UploadFailed as failed:
             raise failed.error from None
         self._dispatcher.show_note(started.get("note"))
         return Job(self._calls, started["jobId"])
+
+    def _start_job(self, job: str) -> Any:
+        return self._calls.send("POST", "/api/jobs/run", job.encode(), "application/json")
 
     def job(self, id: str) -> Job:
         """Returns the job with this id, which may have been started earlier or by another client."""
@@ -158,7 +163,7 @@ class Cluster(Session):
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
         `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
         """
-        return store_data(self._calls, source, {name: str(value) for name, value in reading.items()})
+        return self._uploads.dataset(source, {name: str(value) for name, value in reading.items()})
 
 
 def _reducer(short: str) -> dict[str, Any]:

@@ -80,6 +80,13 @@ class UntrustedOutput(UserWarning):
     """A call without `group` has written a kind of file that runs code when it is loaded."""
 
 
+class SecretUpload(UserWarning):
+    """The value of an environment variable or an option that looks like a secret is about to be sent to devices."""
+
+    def __str__(self) -> str:
+        return advice(super().__str__())
+
+
 class RemoteError(ClusterError):
     """Job code raised an exception whose class cannot be rebuilt on this machine."""
 

@@ -62,7 +62,10 @@ class Origin(NamedTuple):
         return cls(name, frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__")))
 
     def warn(self, text: str) -> None:
-        _filters.insist(DeviceDiffers(text), self.file, self.line, self.module)
+        self.issue(DeviceDiffers(text))
+
+    def issue(self, warning: Warning) -> None:
+        _filters.insist(warning, self.file, self.line, self.module)
 
 
 class Notices:

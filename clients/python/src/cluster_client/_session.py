@@ -25,6 +25,7 @@ from ._groups import Guard, merged
 from ._notices import Origin
 from ._packages._finder import Finder
 from ._pickling._program import Packed, name_of
+from ._secrets import Secrets
 from ._state._environment import Variables
 from ._storage import Uploads
 from ._task import Outcome, Part
@@ -75,7 +76,7 @@ class Session(Executor, ABC):
         fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
         self._guard.check(fields)
         self._finder = Finder(self._calls, sends_installed=self._sends_installed)
-        self._uploads = Uploads(self._calls)
+        self._uploads = Uploads(self._calls, Secrets(found.key, Origin.here().issue))
         script = script_of(self._calls, found.key, fields["session"])
         self._dispatcher = Dispatcher(
             self._calls, self._uploads, script, max_in_flight, shows_output=self._shows_output

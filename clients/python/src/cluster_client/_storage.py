@@ -1,4 +1,7 @@
-"""Uploads of files and datasets. The server names files by their hash, so none is sent twice."""
+"""Uploads of files and datasets. The server names files by their hash, so none is sent twice.
+
+Every job, file and dataset leaves through `Uploads`, which searches it for secrets first.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +11,14 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain, islice
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import urlencode
 
 from ._errors import ClusterError, Refused
+from ._secrets import Scan, Secrets
 from ._transport._calls import Calls
 from ._values import to_json
 
@@ -53,6 +58,8 @@ class Blob:
     content: bytes | Path | Callable[[], bytes]
     #: The size of content that is not in memory, or 0 if that is unknown.
     stored_size: int = 0
+    #: The file of which a function returns a copy, for messages.
+    path: Path | None = None
 
     def read(self) -> bytes:
         if isinstance(self.content, bytes):
@@ -73,11 +80,19 @@ class UploadFailed(Exception):
         self.hash, self.error = blob.hash, error
 
 
-class Uploads:
-    """The files that one client sends. Thread-safe."""
+class _Scanned(NamedTuple):
+    """The secrets in a blob, and the hash that it has once the key is masked."""
 
-    def __init__(self, calls: Calls) -> None:
-        self._calls = calls
+    hash: str
+    secrets: frozenset[str]
+
+
+class Uploads:
+    """The jobs, files and datasets that one client sends. Thread-safe."""
+
+    def __init__(self, calls: Calls, secrets: Secrets) -> None:
+        self._calls, self._secrets = calls, secrets
+        self._scanned: dict[str, _Scanned] = {}
         self._sent: set[str] = set()
         #: Calls that wait with the same large argument share one copy of it.
         self._blobs: weakref.WeakValueDictionary[str, Blob] = weakref.WeakValueDictionary()
@@ -120,7 +135,94 @@ class Uploads:
             advice = "Split it, or raise the server's UPLOAD_MAX_BYTES"
             raise Refused(f"{path} has {size:,} bytes, and the limit for a file is {limit:,}. {advice}", 413)
 
-    def send(self, blobs: Iterable[Blob]) -> None:
+    def submit(
+        self,
+        job: str,
+        blobs: Iterable[Blob],
+        post: Callable[[str], _T],
+        env: Mapping[str, str | None] | None,
+        likely_missing: Iterable[Blob] = (),
+    ) -> _T:
+        """Calls `post` with the JSON of a job, and uploads the job's `blobs` that the server lacks.
+
+        `env` is the option that may name secrets, if the client has one. The blobs in `likely_missing` are uploaded
+        without asking the server. Raises `UploadFailed`, or a warning that a filter has made an error.
+        """
+        self._refresh_secrets()
+        safe = {blob.hash: self._without_key(blob, env) for blob in blobs}
+        job = self._screened(job.encode(), "A call", env, has_base64=True).decode()
+        originals = {blob.hash: original for original, blob in safe.items() if blob.hash != original}
+        for masked, original in originals.items():
+            job = job.replace(original, masked)
+        try:
+            self._send(safe[blob.hash] for blob in likely_missing)
+            return self._submitted(partial(post, job), safe.values())
+        except UploadFailed as failed:
+            failed.hash = originals.get(failed.hash, failed.hash)
+            raise
+
+    def dataset(self, source: str | Path | Iterable[Any], reading: Mapping[str, str]) -> DataSet:
+        """Creates a dataset from a file or from values."""
+        self._refresh_secrets()
+        if not isinstance(source, str | Path):
+            lines = (f"{to_json(item, f'item {number}')}\n".encode() for number, item in enumerate(source))
+            return _store_data(self._calls, self._screened_parts(_parts(lines)), {"format": "ndjson"})
+        try:
+            with Path(source).open("rb") as file:
+                return _store_data(self._calls, self._screened_parts(iter(lambda: file.read(PART_BYTES), b"")), reading)
+        except OSError as error:
+            if isinstance(error, ClusterError):
+                raise
+            raise ClusterError(f"Cannot read {source}: {error.strerror}") from None
+
+    def _refresh_secrets(self) -> None:
+        if self._secrets.refresh() or len(self._scanned) > _MAX_REMEMBERED:
+            self._scanned = {}
+
+    def _screened(
+        self, content: bytes, subject: str, env: Mapping[str, str | None] | None, *, has_base64: bool = False
+    ) -> bytes:
+        """Returns `content` without the key, after warning of the secrets in it."""
+        scan = self._secrets.scan(content, has_base64=has_base64)
+        self._secrets.report(subject, scan.secrets, env)
+        if scan.content is not content:
+            self._secrets.report_key(subject)
+        return scan.content
+
+    def _screened_parts(self, parts: Iterator[bytes]) -> Iterator[bytes]:
+        """Screens the parts of a dataset. A secret may begin in one part and end in the next."""
+        screen = partial(self._screened, subject="A dataset", env=None)
+        current, overlap = screen(next(parts, b"")), self._secrets.longest
+        for following in map(screen, parts):
+            tail, head = current[-overlap:], following[:overlap]
+            if (seam := screen(tail + head)) != tail + head:
+                current, following = current[:-overlap] + seam[: len(tail)], seam[len(tail) :] + following[overlap:]
+            yield current
+            current = following
+        yield current
+
+    def _without_key(self, blob: Blob, env: Mapping[str, str | None] | None) -> Blob:
+        """Like `_screened`, for a blob. Each is searched once, however many jobs name it."""
+        if (scanned := self._scanned.get(blob.hash)) is None:
+            content = self._read(blob)
+            scan = self._scan(blob, content)
+            digest = blob.hash if scan.content is content else _digest([scan.content])
+            scanned = self._scanned[blob.hash] = _Scanned(digest, scan.secrets)
+        if scanned.hash == blob.hash and not scanned.secrets:
+            return blob
+        path = blob.content if isinstance(blob.content, Path) else blob.path
+        subject = f"The file {path}" if path else "A call"
+        self._secrets.report(subject, scanned.secrets, env)
+        if scanned.hash == blob.hash:
+            return blob
+        self._secrets.report_key(subject)
+        return Blob(scanned.hash, lambda: self._scan(blob, blob.read()).content, blob.size or blob.stored_size)
+
+    def _scan(self, blob: Blob, content: bytes) -> Scan:
+        is_wheel = isinstance(blob.content, Path) and blob.content.suffix == ".whl"
+        return self._secrets.scan_wheel(content) if is_wheel else self._secrets.scan(content)
+
+    def _send(self, blobs: Iterable[Blob]) -> None:
         """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""
         if len(self._sent) > _MAX_REMEMBERED:
             self._sent.clear()
@@ -149,21 +251,23 @@ class Uploads:
         if errors:
             raise errors[0]
 
-    def _upload(self, blob: Blob) -> None:
+    def _read(self, blob: Blob) -> bytes:
         try:
             if isinstance(blob.content, Path):
                 self.check_size(blob.content, blob.content.stat().st_size)
-            content = blob.read()
+            return blob.read()
         except ClusterError as error:
             raise UploadFailed(blob, error) from None
         except OSError as error:
             raise UploadFailed(blob, ClusterError(f"Cannot read {error.filename}: {error.strerror}")) from None
+
+    def _upload(self, blob: Blob) -> None:
         try:
-            self._sent.add(store(self._calls, content, blob.hash))
+            self._sent.add(store(self._calls, self._read(blob), blob.hash))
         except Refused as error:
             raise UploadFailed(blob, error) from None
 
-    def submitted(self, submit: Callable[[], _T], blobs: Iterable[Blob]) -> _T:
+    def _submitted(self, submit: Callable[[], _T], blobs: Iterable[Blob]) -> _T:
         """Calls `submit`, uploads the `blobs` that the server reports as missing, and repeats until none is."""
         unsent = {it.hash: it for it in blobs}
         while True:
@@ -174,7 +278,7 @@ class Uploads:
                 if error.status != 409 or not missing:
                     raise
                 self._sent -= missing
-                self.send([unsent.pop(digest) for digest in missing])
+                self._send([unsent.pop(digest) for digest in missing])
 
 
 def _digest(chunks: Iterable[bytes]) -> str:
@@ -189,24 +293,6 @@ def store(calls: Calls, content: bytes, digest: str | None = None) -> str:
     digest = digest or _digest([content])
     calls.send("PUT", f"/api/files/{digest}", content, "application/octet-stream")
     return digest
-
-
-def store_items(calls: Calls, lines: Iterable[str]) -> DataSet:
-    """Creates a dataset from items that are already JSON."""
-    return _store_data(calls, _parts(f"{line}\n".encode() for line in lines), {"format": "ndjson"})
-
-
-def store_data(calls: Calls, source: str | Path | Iterable[Any], reading: Mapping[str, str]) -> DataSet:
-    """Creates a dataset from a file or from values."""
-    if not isinstance(source, str | Path):
-        return store_items(calls, (to_json(item, f"item {number}") for number, item in enumerate(source)))
-    try:
-        with Path(source).open("rb") as file:
-            return _store_data(calls, iter(lambda: file.read(PART_BYTES), b""), reading)
-    except OSError as error:
-        if isinstance(error, ClusterError):
-            raise
-        raise ClusterError(f"Cannot read {source}: {error.strerror}") from None
 
 
 def _store_data(calls: Calls, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:

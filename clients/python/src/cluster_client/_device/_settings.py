@@ -11,7 +11,6 @@ import functools
 import pickle
 import re
 import sys
-import zlib
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -153,7 +152,7 @@ class Settings(Concern):
         if item.state == self._state and not has_imported:
             return
         before, self._state = self._wanted, item.state
-        self._wanted = pickle.loads(zlib.decompress(item.state))
+        self._wanted = pickle.loads(item.state)
         for name, values in self._wanted.items():
             is_stale = has_imported and name in ("warnings", "logging")
             is_changed = name not in before or list(values.items()) != list(before[name].items())

@@ -277,9 +277,13 @@ class Dispatcher:
 
     def _submit(self, follower: Follower) -> None:
         assert follower.batch
-        job, blobs = follower.batch.job()
-        self._uploads.send(it for it in follower.batch.item_blobs.values() if not callable(it.content))
-        self._uploads.submitted(lambda: self._streams.submit(follower, job, self._receive), blobs)
+        batch = follower.batch
+        job, blobs = batch.job()
+        likely_missing = [it for it in batch.item_blobs.values() if not callable(it.content)]
+        env = batch.sending.options.variables if batch.tasks[0].state else None  # `Cluster` has no such option.
+        del batch  # The arguments are freed once the server has accepted the job.
+        post = partial(self._streams.submit, follower, receive=self._receive)
+        self._uploads.submit(job, blobs, post, env, likely_missing)
 
     # Receiving
 

@@ -114,7 +114,7 @@ class SharedFile:
             if self._has_copy:
                 content = file.read()
                 self.size = len(content)
-                self._blob = Blob(hashlib.sha256(content).hexdigest(), copies.add(content), self.size)
+                self._blob = Blob(hashlib.sha256(content).hexdigest(), copies.add(content), self.size, path)
 
     def is_current(self, status: os.stat_result) -> bool:
         """Whether the file, whose `lstat` this is, still has this version."""
@@ -131,7 +131,8 @@ class SharedFile:
     def blob(self) -> Blob:
         """Returns the content as a blob. Raises `ClusterError` if it is no longer available."""
         if self._blob is None:
-            self._blob = Blob(hashlib.sha256(self._read_original()).hexdigest(), self._read_original, self.size)
+            digest = hashlib.sha256(self._read_original()).hexdigest()
+            self._blob = Blob(digest, self._read_original, self.size, self.path)
         return self._blob
 
     def _read_original(self) -> bytes:

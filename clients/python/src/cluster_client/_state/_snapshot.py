@@ -8,7 +8,6 @@ import io
 import logging
 import pickle
 import sys
-import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -79,6 +78,5 @@ def _is_plain(value: Any) -> bool:
 
 @functools.lru_cache(maxsize=4)
 def _prepared(content: bytes) -> tuple[bytes, str, dict[str, Values]]:
-    """Compresses and hashes a state. Equal states share the result, because very many submissions may be waiting."""
-    payload = zlib.compress(content)
-    return payload, hashlib.sha256(payload).hexdigest(), pickle.loads(content)
+    """Hashes and parses a state. Equal states share the result, because very many submissions may be waiting."""
+    return content, hashlib.sha256(content).hexdigest(), pickle.loads(content)

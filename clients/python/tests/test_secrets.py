@@ -1,0 +1,192 @@
+"""The API key never reaches the server's storage, and other secrets give a warning before they do."""
+
+import base64
+import io
+import json
+import os
+import pickle
+import re
+import sys
+import warnings
+import zipfile
+from pathlib import Path
+
+import pytest
+import server
+
+from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload, _storage
+from cluster_client._packages._wheels import write_wheel
+from cluster_client._secrets import Secrets
+
+MASK = "*" * len(server.KEY)
+# Computed, so that the source of the functions below does not contain it.
+TOKEN = "ghp_" + "5f1c9a7e" * 3
+CONFIG = {}
+
+
+def stored(state):
+    """All that the server has received for devices, also with base64 and wheels unpacked."""
+    contents = [*state.files.values(), json.dumps([[job.fields for job in state.jobs], state.datasets]).encode()]
+    for content in list(contents):
+        if content.startswith(b"PK"):
+            with zipfile.ZipFile(io.BytesIO(content)) as wheel:
+                contents += map(wheel.read, wheel.namelist())
+        strings = re.findall(rb'"([A-Za-z0-9+/]{8,}={0,2})"', content)
+        contents += [base64.b64decode(text) for text in strings if len(text) % 4 == 0]
+    return b"\n".join(contents)
+
+
+def echo(value):
+    return value
+
+
+def read_config(name):
+    return CONFIG[name]
+
+
+@pytest.fixture
+def caught():
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        yield caught
+
+
+def texts(caught, category):
+    return [str(warning.message) for warning in caught if warning.category is category]
+
+
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+def test_the_key_is_masked_in_globals_and_arguments_and_the_rest_arrives(state, monkeypatch, caught, client):
+    monkeypatch.setitem(globals(), "CONFIG", {"scale": 3, "key": server.KEY})
+    # These lengths cover the three alignments of base64, and values that travel inline or as files.
+    paddings = ["", "a", "ab", "a" * 20_000, "a" * 300_000]
+    with client(progress=False) as pool:
+        assert list(pool.map(read_config, ["scale", "key"])) == [3, MASK]
+        values = [[f"{padding}{server.KEY}!", f"{padding}{server.KEY}".encode()] for padding in paddings]
+        expected = [[f"{padding}{MASK}!", f"{padding}{MASK}".encode()] for padding in paddings]
+        assert list(pool.map(echo, values)) == expected
+        nested = ["a" * 300_000, server.KEY.encode()]
+        assert pool.submit(echo, value=nested).result() == [nested[0], MASK.encode()]
+        monkeypatch.setitem(CONFIG, "large", "a" * 100_000)
+        assert pool.submit(read_config, "key").result() == MASK
+    assert server.KEY.encode() not in stored(state)
+    assert texts(caught, DeviceDiffers) == [
+        "A call contains your API key, which is never sent. Devices get asterisks in its place"
+    ]
+
+
+def test_the_key_is_masked_in_settings_initializers_source_code_and_files(state, tmp_path_factory):
+    def look(directory):
+        files = [Path(directory, name).read_text() for name in ("given.txt", "settings.env")]
+        return os.environ["CLIENT_API_KEY"], CONFIG["key"], "a key of the tests", *files
+
+    def prepare(key):
+        CONFIG["key"] = key
+
+    (file := tmp_path_factory.mktemp("caller") / "settings.env").write_text(f"KEY={server.KEY}\nSCALE=3\n")
+    files = {"given.txt": server.KEY.encode(), "settings.env": file}
+    with ClusterExecutor(1, None, prepare, [server.KEY], env=["CLIENT_API_KEY"], files=files) as pool:
+        assert pool.submit(look, str(state.directory)).result() == (MASK,) * 4 + (f"KEY={MASK}\nSCALE=3\n",)
+    assert server.KEY.encode() not in stored(state)
+
+
+def test_the_key_is_masked_in_a_shared_file(state, tmp_path_factory, caught):
+    (file := tmp_path_factory.mktemp("caller").resolve() / ".env").write_text(f"KEY={server.KEY}\nSCALE=3\n")
+    state.forged = {"error": {"type": "Error", "message": "only the upload matters"}}
+    with ClusterExecutor(share=file) as pool:
+        assert "only the upload" in str(pool.submit(echo, file).exception())
+    assert f"KEY={MASK}\nSCALE=3\n".encode() in state.files.values()
+    assert server.KEY.encode() not in stored(state)
+    assert f"The file {file} contains your API key" in texts(caught, DeviceDiffers)[0]
+
+
+def test_the_key_is_masked_in_the_modules_of_a_wheel(state, tmp_path_factory):
+    wheel = tmp_path_factory.mktemp("caller") / "settings-1-py3-none-any.whl"
+    write_wheel(wheel, [("settings.py", f"KEY = {server.KEY!r}\n".encode())])
+    with ClusterExecutor(files={wheel.name: wheel}) as pool:
+        assert pool.submit(echo, 1).result() == 1
+    assert f"KEY = {MASK!r}".encode() in stored(state)
+    assert server.KEY.encode() not in stored(state)
+
+
+def test_the_key_is_masked_in_datasets_also_across_their_parts(state, tmp_path_factory, monkeypatch):
+    monkeypatch.setattr(_storage, "PART_BYTES", 100)
+    items = [f"{number} {server.KEY}" for number in range(40)]
+    (file := tmp_path_factory.mktemp("caller") / "items.ndjson").write_text("\n".join(map(json.dumps, items)))
+    with Cluster() as cluster:
+        cluster.dataset(file)
+        cluster.dataset([*items, server.KEY.encode()])
+    masked = [f"{number} {MASK}" for number in range(40)]
+    assert state.datasets == [masked, [*masked, {"$bytes": base64.b64encode(MASK.encode()).decode()}]]
+
+
+@pytest.mark.parametrize("key", ['"quoted\\key with/signs"', "0123456789abcdef"])
+def test_a_masked_key_leaves_json_and_pickles_valid(key):
+    secrets = Secrets(key, pytest.fail)
+    [text] = json.loads(secrets.scan(json.dumps([f"<{key}>"]).encode()).content)
+    assert re.fullmatch(r"<\*+>", text)
+    assert pickle.loads(secrets.scan(pickle.dumps([key, 1])).content) == ["*" * len(key), 1]
+    assert secrets.scan(f"<{key}>".encode("utf-32-le")).content.decode("utf-32-le") == f"<{'*' * len(key)}>"
+
+
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+def test_a_secret_warns_once_without_showing_its_value(state, monkeypatch, caught, client):
+    with client(progress=False) as pool:
+        assert pool.submit(echo, TOKEN).result() == TOKEN
+        assert not caught
+        monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
+        assert [pool.submit(echo, {"token": TOKEN}).result() for _ in range(2)] == [{"token": TOKEN}] * 2
+    [text] = texts(caught, SecretUpload)
+    assert "environment variable GITHUB_TOKEN" in text and TOKEN not in text
+    assert text.endswith('env=["GITHUB_TOKEN"]') == (client is ClusterExecutor)
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.parametrize("padding", [0, 1, 2, 100_000])
+def test_a_secret_is_not_sent_if_the_warning_is_an_error(state, monkeypatch, padding):
+    monkeypatch.setattr(sys, "argv", ["train.py", "--token", TOKEN])
+    with ClusterExecutor() as pool, warnings.catch_warnings():
+        warnings.simplefilter("error", SecretUpload)
+        for _ in range(2):
+            with pytest.raises(SecretUpload, match=r'option --token.*env=\["sys.argv"\]'):
+                pool.submit(echo, "a" * padding + TOKEN).result()
+    assert (state.jobs, state.files) == ([], {})
+
+
+@pytest.mark.parametrize("env", [["GITHUB_TOKEN"], ["sys.argv"], {"OTHER": TOKEN}])
+def test_a_secret_that_env_names_gives_no_warning(state, monkeypatch, caught, env):
+    monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
+    monkeypatch.setattr(sys, "argv", ["train.py", f"--token={TOKEN}"])
+    with ClusterExecutor(env=env) as pool:
+        assert pool.submit(echo, TOKEN).result() == TOKEN
+    assert not caught
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "sent", "is_found"),
+    [
+        ("AWS_SECRET_ACCESS_KEY", "wJalr/K7MDENG+bPx", "wJalr/K7MDENG+bPx", True),
+        ("OPENAI_API_KEY", "sk-1234abcd", "Bearer sk-1234abcd", True),
+        ("PGPASSWORD", "hunter2", "password=hunter2", True),
+        ("dbPassword", 'pä"ss\\wort', 'pä"ss\\wort', True),
+        ("DB_PASSWORD", "postgres", "postgres", True),
+        ("DB_PASSWORD", "postgres", "import postgres", False),
+        ("DATABASE_URL", "postgres://app:s3cr3t-99@db/app", "s3cr3t-99", True),
+        ("SORT_KEY", "timestamp", "timestamp", False),
+        ("TOKENIZER", "bert-base-uncased", "bert-base-uncased", False),
+        ("MAX_TOKENS", "1000000", "1000000", False),
+        ("USE_TOKEN", "false", "false", False),
+        ("TOKEN_FILE", "secrets/token.txt", "secrets/token.txt", False),
+        ("APPLICATION_CREDENTIALS", __file__, __file__, False),
+    ],
+)
+@pytest.mark.parametrize("place", ["variable", "option", "assignment"])
+def test_names_and_values_decide_what_counts_as_a_secret(monkeypatch, place, name, value, sent, is_found):
+    if place == "variable":
+        monkeypatch.setenv(name, value)
+    else:
+        arguments = [f"--{name.replace('_', '-')}", value] if place == "option" else [f"{name}={value}"]
+        monkeypatch.setattr(sys, "argv", ["train.py", *arguments])
+    secrets = Secrets(server.KEY, pytest.fail)
+    for content in pickle.dumps([sent], 5), json.dumps([sent], ensure_ascii=False).encode():
+        assert bool(secrets.scan(content).secrets) == is_found
