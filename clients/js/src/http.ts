@@ -6,6 +6,7 @@
 
 import { ClusterError } from './errors.js';
 import { WaitNotices } from './notices.js';
+import { SecretFilter } from './secrets.js';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
 
 /** How long to retry a server that has never responded, whose address is probably wrong. */
@@ -60,6 +61,8 @@ export class Http {
   /** Hashes of files that were uploaded. The server may have deleted them since. */
   readonly uploaded = new Set<string>();
   readonly notices = new WaitNotices();
+  /** The check that all content for devices must pass. `storage.ts` builds the request bodies, and applies it. */
+  readonly secrets: SecretFilter;
   readonly #base: string;
   /** The authentication headers. */
   readonly #authHeaders: Readonly<Record<string, string>>;
@@ -69,6 +72,7 @@ export class Http {
 
   constructor(address: string, key: string) {
     this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key });
+    this.secrets = new SecretFilter(key);
     this.#base = baseOf(address);
     this.#authHeaders = authHeadersOf(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {

@@ -4,7 +4,7 @@ import { ClusterError, errorOf, notify } from './errors.js';
 import { type Http, RefusedError } from './http.js';
 import { type LogLine, logsOf } from './logs.js';
 import { type Order, type Outcome, follow, outcomeOf } from './results.js';
-import { storeFile } from './storage.js';
+import { jsonBody, storeFile } from './storage.js';
 import { Backoff, sleep } from './waiting.js';
 
 /** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples` or `min:x`. */
@@ -135,9 +135,8 @@ const ABANDON_LIMIT_MS = 5_000;
 
 /** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
 export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {
-  const headers = { 'content-type': 'application/json' };
-  const body = JSON.stringify(submission.fields);
-  const request = { method: 'POST', path: '/api/jobs/run', headers, body, signal, finishes: true } as const;
+  const content = await jsonBody(http, JSON.stringify(submission.fields));
+  const request = { method: 'POST', path: '/api/jobs/run', ...content, signal, finishes: true } as const;
   const accepted = await withFiles(http, submission, signal, () => http.request(request));
   const { jobId, note } = accepted as { jobId: string; note?: string | null };
   notify(http, note);

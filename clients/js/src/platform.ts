@@ -1,7 +1,9 @@
 /** The differences between Node, Deno and browsers. Nothing here is imported before it is needed. */
 
 interface Deno {
-  readonly env: { get(name: string): string | undefined };
+  readonly args: readonly string[];
+  readonly env: { get(name: string): string | undefined; toObject(): Record<string, string> };
+  readonly permissions: { querySync?(permission: { name: 'env' }): { state: string } };
 }
 
 /** Reads an environment variable. Returns `undefined` if it is empty or unset, as always in browsers. */
@@ -9,6 +11,19 @@ export function variable(name: string): string | undefined {
   const { Deno, process } = globalThis as { Deno?: Deno; process?: Partial<NodeJS.Process> };
   const value = Deno === undefined ? process?.env?.[name] : Deno.env.get(name);
   return value === '' ? undefined : value;
+}
+
+/** Returns all environment variables. There are none in browsers, or where Deno would have to ask for permission. */
+export function environment(): Readonly<Record<string, string | undefined>> {
+  const { Deno, process } = globalThis as { Deno?: Deno; process?: Partial<NodeJS.Process> };
+  if (Deno === undefined) return process?.env ?? {};
+  return Deno.permissions.querySync?.({ name: 'env' }).state === 'granted' ? Deno.env.toObject() : {};
+}
+
+/** Returns the words of the program's command line; none in browsers. */
+export function commandLine(): readonly string[] {
+  const { Deno, process } = globalThis as { Deno?: Deno; process?: Partial<NodeJS.Process> };
+  return Deno?.args ?? process?.argv ?? [];
 }
 
 /** Returns the base URL of the current page, or `undefined` outside a browser page. */

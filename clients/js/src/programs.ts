@@ -32,6 +32,7 @@ export class Draft {
   constructor(http: Http, fields: JobOptions, signal?: AbortSignal) {
     this.#http = http;
     this.#signal = signal;
+    http.secrets.allow(Object.values(fields.env ?? {}));
     this.#fields = { ...fields, timeZone: fields.timeZone ?? Intl.DateTimeFormat().resolvedOptions().timeZone };
   }
 

@@ -149,7 +149,7 @@ export class Session {
     body: string,
     submitting?: { key: string; signal: AbortSignal },
   ): Promise<AsyncGenerator<Frame[], void>> {
-    const content = await jsonBody(body);
+    const content = await jsonBody(this.#http, body);
     const options = submitting
       ? { headers: { ...content.headers, 'idempotency-key': submitting.key }, signal: submitting.signal, finishes: true }
       : { signal: connection.signal };

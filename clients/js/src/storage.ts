@@ -1,5 +1,5 @@
 /**
- * Uploads of files, by their SHA-256, and of datasets.
+ * Uploads of files, by their SHA-256, and of datasets; and the bodies of submissions. All pass the `SecretFilter` here.
  *
  * Large input is sent in parts, each a file of its own. The server keeps them, so a repeated upload skips those that
  * have arrived.
@@ -53,7 +53,11 @@ const UPLOAD_LIMIT_MS = 15 * 60_000;
 const READ_LIMIT_MS = 60 * 60_000;
 
 /** Uploads a file, and returns its hash. */
-export async function storeFile(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
+export async function storeFile(http: Http, content: Bytes, signal?: AbortSignal): Promise<string> {
+  return storeFiltered(http, http.secrets.bytes(content), signal);
+}
+
+async function storeFiltered(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
   return upload(http, bytes, await hashOf(bytes), signal);
 }
 
@@ -62,9 +66,10 @@ export async function storeAll(http: Http, files: readonly Bytes[], signal?: Abo
   if (http.uploaded.size > MAX_REMEMBERED_UPLOADS) http.uploaded.clear();
   const uploads = new Map<string | null, Promise<string>>();
   let hasFailed = false;
-  const store = async (bytes: Bytes): Promise<string> => {
+  const store = async (content: Bytes): Promise<string> => {
     if (hasFailed) return '';
     try {
+      const bytes = http.secrets.bytes(content);
       const known = await hashOf(bytes);
       if (known !== null && http.uploaded.has(known)) return known;
       const uploading = uploads.get(known) ?? upload(http, bytes, known, signal);
@@ -99,7 +104,9 @@ async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
 }
 
 /** Builds a JSON request body, compressed if that helps. */
-export const jsonBody = (json: string): Promise<Content> => bodyOf(new TextEncoder().encode(json), 'application/json');
+export async function jsonBody(http: Http, json: string): Promise<Content> {
+  return bodyOf(http.secrets.bytes(new TextEncoder().encode(json)), 'application/json');
+}
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
   try {
@@ -136,13 +143,13 @@ export async function createDataset(
   const request = { method: 'POST', path, signal, limitMs: READ_LIMIT_MS } as const;
   let first: Bytes | null = null;
   const files: string[] = [];
-  for await (const piece of content instanceof Blob ? slices(content) : pieces(content)) {
+  for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content))) {
     if (first === null) {
       first = piece;
       continue;
     }
-    if (files.length === 0) files.push(await storeFile(http, first, signal));
-    files.push(await storeFile(http, piece, signal));
+    if (files.length === 0) files.push(await storeFiltered(http, first, signal));
+    files.push(await storeFiltered(http, piece, signal));
   }
   if (files.length > 0) {
     const headers = { 'content-type': 'application/vnd.cluster.files+json' };
