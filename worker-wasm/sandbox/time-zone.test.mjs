@@ -1,10 +1,13 @@
-// The emulated time zone against an engine that really is in it.
+// The emulated time zone against an engine that really is in it. The engine is Node's, or with `ENGINE=jsc` Safari's.
 import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
 
 const SOURCE = fs.readFileSync(new URL('trampoline/time-zone.js', import.meta.url), 'utf8');
+const IN_JSC = process.env.ENGINE === 'jsc';
+const skip = IN_JSC && spawnSync('jsc', ['-e', '0']).status !== 0 && 'JavaScriptCore is missing: install `jsc`';
 
 function observe() {
   const seen = [Intl.DateTimeFormat().format(0), String(new Date(NaN)), new Date(NaN).getHours(), new Date(NaN).setFullYear(2020)];
@@ -12,6 +15,11 @@ function observe() {
     '2024-03-01', '2024', '2024-03-31T02:30', '2024-07-01T00:30:00.5', '2024-07-01T00:30Z', '2024-07-01T00:30-03:00', '2024-7-1',
     '2024-07-01 00:30', '2024-07-01 00:30:00 +0200', '3/1/2024 2:05 PM', 'August 1, 2024', '1 Mar 2024 10:00 EST', '1-Mar-2024',
     'Fri Mar 01 2024 00:00:00 GMT+0100 (CET)', 'Mar 1 2024 (UTC)', 'nonsense', '', ['2024/03/01'], new Date(5), null,
+    '2024-01-15 10:00:00', '2024-01-15 10:00:00.123456', '2024-01-15 10:00:00Z', '2024-01-15 10:00:00+01:00', '2024-01-15t10:00',
+    '2024-01-15 9:05', '2024-01-15 10:00 PM', ' 2024-01-15 10:00:00 ', '2024-01-15  10:00', '2024-01-15 24:00', '2024-01 10:00',
+    '+002024-01-15 10:00', '2024/01/15 10:00:00', '2024-01-15 10:00:00 (local)', '1890-01-15 10:00:00',
+    // Times that Berlin skips and repeats, and one that the device's zone skips.
+    '2024-03-31 02:30:00', '2024-10-27 02:30:00', '2024-09-08 00:30:00', '2024-9-8 0:30',
   ]) seen.push(`${text}: ${+new Date(text)}`.replace(/ \(.*\)/, ''));
   // The days of these zones' transitions, the day that Samoa skipped, and the epoch of spreadsheets.
   for (const day of [[2024, 2, 10], [2024, 2, 31], [2024, 3, 7], [2024, 9, 6], [2024, 9, 27], [2024, 10, 3], [2011, 11, 30], [1899, 11, 30]]) {
@@ -27,17 +35,24 @@ function observe() {
 
 function run(deviceZone, list, code) {
   process.env.TZ = deviceZone;
-  return vm.runInNewContext(`'use strict';${SOURCE};installTimeZone(${JSON.stringify(list)});${code}`);
+  const setup = `'use strict';${SOURCE};installTimeZone(${JSON.stringify(list)});`;
+  if (!IN_JSC) return vm.runInNewContext(setup + code);
+  const script = `${setup}try { print(JSON.stringify({ value: ${code} })) } catch ({ message }) { print(JSON.stringify({ message })) }`;
+  const { value, message } = JSON.parse(execFileSync('jsc', ['-e', script], { encoding: 'utf8' }));
+  if (message !== undefined) throw new Error(message);
+  return value;
 }
 
 for (const zone of ['Europe/Berlin', 'America/New_York', 'Asia/Kathmandu', 'Australia/Lord_Howe', 'Pacific/Apia', 'UTC']) {
-  test(`dates are those of ${zone}`, () => {
-    const expected = JSON.parse(run(zone, '', `(${observe})()`));
-    assert.deepEqual(JSON.parse(run('America/Santiago', `zone ${zone}\n`, `(${observe})()`)), expected);
+  test(`dates are those of ${zone}`, { skip }, () => {
+    // JavaScriptCore alone reads an unpadded date as UTC. The emulation takes it for local time, as the caller's Node does.
+    const isCompared = (seen) => !(IN_JSC && String(seen).startsWith('2024-7-1:'));
+    const observed = (deviceZone, list) => JSON.parse(run(deviceZone, list, `(${observe})()`)).filter(isCompared);
+    assert.deepEqual(observed('America/Santiago', `zone ${zone}\n`), observed(zone, ''));
   });
 }
 
-test('an unknown zone fails only local time', () => {
+test('an unknown zone fails only local time', { skip }, () => {
   assert.equal(run('UTC', 'zone Mars\n', 'new Date(5).getTime()'), 5);
   assert.throws(() => run('UTC', 'zone Mars\n', 'new Date(5).getHours()'), /time zone Mars; set --time-zone/);
 });

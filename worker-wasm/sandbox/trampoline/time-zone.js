@@ -91,7 +91,7 @@ function replaceDate(offsetAt, nameAt) {
   const Native = Date;
   /** @type {Record<string, (this: any, ...given: any[]) => any>} */
   const methods = /** @type {any} */ (Native.prototype);
-  const { getTime, setTime } = methods;
+  const { getTime, getTimezoneOffset, setTime } = methods;
   const nativeParse = Native.parse;
   /** A date whose UTC fields are the local ones. @type {(date: Date) => any} */
   const shifted = (date) => new Native(getTime.call(date) + offsetAt(getTime.call(date)));
@@ -127,7 +127,10 @@ function replaceDate(offsetAt, nameAt) {
     const [time, iso] = [nativeParse(text), ISO_DATE.exec(text)];
     const bare = text.replace(/\(.*?(\)|$)/g, ' ');
     if (Number.isNaN(time) || (iso ? iso[1] === undefined : NAMED_ZONE.test(bare))) return time;
-    return instantOf(nativeParse(iso ? `${text}Z` : `${bare} UTC`));
+    // JavaScriptCore reads `2024-01-15 10:00` with its ISO parser, which accepts no suffix but `Z`. The device's own
+    // reading is the last resort, because it is wrong for a time that the device's zone skips.
+    const readings = [iso ? NaN : nativeParse(`${bare} UTC`), nativeParse(`${text}Z`)];
+    return instantOf(readings.find(Number.isFinite) ?? time - 60_000 * getTimezoneOffset.call(new Native(time)));
   });
   globalThis.Date = Native.prototype.constructor = new Proxy(Native, {
     apply: () => String(new Native()),
