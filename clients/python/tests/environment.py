@@ -36,7 +36,7 @@ class Site:
         """Unloads the installed modules, so that the next test can use their names."""
         for name in [it for it in sys.modules if it.startswith("acme")]:
             del sys.modules[name]
-        _modules.is_own.cache_clear()
+        _modules._is_own_when_imported.cache_clear()
 
 
 def _digest(text):

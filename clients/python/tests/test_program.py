@@ -8,12 +8,10 @@ import contextlib
 import dataclasses
 import enum
 import functools
-import importlib
 import math
 import os.path
 import re
 import sqlite3
-import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
@@ -244,19 +242,6 @@ def test_imports_are_at_the_top_level_of_the_program() -> None:
     imports = packed(lambda: os.fspath(re.escape("a"))).needs.imports
     assert {"os", "re"} <= imports
     assert f"\nfor name in {sorted(imports)}:" in program(frozenset(imports))
-
-
-def test_a_file_that_was_edited_since_it_was_loaded_is_not_sent(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    (tmp_path / "edited.py").write_text("def rate():\n    return 1\n")
-    edited = importlib.import_module("edited")
-    (tmp_path / "edited.py").write_text("def rate():\n    return 22\n")
-    with pytest.raises(CannotTravel, match="has changed since it was loaded"):
-        packed(edited.rate)
-    assert call(tmp_path, importlib.reload(edited).rate) == 22
 
 
 LOG = open(__file__)  # noqa: SIM115, PTH123

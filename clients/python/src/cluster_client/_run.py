@@ -15,6 +15,7 @@ from typing import Any
 
 from . import _errors, _replace
 from ._errors import ClusterError
+from ._pickling._loaded import remember
 from ._state._environment import from_flags
 
 _MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
@@ -93,6 +94,7 @@ def run(given: argparse.Namespace) -> int:
     try:
         if is_file:
             main.__file__, main.__loader__ = str(path), SourceFileLoader("__main__", str(path))
+            remember(str(path))
             exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(main))
         else:  # Unlike the public functions, this leaves the module in place for calls that end at exit.
             vars(runpy)["_run_module_as_main"](name if given.is_module else "__main__", given.is_module)

@@ -48,7 +48,7 @@ def _rewrite(function: Any, arguments: Sequence[Any]) -> tuple[Any, tuple[Any, .
     (tasks,) = arguments
     # Dask's pickles hold bytecode, which devices cannot run unless they have this Python. Its frame has the originals.
     frames = (it.f_locals for it, _ in traceback.walk_stack(sys._getframe()) if it.f_globals is vars(local))
-    found = next((it for it in frames if {"dsk", "state"} <= it.keys()), None)
+    found = next((it for it in frames if "dsk" in it and "state" in it), None)
     plain = []
     for key, task, _, loads, _, _ in tasks:
         if found:

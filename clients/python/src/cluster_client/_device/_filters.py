@@ -1,15 +1,51 @@
-"""Warnings about wrong results, which a blanket `ignore` filter does not hide. The client uses this too."""
+"""Exceptions to the warning filters: warnings that always appear, and some that never do. The client uses this too."""
 
 from __future__ import annotations
 
+import ast
+import contextlib
 import warnings
+from collections.abc import Iterator
+from types import CodeType
 from typing import Any
 from warnings import warn_explicit
 
+_SENT_SOURCE = "<sent source>"
+
 
 def current() -> list[Any]:
-    """The filters of this context. With `context_aware_warnings`, `catch_warnings` leaves `warnings.filters` alone."""
-    return list(getattr(warnings, "_get_filters", lambda: warnings.filters)())
+    """A copy of the filters of this context."""
+    return list(_active())
+
+
+def _active() -> Any:
+    """With `context_aware_warnings`, `catch_warnings` leaves `warnings.filters` alone."""
+    return getattr(warnings, "_get_filters", lambda: warnings.filters)()
+
+
+@contextlib.contextmanager
+def _ignoring(file: str) -> Iterator[None]:
+    """Ignores the compiler's warnings about one file. `catch_warnings` would affect the warnings of other threads."""
+    filters, ignore = _active(), ("ignore", None, Warning, file.removesuffix(".py"), 0)
+    filters.insert(0, ignore)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ValueError):
+            filters.remove(ignore)
+
+
+def parse_quietly(text: str, file: str = _SENT_SOURCE, mode: str = "exec") -> Any:
+    """Like `ast.parse`, without the warnings that Python has given when it loaded the code."""
+    with _ignoring(file):
+        return ast.parse(text, file, mode)
+
+
+def compile_quietly(source: str | ast.Module, flags: int = 0, file: str = _SENT_SOURCE) -> CodeType:
+    """Compiles a module, without the warnings that Python has given when it loaded the code."""
+    with _ignoring(file):
+        code: CodeType = compile(source, file, "exec", flags, dont_inherit=True)
+    return code
 
 
 def is_overflow(message: object) -> bool:

@@ -26,6 +26,7 @@ from typing import Any
 from .. import _current
 from . import _annotations, _exports, _lookups
 from ._concern import Concern
+from ._filters import compile_quietly, parse_quietly
 
 #: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
 Source = tuple[str, int, str, bool]
@@ -401,7 +402,7 @@ def new_class(name: str, bases: tuple[type, ...], members: dict[str, Any]) -> ty
 def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
     """Compiles a definition. `enclosed` is empty, or a class name and the variables of the function to wrap it in."""
     file, line, text, is_future = source
-    tree = ast.parse("\n" * (line - 1) + text, file)
+    tree = parse_quietly("\n" * (line - 1) + text, file)
     if enclosed:
         free = ", ".join(enclosed[1:])
         around: Any = ast.parse(f"def _scope({free}): return {enclosed[0]}, lambda: [{free}]").body[0]
@@ -409,8 +410,7 @@ def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
     if not is_future:
         ast.fix_missing_locations(_annotations.Rewriter().visit(tree))
     flags = __future__.annotations.compiler_flag if is_future else 0
-    code: types.CodeType = compile(tree, file, "exec", flags, dont_inherit=True)
-    return code
+    return compile_quietly(tree, flags, file)
 
 
 @_tolerant

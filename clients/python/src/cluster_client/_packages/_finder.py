@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from .._device import _forks
 from .._device._imports import PROBING, TOOLS
 from .._errors import CannotTravel, Refused
-from .._pickling._modules import PACKAGE, Needs, is_own
+from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from .._transport._calls import Calls
 from ._environment import Environment
 from ._index import Index, temporary_directory
@@ -212,6 +212,13 @@ class Finder:
             if wheel := _wheel_with(module, named):
                 used[wheel.name] = wheel.name
                 continue
+            if normalized(module) not in named and self._lacks_source(module, owners):
+                if not is_required:
+                    continue
+                raise CannotTravel(
+                    f"{user} uses your module {module}, which is compiled for this machine. "
+                    "Give the path of a wheel for Pyodide in packages=[…], or do without it"
+                )
             if owners and self._sends_installed:
                 names = {resolver.name_of(it): it.name for it in owners}
             else:
@@ -234,6 +241,13 @@ class Finder:
         wheels = [self._file_of(it, resolution) for it in sources.values() if not isinstance(it, str)]
         packages = Packages([name for name, it in sources.items() if isinstance(it, str)], wheels)
         return _Found(packages, resolution, used, self._for_devices(resolver, resolution, needs))
+
+    def _lacks_source(self, module: str, owners: Sequence[Installed]) -> bool:
+        """Whether a module is the caller's but cannot be sent. A package with its name would be unrelated code."""
+        if not owners or owners[0].info or not all(is_own_path(str(path)) for path in locations_of(module)):
+            return False
+        has_bytecode_only = any(path.suffix == ".pyc" for path in locations_of(module))
+        return has_bytecode_only or owners[0].is_compiled
 
     def _for_devices(self, resolver: Resolver, resolution: Resolution, needs: Needs) -> dict[str, Any]:
         if not self._sends_installed:

@@ -19,6 +19,7 @@ from functools import cached_property
 from pathlib import Path, PurePosixPath
 
 from .._errors import CannotTravel
+from .._pickling._loaded import content_of
 from ._wheels import normalized, write_wheel
 
 _LIBRARY = re.compile(r"\.(so(\.\d+)*|pyd|dll|dylib)$")
@@ -242,7 +243,7 @@ class Installed:
     def _contents(self) -> Iterator[tuple[str, bytes]]:
         for name, path in self.files.items():
             try:
-                yield name, path.read_bytes()
+                yield name, content_of(path)
             except (FileNotFoundError, IsADirectoryError):  # The package runs without it here too.
                 continue
             except OSError as error:

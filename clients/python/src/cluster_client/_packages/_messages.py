@@ -60,8 +60,15 @@ class Messages:
                 remedy = f"{INSTALL_COMMAND} {name}, or " if isinstance(source, str) else ""
                 text += ", so calls may fail or give other results. "
                 text += f"To use the same version: {remedy}pip install {name}=={there}{remedy and INSTALL_CAVEAT}"
-            elif not is_thorough or (isinstance(source, Wheel) and source.is_given):
+            elif isinstance(source, Wheel) and source.is_given:
                 continue
+            elif not is_thorough:
+                if not (here and here.info and not here.is_from_index):
+                    continue
+                text = (
+                    f"{here.name} {here.deviation}, but devices get the published {name} {there}, which may be "
+                    "unrelated. To use yours, give the path of its wheel in packages=[…], or use ClusterExecutor"
+                )
             elif here and here.deviation:
                 origin = "the server's" if isinstance(source, str) else "the package index's"
                 text = (

@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from .._device._annotations import of_function
+from .._device._filters import parse_quietly
 from . import _names, _source
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -74,7 +75,7 @@ def _unquoted(node: ast.expr, is_type: bool = True) -> Iterator[ast.expr]:
     if isinstance(node, ast.Constant):
         if is_type and isinstance(node.value, str):
             with contextlib.suppress(SyntaxError, ValueError):
-                yield from _unquoted(ast.parse(node.value.strip(), mode="eval").body)
+                yield from _unquoted(parse_quietly(node.value.strip(), mode="eval").body)
     elif isinstance(node, ast.Subscript):
         yield node.value
         generic = (_names.path_of(node.value) or [""])[-1]

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from types import FunctionType, GenericAlias, ModuleType, UnionType
 from typing import Any
 
+from .._codec._format import is_python_class
 from .._device import _remote
 from .._errors import CannotTravel
 from . import _libraries, _modules, _source
@@ -94,8 +95,12 @@ def is_definition(value: object) -> bool:
 
 
 def is_own_module(module: ModuleType) -> bool:
-    """Whether a module is the caller's, or was created at run time and cannot be imported."""
+    """Whether a module is the caller's, or was created at run time or loaded from a path and cannot be imported."""
     name = module.__name__
+    if (imported := sys.modules.get(name)) is not module:
+        file = str(vars(module).get("__file__"))
+        if file.endswith(".py") and file != getattr(imported, "__file__", None):
+            return True
     return _is_own(name) or (name not in sys.modules and vars(module).get("__spec__") is None)
 
 
@@ -115,6 +120,8 @@ def is_own_class(kind: type) -> bool:
         return False
     if module in ("abc", "types"):
         return "." not in kind.__qualname__ and bool(kind.__flags__ & 1 << 9)  # Py_TPFLAGS_HEAPTYPE
+    if module not in sys.modules and is_python_class(kind):  # Its module was loaded from a path.
+        return True
     return any(isinstance(it, FunctionType) and not is_attached(it.__globals__) for it in vars(kind).values())
 
 

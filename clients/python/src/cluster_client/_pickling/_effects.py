@@ -11,6 +11,7 @@ from functools import lru_cache
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
+from .._device._filters import parse_quietly
 from . import _names
 
 # Function names that always mean configuration.
@@ -49,7 +50,7 @@ def writes_state(callee: Any) -> bool:
 @lru_cache(maxsize=256)
 def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
     try:
-        tree = ast.parse(textwrap.dedent(inspect.getsource(function)))
+        tree = parse_quietly(textwrap.dedent(inspect.getsource(function)))
     except (OSError, SyntaxError, TypeError):
         return False
     variables = _names.variables_of(tree)

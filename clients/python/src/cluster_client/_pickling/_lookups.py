@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import lru_cache
 
+from .._device._filters import parse_quietly
 from . import _names
 
 #: Stands for the computed parts of a string.
@@ -119,7 +120,7 @@ class _Finder:
     def _formula(self, text: str) -> None:
         """Records the names that a formula calls. Text that does not parse, such as prose or a path, is ignored."""
         with contextlib.suppress(SyntaxError, ValueError):
-            tree = ast.parse(text.strip().replace("~", "+").replace(":", "*"), mode="eval")
+            tree = parse_quietly(text.strip().replace("~", "+").replace(":", "*"), mode="eval")
             for it in ast.walk(tree):
                 if isinstance(it, ast.Call) and (path := _names.path_of(it.func)):
                     self.found.called |= self._read(".".join(path))
@@ -128,7 +129,7 @@ class _Finder:
         """The globals that a piece of code reads. Records the attributes that it takes from them."""
         for dotted in _DOTTED.findall(code):
             if all(it.isidentifier() and not keyword.iskeyword(it) for it in dotted.split(".")):
-                self.found.paths.elts.append(ast.parse(dotted, mode="eval").body)
+                self.found.paths.elts.append(parse_quietly(dotted, mode="eval").body)
         return _identifiers(code) - self._variables
 
     def _key(self, text: str) -> None:
@@ -207,7 +208,7 @@ def _is_module(node: ast.AST) -> bool:
 def _identifiers(code: str) -> set[str]:
     """The variables that a piece of code reads."""
     try:
-        tree = ast.parse(code.strip())
+        tree = parse_quietly(code.strip())
     except (SyntaxError, ValueError):
         return set(_NAME.findall(_QUOTED.sub("", code)))
     return _names.loaded_in(tree)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib.util
+import os
 import site
 import sys
 import sysconfig
@@ -34,27 +35,44 @@ def is_of_python(name: str) -> bool:
     return (top in sys.stdlib_module_names and top not in _ABSENT) or is_own(name)
 
 
-@lru_cache(maxsize=1024)
 def is_own(name: str) -> bool:
-    """Whether a module is the caller's own: neither in the standard library nor installed."""
+    """Whether a module is the caller's own: neither in the standard library nor installed. Its file decides."""
     top = name.partition(".")[0]
     if top in ("__main__", "__mp_main__"):
         return True
-    if top in sys.stdlib_module_names or top == PACKAGE:
+    if top in ("builtins", PACKAGE):
         return False
     module = sys.modules.get(name) or sys.modules.get(top)
-    file = getattr(module, "__file__", None)
     if module is None:
-        try:
-            found = importlib.util.find_spec(top)
-        except (ImportError, ValueError):
-            return False
-        file = found.origin if found else None
-        if file is None:
-            return False
+        return _is_own_when_imported(top, *sys.path)
+    file = getattr(module, "__file__", None)
     if file is None:  # A directory without __init__.py, or a module that a program made.
-        return bool(getattr(module, "__path__", None)) and not _is_installed(str(next(iter(module.__path__))))  # type: ignore[union-attr]
-    return file.endswith(".py") and not _is_installed(file)
+        return bool(getattr(module, "__path__", None)) and is_own_path(str(next(iter(module.__path__))))
+    return bool(file.endswith(".py")) and is_own_path(file)
+
+
+@lru_cache(maxsize=1024)
+def _is_own_when_imported(top: str, *_search_path: str) -> bool:
+    try:
+        found = importlib.util.find_spec(top)
+    except (ImportError, ValueError):
+        return False
+    if found and found.origin:
+        return found.origin.endswith(".py") and is_own_path(found.origin)
+    # A directory without modules is more likely data that happens to have a package's name.
+    directories = (found and found.submodule_search_locations) or ()
+    return any(is_own_path(directory) and any(Path(directory).glob("*.py")) for directory in directories)
+
+
+@lru_cache(maxsize=4096)
+def is_own_path(file: str) -> bool:
+    """Whether a file or directory is neither installed nor part of the standard library."""
+    return not _is_of_standard_library(Path(file).resolve()) and not _is_installed(file)
+
+
+def _is_of_standard_library(path: Path) -> bool:
+    roots = (Path(root).resolve() for root in (sysconfig.get_path("stdlib"), Path(os.__file__).parent))
+    return any(map(path.is_relative_to, roots))
 
 
 @lru_cache(maxsize=4096)

@@ -11,6 +11,8 @@ from functools import lru_cache
 from types import CodeType
 from typing import NamedTuple
 
+from .._device._filters import compile_quietly, parse_quietly
+
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>")
 _IMPORT_ERRORS = frozenset(("ImportError", "ModuleNotFoundError"))
 #: Analyses are cached because a function is packed again for each call. Their results must not be modified.
@@ -42,11 +44,11 @@ def globals_of(code: CodeType) -> set[str]:
 @_cached
 def of_definition(text: str, free: tuple[str, ...] = ()) -> tuple[set[str], set[str]]:
     """The names that a definition needs in order to run, and those that it uses later. Annotations do not count."""
-    tree = ast.parse(text)
+    tree = parse_quietly(text)
     for node in ast.walk(tree):
         if isinstance(node, ast.Nonlocal) and not set(node.names).isdisjoint(free):
             node.__class__ = ast.Global  # type: ignore[assignment]  # The function around the text is missing.
-    return _split(compile(tree, "", "exec", __future__.annotations.compiler_flag, dont_inherit=True))
+    return _split(compile_quietly(tree, __future__.annotations.compiler_flag))
 
 
 def _split(body: CodeType) -> tuple[set[str], set[str]]:

@@ -14,19 +14,18 @@ import linecache
 import re
 import sys
 import textwrap
-import time
 import traceback
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache
-from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .._device._annotations import mangled
-from .._errors import CannotTravel
-from . import _modules, _names
+from .._device._filters import compile_quietly, parse_quietly
+from .._errors import CannotTravel, DeviceDiffers
+from .._values import warn
+from . import _loaded, _modules, _names
 
-_STARTED = time.time()
 _MAX_CACHED = 4096
 #: The file names under which IPython compiles the code of `%time` and `%timeit`.
 _MAGIC_FILES = ("<timed ", "<magic-timeit")
@@ -68,6 +67,8 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
     code = function.__code__
     if known := _cache.get((id(code), is_decorated)):
         return known[1]
+    if _loaded.is_editable(code.co_filename):
+        return _remember(code, is_decorated, _of_file(function, is_decorated))
     has_source = False
     for lines, is_certain in _texts(function):
         has_source = has_source or not code.co_filename.startswith("<")
@@ -75,11 +76,34 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
             if node := node_of(code, lines, is_certain=is_certain):
                 return _remember(code, is_decorated, _of_node(code, lines, node, is_decorated))
     if has_source:
-        raise CannotTravel(f"The source of {function.__qualname__}() has changed since it was loaded: load it again")
+        raise _changed(f"{function.__qualname__}()")
     advice = "define it in a file or a notebook"
     if code.co_filename == "<stdin>" and sys.version_info < (3, 13):
         advice += ", or use Python 3.13 or later, whose interactive interpreter keeps sources"
     raise CannotTravel(f"The source of {function.__qualname__}() is not available: {advice}")
+
+
+def _of_file(function: FunctionType, is_decorated: bool) -> Definition:
+    """Finds a function in the version of its file that it was loaded from."""
+    code, name = function.__code__, f"{function.__qualname__}()"
+    verified = next((lines for lines in _loaded.versions(code.co_filename) if _compiles_to(lines, code)), None)
+    lines = verified or _loaded.presumed_lines(code.co_filename)
+    with contextlib.suppress(SyntaxError):
+        if node := node_of(code, lines, is_certain=True):
+            if not verified:
+                _warn_of_mismatch(name, code.co_filename)
+            return _of_node(code, lines, node, is_decorated)
+    raise _changed(name)
+
+
+def _changed(name: str) -> CannotTravel:
+    return CannotTravel(f"The source of {name} has changed since it was loaded: load it again")
+
+
+def _warn_of_mismatch(name: str, file: str) -> None:
+    """The file was edited before this package was imported, or a tool has rewritten the code while loading it."""
+    text = f"Devices run {name} as it is in {file}, which differs from the code that is loaded here"
+    warn(DeviceDiffers(f"{text}. If you have edited the file, load it again"))
 
 
 def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Function | None:
@@ -95,13 +119,26 @@ def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Funct
 
 
 def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
-    flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT | (code.co_flags & __future__.annotations.compiler_flag)
-    codes = [compile("".join(lines), "", "exec", flags, dont_inherit=True)]
-    for outer in codes:
-        codes += [it for it in outer.co_consts if isinstance(it, CodeType)]
-    same = (it for it in codes if (it.co_name, it.co_firstlineno) == (code.co_name, code.co_firstlineno))
+    codes = _codes_in("".join(lines), code.co_flags & __future__.annotations.compiler_flag)
+    same = codes.get((code.co_name, code.co_firstlineno), [])
     # pytest rewrites assertions when it imports a file.
-    return any(_normalized(it) == _normalized(code) or "@pytest_ar" in _names.globals_of(code) for it in same)
+    return code in same or any(
+        _normalized(other) == _normalized(code) or "@pytest_ar" in _names.globals_of(code) for other in same
+    )
+
+
+@lru_cache(maxsize=32)
+def _codes_in(text: str, flags: int) -> dict[tuple[str, int], list[CodeType]]:
+    """The code objects of a module's source, by their name and first line. Empty if it does not compile."""
+    try:
+        codes = [compile_quietly(text, flags | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)]
+    except (SyntaxError, ValueError):
+        return {}
+    found: dict[tuple[str, int], list[CodeType]] = {}
+    for code in codes:
+        codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+        found.setdefault((code.co_name, code.co_firstlineno), []).append(code)
+    return found
 
 
 def _of_node(code: CodeType, lines: Sequence[str], node: _Function, is_decorated: bool) -> Definition:
@@ -129,15 +166,22 @@ def of_class(kind: type) -> Definition:
     if known := _cache.get((id(kind), True)):
         return known[1]
     found = []
+    methods = [method.__code__ for method in methods_of(kind)]
     for file, lines in _files_of(kind):
+        own = [code for code in methods if code.co_filename == file] if _loaded.is_editable(file) else []
+        is_mismatch = not all(_compiles_to(lines, code) for code in own)
+        if is_mismatch and lines != _loaded.presumed_lines(file):
+            continue
         nodes = reversed(list(_classes(lines, kind.__qualname__.split("."))))
-        found += [(_differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, kind)]
+        found += [(is_mismatch, _differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, kind)]
         # Methods identify the file. Without them, the name may have been defined again in a later cell.
-        if found and (methods_of(kind) or not all(it[0] for it in found)):
+        if any(not is_mismatch and (methods or not differences) for is_mismatch, differences, *_ in found):
             break
     if not found:
         raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
-    _, file, lines, node = min(found, key=lambda it: it[0])
+    is_mismatch, _, file, lines, node = min(found, key=lambda it: it[:2])
+    if is_mismatch:
+        _warn_of_mismatch(f"the class {kind.__qualname__}", file)
     first = _begins(node)
     text = _text(lines, node, first, computed_attributes(node, kind).values())
     if text[:1].isspace():
@@ -201,9 +245,7 @@ def _texts(function: FunctionType) -> Iterator[tuple[Sequence[str], bool]]:
     if file.startswith(_MAGIC_FILES):
         yield from ((lines, False) for lines in _magics())
         return
-    is_unchanged = True
-    with contextlib.suppress(OSError):
-        is_unchanged = Path(file).stat().st_mtime < _STARTED
+    is_unchanged = _loaded.is_unchanged(file)
     if not is_unchanged and (cached := linecache.getlines(file)):
         yield cached, False
     try:
@@ -240,6 +282,8 @@ def lines_of(code: CodeType) -> Sequence[str]:
     """The file, cell or command line that running code comes from, as far as that is known."""
     if code.co_filename == "<string>":
         return _command_line() if "-c" in sys.orig_argv[:-1] else ()
+    if _loaded.is_editable(code.co_filename):
+        return next(_loaded.versions(code.co_filename))
     typed = (lines for file, lines in cells() if file == code.co_filename)
     return linecache.getlines(code.co_filename) or next(typed, ())
 
@@ -278,7 +322,8 @@ def _magics() -> Iterator[Sequence[str]]:
 @lru_cache(maxsize=32)
 def parsed(text: str) -> ast.Module:
     """The tree is shared, and must not be modified."""
-    return ast.parse(text)
+    tree: ast.Module = parse_quietly(text)
+    return tree
 
 
 def _functions(lines: Sequence[str]) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda]:
@@ -299,7 +344,7 @@ def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
     function = around.body[0]
     assert isinstance(function, ast.FunctionDef)
     function.body = [ast.copy_location(ast.Return(node), node)]
-    module = compile(ast.fix_missing_locations(around), "", "exec", dont_inherit=True)
+    module = compile_quietly(ast.fix_missing_locations(around))
     scope = next(it for it in module.co_consts if isinstance(it, CodeType))
     return next(it for it in scope.co_consts if isinstance(it, CodeType) and it.co_name == "<lambda>")
 
@@ -368,6 +413,8 @@ def _files_of(kind: type) -> Iterator[tuple[str, Sequence[str]]]:
         yield from (cell for cell in typed if cell[0] == file)
         if file.startswith(_MAGIC_FILES):
             yield from ((file, lines) for lines in _magics())
+        elif _loaded.is_editable(file):
+            yield from ((file, lines) for lines in _loaded.versions(file))
         elif lines := linecache.getlines(file):
             yield file, lines
     yield from typed

@@ -1,0 +1,100 @@
+"""The content that the caller's source files had when they were loaded, so that a later edit changes no result.
+
+Python keeps only bytecode, and devices need source. Importing this module therefore copies the files that are loaded
+already, and wraps the standard loader to copy those that follow. A finder in `sys.meta_path` would not do, because it
+misses modules that are loaded from a path.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import linecache
+import os
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from importlib.machinery import SourceFileLoader
+from importlib.util import decode_source
+from io import StringIO
+from pathlib import Path
+from types import CodeType, ModuleType
+
+_STARTED = time.time()
+_LIBRARIES = tuple(f"{directory}{os.sep}" for directory in (Path(os.__file__).parent, Path(__file__).parent.parent))
+#: The content of each file at each of its loads, the latest first.
+_contents: dict[str, list[bytes]] = {}
+
+
+def remember(file: str) -> None:
+    """Copies a source file of the caller that is being loaded."""
+    if not _is_of_library(file):
+        with contextlib.suppress(OSError):
+            content = Path(file).read_bytes()
+            _contents[file] = [content, *(earlier for earlier in _contents.get(file, ()) if earlier != content)]
+
+
+def content_of(path: Path) -> bytes:
+    """The content of a file when it was last loaded, or else its current content."""
+    return _contents[str(path)][0] if str(path) in _contents else path.read_bytes()
+
+
+def is_editable(file: str) -> bool:
+    """Whether code with this file name comes from a file of the caller, rather than from a library or a cell."""
+    entry = linecache.cache.get(file, ())
+    is_cell = len(entry) == 4 and entry[1] is None
+    return file in _contents or (not is_cell and not _is_of_library(file) and os.path.isfile(file))  # noqa: PTH113
+
+
+def versions(file: str) -> Iterator[Sequence[str]]:
+    """Yields the lines that a file may have had when code was loaded from it, the likeliest first."""
+    yield from map(_lines, _contents.get(file, ()))
+    if file not in _contents:
+        yield linecache.getlines(file)
+    with contextlib.suppress(OSError):
+        yield _lines(Path(file).read_bytes())
+
+
+def is_unchanged(file: str) -> bool:
+    """Whether a file is older than the import of this package. A file that does not exist counts as unchanged."""
+    try:
+        return Path(file).stat().st_mtime < _STARTED
+    except OSError:
+        return True
+
+
+def presumed_lines(file: str) -> Sequence[str]:
+    """The version of a file that has presumably been loaded. Empty if there is no copy and the file has changed."""
+    return next(versions(file)) if file in _contents or is_unchanged(file) else ()
+
+
+def _is_of_library(file: str) -> bool:
+    """A quick test, because it runs for every import of the process. It may miss a library."""
+    return file.startswith(_LIBRARIES) or f"-packages{os.sep}" in file
+
+
+@functools.lru_cache(maxsize=64)
+def _lines(content: bytes) -> Sequence[str]:
+    try:
+        return StringIO(decode_source(content)).readlines()
+    except (SyntaxError, UnicodeError):
+        return ()
+
+
+def _watch_loads() -> None:
+    get_code = SourceFileLoader.get_code
+
+    @functools.wraps(get_code)
+    def get_code_and_remember(loader: SourceFileLoader, fullname: str) -> CodeType | None:
+        remember(str(loader.path))
+        return get_code(loader, fullname)
+
+    SourceFileLoader.get_code = get_code_and_remember  # type: ignore[method-assign, assignment]
+    for module in list(sys.modules.values()):
+        # Reading an attribute would load a lazy module. IPython's `%run` has no loader, and may run an edited file.
+        namespace = object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
+        if namespace.get("__loader__") and str(file := namespace.get("__file__")).endswith(".py"):
+            remember(str(file))
+
+
+_watch_loads()
