@@ -91,7 +91,7 @@ def test_code_from_before_and_after_a_reload_keeps_its_own_source(directory, poo
     assert [pool.submit(function, 2).result() for function in functions] == [20, 20, 14, (14, 7, 7)]
 
 
-def test_an_edited_file_of_which_there_is_no_copy_is_not_sent(directory, monkeypatch):
+def test_an_edited_file_of_which_there_is_no_copy_is_not_sent(directory, pool, monkeypatch):
     (file := directory / "own_analysis.py").write_text(MODULE.format(factor=10))
     module = importlib.import_module("own_analysis")
     monkeypatch.delitem(_loaded._contents, str(file))
@@ -99,7 +99,7 @@ def test_an_edited_file_of_which_there_is_no_copy_is_not_sent(directory, monkeyp
     file.write_text(MODULE.format(factor=77))
     for function in module.score, module.Model().score:
         with pytest.raises(CannotTravel, match="has changed since it was loaded"):
-            packed(function)
+            pool.submit(function, 2).result()
 
 
 def test_a_script_and_the_modules_that_it_loads_before_the_client_are_copied_too(directory, state):

@@ -210,5 +210,6 @@ def _callable(value: Any, needs: Needs) -> Any:
         name = str(getattr(value, "__name__", "")).replace("prefixmatch", "match")
         if (public := sys.modules.get(_EXPORTERS.get(home, ""))) and getattr(public, name, None) is value:
             return getattr, (public, name)
-        needs.note(home, getattr(value, "__qualname__", None) or type(value).__qualname__)
+        if home.partition(".")[0] in sys.modules:  # Otherwise it was loaded from a path, and is no package.
+            needs.note(home, getattr(value, "__qualname__", None) or type(value).__qualname__)
     return NotImplemented
