@@ -16,7 +16,7 @@ import sys
 import types
 import warnings
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 from .._errors import CannotTravel, DeviceDiffers
 from . import _format
@@ -29,6 +29,11 @@ DESCRIBED = ("__repr__", "__str__", "__hash__")
 #: Code that expects plain data uses these names, and a device may have put a stand-in in place of that data.
 _OF_PLAIN_DATA = frozenset(name for it in _format.STORAGE for name in dir(it))
 _ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
+_ARITHMETIC = "add sub mul matmul truediv floordiv mod divmod pow lshift rshift and xor or".split()  # noqa: SIM905
+_OTHER_OPERATORS = "neg pos abs invert bool int float index len contains getitem setitem delitem iter next call"
+#: Python takes an `AttributeError` from the lookup of these methods to mean that the class lacks them.
+_OPERATORS = frozenset(f"__{side}{name}__" for name in _ARITHMETIC for side in ("", "r", "i"))
+_OPERATORS |= {f"__{name}__" for name in _OTHER_OPERATORS.split()}
 #: By the `id` of a stand-in: its `_version`, and the device's texts by method. An attribute would count as a field.
 _texts: dict[int, tuple[list[int], dict[str, str]]] = {}
 #: The classes that have had a stand-in, other than exceptions.
@@ -130,8 +135,7 @@ def stand_in(kind: Any, packages: frozenset[str]) -> Any:
     members |= {name: it for name, it in _FIXED.items() if name in replaced}
     members |= {"__repr__": _repr, "__init__": _base_of(kind).__init__, "__slots__": (), "__packages__": packages}
     members |= {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
-    if "__iter__" in code and _built_in(kind, "__iter__") is None:
-        members["__iter__"] = _iter
+    members |= {name: _refusing(name) for name in _OPERATORS & code.keys() if _built_in(kind, name) is None}
     members.setdefault("__hash__", kind.__hash__)
     if not issubclass(kind, tuple):
         members["__new__"] = _new
@@ -144,13 +148,22 @@ def loses_operators(kind: type) -> bool:
     return any(_format.is_special(it) and it not in _FIXED for it in code_of(kind))
 
 
-def _is_trusted(cls: Any, frame: types.FrameType) -> bool:
-    """Whether both a stand-in's class and the code that uses it belong to the call."""
+def _is_trusted(cls: Any, frame: types.FrameType, name: str = "") -> bool:
+    """Whether both a stand-in's class and the code that uses its member `name` belong to the call.
+
+    Libraries call hooks such as `_repr_html_` on any value that they get, so none may use those. Other private members
+    are only for the packages that define the class.
+    """
     module = str(frame.f_globals.get("__name__"))
     user, owner = module.partition(".")[0], _format.package_of(cls)
-    if user in sys.stdlib_module_names or user == __name__.partition(".")[0]:
-        return owner in cls.__packages__ and user == owner
-    return owner in cls.__packages__ and (user in cls.__packages__ or not _format.is_installed(module))
+    is_of_python = user in sys.stdlib_module_names or user == __name__.partition(".")[0]
+    if owner not in cls.__packages__ or (is_of_python and user != owner):
+        return False
+    if not (is_of_python or _format.is_installed(module)):
+        return True
+    if name.startswith("_") and (name.endswith("_") or user not in map(_format.package_of, cls.__mro__)):
+        return False
+    return user in cls.__packages__
 
 
 def _built_in(kind: type, name: str) -> Any:
@@ -190,7 +203,7 @@ class _Hidden:
         if (member := _built_in(kind, name)) is not None:
             _warn(kind, name)
             return member
-        if _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, frame):
+        if _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, frame, name):
             raise Withheld(_explained(kind, name))
         return code_of(kind)[name]
 
@@ -276,9 +289,11 @@ def _str(self: Any) -> Any:
     return texts["__str__"] if "__str__" in texts else _Hidden(class_of(self), "__str__").__get__(self, type(self))()
 
 
-def _iter(self: Any) -> Any:
-    """Raises when it is called, because Python replaces an error of the lookup with "not iterable"."""
-    raise Withheld(_explained(class_of(self), "__iter__"))
+def _refusing(name: str) -> Callable[..., NoReturn]:
+    def refuse(self: Any, *_: object, **__: object) -> NoReturn:
+        raise Withheld(_explained(class_of(self), name))
+
+    return refuse
 
 
 def _getattr(self: Any, name: str) -> Any:
