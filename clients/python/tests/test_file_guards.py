@@ -110,7 +110,9 @@ def test_outputs_that_contradict_each_other_change_nothing(state, root, names):
     assert tree(root) == before
 
 
-@pytest.mark.parametrize("name", ["m.pkl", "M.Pickle.gz", "a.mjs", "a.so.1", "a.ipynb", "Makefile", "node_modules/a"])
+@pytest.mark.parametrize(
+    "name", ["m.pkl", "M.Pickle.gz", "a.so.1", "HEAD", "tox.ini", "a.csv.new", "package.json", "node_modules/a.json"]
+)
 def test_output_that_runs_code_warns_once_without_a_group(state, root, name):
     def write(pool, path, **options):
         state.forged = writing(f"{on_device(root)}/out/{path}")
@@ -158,11 +160,12 @@ def test_shared_files_are_counted_before_any_is_read(state, root, monkeypatch):
     assert read == []
 
 
-def test_device_does_not_write_to_the_cache_of_joblib(state, root):
+@pytest.mark.parametrize("cache", ["joblib", "given_as_a_path"])
+def test_device_does_not_write_to_the_cache_of_joblib(state, root, cache):
     before = tree(root)
     with ClusterExecutor(outputs="out") as pool:
         for name in "func_code.py", f"{'0a' * 16}/output.pkl":
-            state.forged = writing(f"{on_device(root)}/out/joblib/module/function/{name}")
+            state.forged = writing(f"{on_device(root)}/out/{cache}/module/function/{name}")
             with pytest.raises(CannotTravel, match=r"joblib\.Memory would unpickle"):
                 pool.submit(int).result()
     assert tree(root) == before

@@ -36,11 +36,17 @@ _PROGRAM = re.compile(
 )
 #: The same for names that have this effect on a directory too.
 _PACKAGE = re.compile(r"\.(egg|egg-info|dist-info|app)$|^__pycache__$")
-#: Paths of common files that run code when a tool loads them. They only cause a warning, as no such list is complete.
-_LOADED = re.compile(
-    r"\.(pkl|pickle|joblib|dill|pt|ckpt|keras|ipynb|whl|pyx|[cm]?[jt]sx?|node|rb|p[lm]|php|lua|jl|r|rd(s|a|ata)|rmd|mk"
-    r"|so(\.\d+)+|(doc|xls|ppt)m)(\.(g?z|bz2|xz|lzma|lz4|zst|zip))?$|/((gnu)?makefile$|package\.json$|node_modules/)",
+#: Formats that hold only data, compressed or not. Any other file may run code when some tool loads it.
+_DATA = re.compile(
+    r"\.([ct]sv|txt|text|log|out|dat|bin|raw|md|json|jsonl|ndjson|geojson|xml|np[yz]|parquet|feather|arrow|orc|avro"
+    r"|h5|hdf5?|nc|mat|fits|sqlite3?|db|xlsx|ods|safetensors|png|jpe?g|gif|bmp|tiff?|webp|avif|p[bgpn]m|svg|pdf|nii"
+    r"|dcm|wav|flac|mp[34]|ogg|webm|fasta|fastq|fa|vcf|bed|pdb|sdf|xyz|cif|stl|obj|ply|vt[ku]|gpx)"
+    r"(\.(gz|bz2|xz|lz4|zst))?$",
     re.I,
+)
+#: Files in those formats from which common tools take commands or dependencies.
+_INSTRUCTIONS = re.compile(
+    r"/((package|composer|deno|tasks)\.json|(cmakelists|requirements[^/]*)\.txt|(pom|build)\.xml)$|/node_modules/", re.I
 )
 #: The files of `joblib.Memory`, which unpickles them at the next call.
 _JOBLIB_CACHE = re.compile(r"/(func_code\.py|[0-9a-f]{32}/output\.pkl)$", re.I)
@@ -172,9 +178,9 @@ class Outputs:
         """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is rejected.
 
         Returns the number of files and new directories, which may be at most `limit`. `warn` gets the path of the first
-        file that runs code when it is loaded, and may raise to reject it.
+        file that is not known to be plain data, and may raise to reject it.
         """
-        path = next((it.path for it in outputs if "/joblib/" in it.path and _JOBLIB_CACHE.search(it.path)), "")
+        path = next((it.path for it in outputs if _JOBLIB_CACHE.search(it.path)), "")
         if path:
             raise CannotTravel(
                 f"Cannot write {shown(path)}, an output of {name}: joblib.Memory would unpickle a device's file. "
@@ -203,7 +209,7 @@ class Outputs:
                     path = output.path
                     _make_directory(local if output.content is None else local.parent, undo)
                     if output.content is not None:
-                        if warn and not self._has_warned and _LOADED.search(path):
+                        if warn and not self._has_warned and (_INSTRUCTIONS.search(path) or not _DATA.search(path)):
                             warn(path)
                             self._has_warned = True
                         staged.append((output, local, status, _stage(output.content, local, status, undo)))
@@ -244,7 +250,8 @@ class Outputs:
                 f"the call has changed it, but so has {who} since the submission. Use one file for each call"
             )
         if output.origin == "appended" and (status.st_size or is_of_call):
-            remedy = "Use one file for each call" if is_of_call else "Add it to share=, or remove it"
+            remedy = "Use one file for each call"
+            remedy += "" if is_of_call else ". If only this call writes to it, add it to share=, or remove it"
             raise _OutputError(f"the call appends to it or updates it, but did not have the existing file. {remedy}")
         if is_of_call and (status.st_size != len(output.content) or local.read_bytes() != output.content):
             raise _OutputError("two calls have written different content to this path. Use one file for each call")

@@ -302,8 +302,9 @@ class ItemFiles:
 
     def _warn_of_code(self, path: str) -> None:
         text = (
-            f"{self._origin.name} wrote {shown(path)}. Such a file runs code when it is loaded, and any device could "
-            "have forged it. Write plain data instead, or use group= with devices that you trust"
+            f"{self._origin.name} wrote {shown(path)}. Such a file may run code when a tool loads it, and any device "
+            "could have forged it. Write plain data with its usual extension, such as .csv, or use group= with "
+            "devices that you trust"
         )
         warnings.warn_explicit(text, UntrustedOutput, self._origin.file, self._origin.line, self._origin.module)
 
