@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 from collections.abc import Callable
 from importlib.machinery import ModuleSpec
@@ -9,6 +10,7 @@ from types import ModuleType
 from typing import Any
 
 _waiting: dict[str, list[Callable[[Any], None]]] = {}
+_contexts: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {}
 
 
 def when_imported(name: str, callback: Callable[[Any], None]) -> None:
@@ -19,6 +21,12 @@ def when_imported(name: str, callback: Callable[[Any], None]) -> None:
     if _finder not in sys.meta_path:
         sys.meta_path.insert(0, _finder)
     _waiting.setdefault(name, []).append(callback)
+
+
+def while_importing(name: str, context: Callable[[], contextlib.AbstractContextManager[None]]) -> None:
+    """Runs the code of a module that is not imported yet within a context."""
+    _contexts[name] = context
+    when_imported(name, lambda _: None)
 
 
 class _Finder:
@@ -49,7 +57,8 @@ class _Loader:
     def exec_module(self, module: Any) -> None:
         name = module.__spec__.name
         module.__loader__ = module.__spec__.loader = self._loader
-        self._loader.exec_module(module)
+        with _contexts.get(name, contextlib.nullcontext)():
+            self._loader.exec_module(module)
         for callback in _waiting.pop(name, ()):
             callback(sys.modules.get(name, module))
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from . import _floating_point, _fonts, _notices
+from . import _floating_point, _fonts, _multiprocessing, _notices
 from ._concern import Concern, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
@@ -113,6 +113,8 @@ class Sandbox(Concern):
         self._is_installed = self._is_checked = False
         #: The kind, the error, and whether the caller's code has asked for it directly.
         self._raised: list[tuple[str, Exception, bool]] = []
+        if sys.platform == "emscripten":  # The program imports libraries before the first item.
+            _multiprocessing.install()
 
     def begin_item(self, item: Item) -> None:
         self._is_checked = item.is_checked
