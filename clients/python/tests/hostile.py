@@ -347,6 +347,7 @@ class Generator:
             "path": lambda: [pick(True, False), pick("//host/share", "\x1b[2J")],
             "enum": lambda: [1, "CALM"],
             "flag": lambda: [2, number()],
+            "sent": lambda: [number()],
             "object": lambda: [pick(0, 3, 4, 6), content(), *fields()],
             "exception": error,
             "np.array": lambda: empty(dtype(), pick([0], [MANY, 0], [0, MANY, MANY]))[1:],

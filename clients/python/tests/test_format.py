@@ -28,8 +28,9 @@ import values
 
 from cluster_client import ClusterError, RemoteError
 from cluster_client._codec._decoder import loads
-from cluster_client._codec._encoder import dumps
+from cluster_client._codec._encoder import Encoder, dumps
 from cluster_client._codec._format import Unsupported
+from cluster_client._codec._registry import Policy
 
 HERE = pathlib.Path(__file__).parent
 VECTORS = json.loads((HERE / "vectors.json").read_text("utf-8"))
@@ -61,8 +62,9 @@ def skip_without_packages(vector):
 def test_valid_vectors(vector):
     skip_without_packages(vector)
     value, encoded = eval(vector["python"], dict(NAMES)), message(vector["head"], bytes.fromhex(vector["body"]))
-    assert dumps(value, values.CLASSES) == encoded
-    decoded = loads(encoded, values.CLASSES)
+    encoder = Encoder(values.CLASSES, references=[len])
+    assert encoder.message(encoder.attempt(value)) == encoded
+    decoded = loads(encoded, values.CLASSES, Policy(references=[len]))
     if vector.get("hasNoEquality"):
         assert type(decoded) is type(value) and dumps(decoded, values.CLASSES) == encoded
     elif HAS_SCIENCE:

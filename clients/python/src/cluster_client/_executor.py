@@ -219,6 +219,8 @@ class ClusterExecutor(Session):
                 source_paths, classes = {**initializer.source_paths, **source_paths}, [*classes, *initializer.classes]
             if definitions is not checked:  # The tasks of a batch share their definitions.
                 checked, policy = definitions, policy._replace(packages=_packages_of(definitions, initializer))
+                references = [*definitions.references, *(initializer.references if initializer else ())]
+                policy = policy._replace(references=references)
                 self._warn_of_differences(definitions, state, sending)
             origin = submitter._replace(name=name)
             explained = {**kinds, "global": lookups_of(definitions, initializer)}

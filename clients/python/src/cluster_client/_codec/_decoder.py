@@ -17,6 +17,7 @@ import enum
 import functools
 import json
 import numbers
+import re
 import struct
 import sys
 import types
@@ -43,6 +44,8 @@ _MAX_REDUCED_BITS = 4096
 _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
+#: An attribute, key or label with such a name would make IPython call a function just to show the result.
+_DISPLAY_HOOK = re.compile(r'"_(repr|ipython)_\w+_"')
 _RAW_TEXT = ("path", "userstring", "object", "timezone", "windowspath")
 
 
@@ -53,13 +56,16 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = (), policy: Poli
         decoder = Decoder(body, len(message), classes, policy)
         value = decoder.value(head)
         decoder.finish()
+        if decoder.has_references and _DISPLAY_HOOK.search(json.dumps(head)):
+            raise ValueError("it has a function, and the name of a method that notebooks call")
     except (CannotTravel, DeviceDiffers):
         raise
     except ImportError as error:
         raise ClusterError(f"The result needs the module {error.name} on this machine: install it") from None
     except Exception as error:
         problem = _exceptions.printable(str(error)[:200])
-        raise ClusterError(f"A device returned a malformed result ({problem}): try again with redundancy") from None
+        text = f"A device returned a malformed result ({problem}): try again with redundancy='quorum'"
+        raise ClusterError(text) from None
     if decoder.refused:
         raise CannotTravel(f"A result has objects that would lack methods here: add {as_option(decoder.refused)}")
     for kind in decoder.rebuilt:
@@ -128,7 +134,9 @@ class Decoder:
         self.classes, self.policy = classes, policy or Policy()
         #: The members that the values so far stand for without having them in memory.
         self.implied = 0
+        #: The paths and callables so far. The methods of a library must not get them in place of plain data.
         self.paths = 0
+        self.has_references = False
         #: An exception must arrive, so an attribute whose class this program lacks becomes None.
         self.open_errors = 0
         self._budget = 2 * (_format.FREE_WORK + _format.WORK_PER_BYTE * size)
@@ -358,6 +366,14 @@ def _reference(decoder: Decoder, number: int) -> Any:
     return decoder.table.values[number]
 
 
+def _sent_object(decoder: Decoder, number: Any) -> object:
+    if type(number) is not int or not 0 <= number < len(decoder.policy.references):
+        raise ValueError("unknown function or class")
+    decoder.paths += 1
+    decoder.has_references = True
+    return decoder.policy.references[number]
+
+
 def _empty(decoder: Decoder, entry: list[Any]) -> Any:
     if entry[0] == "deque":
         return collections.deque(maxlen=entry[1])
@@ -579,6 +595,7 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "enum": _member,
     "flag": _flag,
     "object": lambda d, number, node, *fields: d.instance(*_sent_class(d, number), node, fields),
+    "sent": _sent_object,
     "graph": Decoder.graph,
     "ref": _reference,
     "exception": _exception,

@@ -116,7 +116,13 @@ class Encoder:
     #: Whether the receiver runs in a sandbox, where the work that references stand for is not limited.
     is_for_sandbox = False
 
-    def __init__(self, classes: Sequence[type] = (), admitted: Collection[str] = ()) -> None:
+    def __init__(
+        self, classes: Sequence[type] = (), admitted: Collection[str] = (), references: Sequence[object] = ()
+    ) -> None:
+        """`references` are the functions and classes that the receiver has sent, and knows by their position."""
+        self.references = {id(value): number for number, value in enumerate(references)}
+        #: How many of them have been written.
+        self.written_references = 0
         #: The qualified names of the caller's `result_types`.
         self.admitted = admitted
         #: The number of library objects whose text was too long to send.
@@ -207,6 +213,8 @@ class Encoder:
     def _has_identity(self, value: Any, scope: _Scope) -> bool:
         """Whether repeats of `value` become references. Never if Python may intern it, as devices would differ."""
         kind: Any = type(value)
+        if id(value) in self.references:
+            return False
         if kind is tuple or kind is frozenset:
             if _ATOMS.issuperset(map(type, value)):
                 return False
@@ -299,6 +307,9 @@ class Encoder:
 
     def _other(self, value: Any) -> Any:
         kind = type(value)
+        if id(value) in self.references and self.names_classes:
+            self.written_references += 1
+            return ["sent", self.references[id(value)]]
         if isinstance(value, BaseException):
             return self._exception(value)
         if kind in self._classes:

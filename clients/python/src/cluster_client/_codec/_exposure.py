@@ -17,7 +17,7 @@ _IMPLIED_PER_BYTE = 4
 
 
 class Exposed(NamedTuple):
-    """Some nodes, with the bytes of their buffers, their implied members, and the number of paths among them."""
+    """Some nodes, with the bytes of their buffers, their implied members, and their number of paths and callables."""
 
     nodes: Sequence[Any]
     body_bytes: int
@@ -51,7 +51,7 @@ def check_attributes(parts: Iterable[Exposed], spend: Callable[[int], None]) -> 
     """Raises `ValueError` unless the methods of a record may get these parts."""
     for part in parts:
         if part.paths:  # `text.replace(other)` would move a file.
-            raise ValueError("an object of a library has a path in place of a number or a string")
+            raise ValueError("an object of a library has a path or a function in place of a number or a string")
         if part.implied:
             spend(len(text := json.dumps(part.nodes)))
             if _is_inflated(part, text):

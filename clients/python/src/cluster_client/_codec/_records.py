@@ -75,14 +75,21 @@ def encode(encoder: Any, value: Any) -> Any:
     _registry.of_module(kind.__module__).prepare(fields)
     if not is_admitted:
         encoder.stand_ins[kind] = None
-    long_texts = encoder.long_texts
+    long_texts, references = encoder.long_texts, encoder.written_references
     content, pairs = encoder.part(_format.content_of(storage, value)), encoder.pairs(fields.items(), ".{}")
+    if _computes(kind) and encoder.written_references > references:
+        raise _format.Unsupported("holds a function or a class, which its methods might call")
     # Printing a cycle or long texts once for each object in them would take quadratic time.
     if not (is_admitted or encoder.is_for_sandbox or encoder.is_in_cycle() or encoder.long_texts > long_texts):
         for method, text in _stand_ins.described(value).items():
             encoder.long_texts += len(text) > _MAX_TEXT_LENGTH
             pairs[:0] = (method, text) if len(text) <= _MAX_TEXT_LENGTH else ()
     return ["library.record", *name, _field_names(kind), content, *pairs]
+
+
+def _computes(kind: type) -> bool:
+    """Whether the methods of a listed class compute with its attributes, rather than only store and print them."""
+    return _registry.is_listed(kind) and not _registry.is_listed(kind, as_holder=True)
 
 
 def _is_rebound(value: object, name: str, field: object) -> bool:
@@ -132,8 +139,7 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
         decoder.refused[kind] = None
     while nodes and nodes[0] in _stand_ins.DESCRIBED and nodes[0] not in texts:
         texts[nodes[0]], nodes = _exceptions.printable(decoder.value(nodes[1], str)), nodes[2:]
-    computes = _registry.is_listed(kind) and not _registry.is_listed(kind, as_holder=True)
-    with decoder.for_methods([module, name, content, *nodes]) if computes else contextlib.nullcontext():
+    with decoder.for_methods([module, name, content, *nodes]) if _computes(kind) else contextlib.nullcontext():
         value = decoder.instance(built, storage, content, nodes)
     if kind in policy.types:
         decoder.rebuilt[kind] = storage

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from importlib import import_module
 from typing import Any, NamedTuple
 
@@ -72,6 +72,8 @@ class Policy(NamedTuple):
     packages: frozenset[str] = frozenset()
     #: Whether a stand-in that lacks methods or operators is an error, because the call can run locally instead.
     is_strict: bool = False
+    #: The functions and classes that were sent with the call. A result may refer to them by number.
+    references: Sequence[object] = ()
 
     def admits(self, kind: type) -> bool:
         return kind in self.types or is_listed(kind)

@@ -11,24 +11,24 @@ from .._codec._format import Unsupported
 
 
 class _Pickler(pickle.Pickler):
-    """Refers to the caller's classes by number, since a name may not find them there."""
+    """Refers to the caller's classes and functions by number, since a name may not find them there."""
 
-    def __init__(self, file: io.BytesIO, classes: Sequence[type]) -> None:
+    def __init__(self, file: io.BytesIO, sent: Sequence[object]) -> None:
         super().__init__(file, protocol=5)
-        self._numbers = {id(kind): number for number, kind in enumerate(classes)}
+        self._numbers = {id(value): number for number, value in enumerate(sent)}
 
     def persistent_id(self, obj: object) -> int | None:
         return self._numbers.get(id(obj))
 
 
-def packed(value: object, classes: Sequence[type]) -> tuple[str, bytes]:
+def packed(value: object, classes: Sequence[type], references: Sequence[object]) -> tuple[str, bytes]:
     """The format and the bytes of a result. Plain data keeps the closed format, which no library version affects."""
     try:
         return "closed", dumps(value)
     except Unsupported:
         file = io.BytesIO()
     try:
-        _Pickler(file, classes).dump(value)
+        _Pickler(file, [*classes, *references]).dump(value)
     except MemoryError:
         raise
     except Exception as error:

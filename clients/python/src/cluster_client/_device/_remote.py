@@ -68,6 +68,8 @@ class Scope:
         self.spelled: dict[re.Pattern[str], bool] = {}
         self.definitions: list[Any] = []
         self.classes: list[type] = []
+        #: The functions and classes that results may refer to, in the order of `Packed.references`.
+        self.references: list[object] = []
         self.annotators: list[_annotations.Annotator] = []
         #: Whether the definitions that are being loaded may fail.
         self.is_optional = False
@@ -163,6 +165,11 @@ def imported(name: str) -> types.ModuleType:
 def note_packages(names: Sequence[str]) -> None:
     """Records the packages that the definitions use."""
     _active.packages.update(names)
+
+
+def note_references(references: Sequence[object]) -> None:
+    """Records the functions and classes that results may refer to."""
+    _active.references += references
 
 
 def active_packages() -> set[str]:

@@ -195,13 +195,14 @@ def _run_calls(
         with _Call(notices[0]):
             item.scope = _scope(entry, initialized, _facts.sent.get("generation", 0))
             classes = item.scope.classes + (initialized.classes if initialized else [])
+            references = item.scope.references + (initialized.references if initialized else [])
     except MemoryError:
         raise
     except BaseException as error:
         for own in notices[1:]:
             own += notices[0]
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
-    encoder = Encoder(classes, item.args.get("types", ()))
+    encoder = Encoder(classes, item.args.get("types", ()), references)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
     for position, call in _until_slow(calls, item.args):
         del failures[position]
@@ -214,12 +215,14 @@ def _run_calls(
                 with _running(job, classes):
                     value = _unpickled(callee)(*arguments, **named)
             stage = "result"
-            values[position] = encoder.attempt(_pickled.packed(value, classes) if item.args.get("pickles") else value)
+            value = _pickled.packed(value, classes, references) if item.args.get("pickles") else value
+            values[position] = encoder.attempt(value)
         except MemoryError:
             raise  # Another device may have more memory.
         except BaseException as error:
             if stage == "result" and isinstance(error, Unsupported):
-                failures[position] = ("result", None, _refusal(error, value, classes, encoder.admitted))
+                stage = "result" if _pickled.packed(value, classes, references)[0] == "pickle" else "unpicklable"
+                failures[position] = (stage, None, _refusal(error, value, classes, references, encoder.admitted))
             else:
                 failures[position] = ("call", error, _traceback(error))
     if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
@@ -228,13 +231,15 @@ def _run_calls(
     return encoder, values, failures
 
 
-def _refusal(error: Unsupported, value: object, classes: Sequence[type], admitted: Collection[str]) -> str:
+def _refusal(
+    error: Unsupported, value: object, classes: Sequence[type], references: Sequence[object], admitted: Collection[str]
+) -> str:
     """Describes a result that cannot be encoded. Names all classes that `result_types=` needs, if that would help."""
     needed: list[type] = []
     problem = error
     while problem.kind and problem.kind not in needed:
         needed.append(problem.kind)
-        encoder = Encoder(classes, [*admitted, *(it.__qualname__ for it in needed)])
+        encoder = Encoder(classes, [*admitted, *(it.__qualname__ for it in needed)], references)
         try:
             encoder.attempt(value)
         except Unsupported as further:

@@ -13,7 +13,7 @@ from .._codec._exceptions import built, has_own_text, printable
 from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
 from .._device import _filters
-from .._errors import CannotTravel, ClusterError, raised, reported, with_traceback
+from .._errors import CannotTravel, ClusterError, advice, raised, reported, with_traceback
 from .._task import MISSING_FILE, Outcome, Postponed
 from .._transport._results import Line
 from .._values import warn_once
@@ -28,7 +28,7 @@ _DEVICE_ENOENT = 44
 
 
 def _malformed() -> ClusterError:
-    return ClusterError("A device returned a malformed result: try again with redundancy")
+    return ClusterError("A device returned a malformed result: try again with redundancy='quorum'")
 
 
 def _value_of(line: Line) -> Any:
@@ -89,7 +89,8 @@ def exact_outcomes(
         if section in sections:
             check(sections[section])
     if unpickles:
-        outcomes = [_pickled.outcome(it, name, classes) for it in values]
+        sent = [*classes, *(policy.references if policy else ())]
+        outcomes = [_pickled.outcome(it, name, sent) for it in values]
     for position, failure in failures.items():
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
@@ -115,11 +116,11 @@ def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exc
             return broken
         case None:
             return Postponed()
-        case ("result", None, str(problem)):
+        case ("result" | "unpicklable" as stage, None, str(problem)):
+            trusting = ', or use devices that you trust, with group= and results="pickle"' if stage == "result" else ""
             return CannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "
-                "You can return plain data, arrays, frames or instances of your own classes, "
-                'or use devices that you trust, with group= and results="pickle"'
+                f"You can return plain data, arrays, frames or instances of your own classes{trusting}"
             )
     return _malformed()
 
@@ -136,7 +137,7 @@ def _explain_missing_file(error: FileNotFoundError) -> None:
         path = vars(OSError)["filename"].__get__(error)
         example = f", such as {printable(path)[-300:]!r}," if isinstance(path, str) else ""
         note = f"{MISSING_FILE}{example} unless you name them or their directory in share=."
-        vars(error).setdefault("__notes__", []).append(note)
+        vars(error).setdefault("__notes__", []).append(advice(note))
 
 
 def _is_piece(piece: object) -> bool:

@@ -13,16 +13,16 @@ from .._errors import CannotTravel, ClusterError
 
 
 class _Unpickler(pickle.Unpickler):
-    def __init__(self, content: bytes, classes: Sequence[type]) -> None:
+    def __init__(self, content: bytes, sent: Sequence[object]) -> None:
         super().__init__(io.BytesIO(content))
-        self._classes = classes
+        self._sent = sent
 
-    def persistent_load(self, pid: Any) -> type:
-        return self._classes[int(pid)]
+    def persistent_load(self, pid: Any) -> object:
+        return self._sent[int(pid)]
 
 
-def outcome(packed: object, name: str, classes: Sequence[type]) -> tuple[Any, Exception | None]:
-    """Reads the outcome of a call from the output of `_device._pickled.packed`."""
+def outcome(packed: object, name: str, sent: Sequence[object]) -> tuple[Any, Exception | None]:
+    """Reads the outcome of a call from the output of `_device._pickled.packed`. `sent` is what it has numbered."""
     match packed:
         case ("closed", bytes(content)):
             return _decoder.loads(content), None
@@ -31,7 +31,7 @@ def outcome(packed: object, name: str, classes: Sequence[type]) -> tuple[Any, Ex
             return None, CannotTravel(f"The result of {name} cannot be pickled on the device: {text}")
         case ("pickle", bytes(content)):
             try:
-                return _Unpickler(content, classes).load(), None
+                return _Unpickler(content, sent).load(), None
             except Exception as error:
                 failure = CannotTravel(
                     f"The result of {name} cannot be unpickled on this machine: {error!r}. "

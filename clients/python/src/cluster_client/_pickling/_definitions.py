@@ -7,11 +7,13 @@ import io
 import pickle
 import sys
 import typing
-from collections.abc import Callable, Sequence
-from types import FunctionType, GenericAlias, ModuleType, UnionType
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from itertools import chain, islice
+from types import FunctionType, GenericAlias, ModuleType, SimpleNamespace, UnionType
 from typing import Any
 
-from .._codec._format import is_python_class
+from .._codec._format import fields_of, is_python_class
 from .._device import _remote
 from .._errors import CannotTravel
 from . import _libraries, _modules, _source
@@ -23,6 +25,9 @@ FAILURES = (CannotTravel, TypeError, AttributeError, ValueError, RuntimeError, p
 
 #: Smaller buffers stay within the pickle.
 _SEPARATE_BYTES = 16 << 10
+#: The search for callables in the arguments of a call ends after this many values.
+_MAX_SEARCHED = 1_000
+_ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 
 
 class Call:
@@ -41,6 +46,8 @@ class ArgumentPickler:
         self.needs = Needs()
         self._libraries = _libraries.Reducer(self.needs, mode)
         self._numbers: dict[int, int] = {}
+        self._mode = mode
+        self._has_library_callable = False
 
     def pickled(self, value: object) -> list[bytes | memoryview]:
         """The pickle, followed by its large buffers. Fails with one of `FAILURES`."""
@@ -55,7 +62,11 @@ class ArgumentPickler:
 
         pickler = _Overridden(file, 5, buffer_callback=is_within)
         pickler.reducer_override = self._reduce  # type: ignore[method-assign]
+        self._has_library_callable = False
         pickler.dump(value)
+        if self._has_library_callable and self._mode is Mode.ARGUMENT:
+            for member in _library_callables_in(value):
+                self.number_of(member)
         return [file.getvalue(), *buffers]
 
     def number_of(self, definition: object) -> int:
@@ -66,7 +77,33 @@ class ArgumentPickler:
         return self._numbers[id(definition)]
 
     def _reduce(self, value: Any) -> Any:
-        return (_remote.sent, (self.number_of(value),)) if is_definition(value) else self._libraries.reduce(value)
+        if is_definition(value):
+            return _remote.sent, (self.number_of(value),)
+        self._has_library_callable |= callable(value) and value is not _remote.sent
+        return self._libraries.reduce(value)
+
+
+def _library_callables_in(value: object) -> Iterator[object]:
+    """Yields the functions and classes of libraries that arguments hold as values, so that results may refer to them.
+
+    The pickler sees more of them, such as `getattr`, which only rebuild other values. Devices must not return those.
+    """
+    pending = [value]
+    for member in pending:
+        kind, inner = type(member), None
+        if kind in _ATOMS:
+            continue
+        if isinstance(member, list | tuple | set | frozenset):
+            inner = iter(member)
+        elif isinstance(member, dict):
+            inner = chain.from_iterable(member.items())
+        elif isinstance(member, partial):
+            inner = iter((member.args, member.keywords))
+        elif callable(member) and member is not value and _is_exported(member):
+            yield member
+        elif not isinstance(member, type) and (kind is SimpleNamespace or _modules.is_own(str(kind.__module__))):
+            inner = iter(fields_of(member).values())
+        pending += islice(inner or (), _MAX_SEARCHED - len(pending))
 
 
 class _Overridden(pickle.Pickler):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 from types import ModuleType
 
 from .._device import _remote
@@ -29,7 +30,12 @@ class Payload:
         self._done: set[tuple[int, str, int]] = set()
         self._classes = 0
         self._dump(list(definitions))
+        #: The functions and classes that results may refer to.
+        self.references: list[object] = []
         if mode is Mode.EXECUTOR:
+            sent = {id(value): value for value in (*definitions, *pickler.seen.values())}
+            self.references = [value for value in sent.values() if callable(value) and not isinstance(value, partial)]
+            self._dump(Call(_remote.note_references, self.references))
             self._dump(Call(_remote.note_packages, sorted(pickler.needs.modules)))
         while self._add_annotated() or self._add_named():
             pass

@@ -95,6 +95,8 @@ class Packed(NamedTuple):
     namespaces: Sequence[tuple[dict[str, Any], bool]]
     #: The reason for each variable that was not sent, by the text of its `global` notice.
     withheld: Mapping[str, str] = {}
+    #: The functions and classes that results may refer to.
+    references: Sequence[object] = ()
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
@@ -168,7 +170,7 @@ def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None
     pickler, key = payload.pickler, hashlib.sha256(content).hexdigest()
     result = Packed(
         content, key, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces
-    )
+    )._replace(references=payload.references)
     if search:
         if len(_searches) >= _MAX_SEARCHES:
             _searches.clear()
