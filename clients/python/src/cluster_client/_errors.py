@@ -12,6 +12,8 @@ from typing import Any
 
 # The longest `KeyError` text that is parsed. A set literal with chosen hashes would take quadratic time.
 _MAX_LITERAL = 2000
+#: The advice that `_device/_sandbox.py` puts into the exceptions of job code.
+_SANDBOX_ADVICE = re.compile(r"Devices have no .{0,200}")
 
 
 #: Functions that rewrite the options in a message, for a user who passes them on a command line.
@@ -26,6 +28,14 @@ def advice(text: str) -> str:
 
 class ClusterError(Exception):
     """The base class of this package's errors. Exceptions of job code keep their own class where possible."""
+
+    def __str__(self) -> str:
+        return advice(super().__str__())
+
+
+class _WarningWithAdvice(UserWarning):
+    def __str__(self) -> str:
+        return advice(super().__str__())
 
 
 if sys.version_info >= (3, 11):
@@ -58,9 +68,6 @@ class KeyRefused(Refused, PermissionError):
 class CannotTravel(ClusterError, TypeError):
     """A function, a value that it uses, an argument or a result cannot be sent to or from a device."""
 
-    def __str__(self) -> str:
-        return advice(super().__str__())
-
 
 class JobFailed(ClusterError):
     """A job ended without a result."""
@@ -69,22 +76,16 @@ class JobFailed(ClusterError):
         return _without_controls(super().__str__())
 
 
-class DeviceDiffers(UserWarning):
+class DeviceDiffers(_WarningWithAdvice):
     """Devices may compute other results than this machine: they lack a file, or have another version of a package."""
 
-    def __str__(self) -> str:
-        return advice(super().__str__())
+
+class UntrustedOutput(_WarningWithAdvice):
+    """A call without `group` has written a kind of file that may run code when it is loaded."""
 
 
-class UntrustedOutput(UserWarning):
-    """A call without `group` has written a kind of file that runs code when it is loaded."""
-
-
-class SecretUpload(UserWarning):
+class SecretUpload(_WarningWithAdvice):
     """The value of an environment variable or an option that looks like a secret is about to be sent to devices."""
-
-    def __str__(self) -> str:
-        return advice(super().__str__())
 
 
 class RemoteError(ClusterError):
@@ -96,7 +97,7 @@ class RemoteError(ClusterError):
         self.type = type
 
     def __str__(self) -> str:
-        message = super().__str__()
+        message = Exception.__str__(self)  # The text is job code's, and names no option of this package.
         return f"{self.type}: {message}" if message else self.type
 
 
@@ -130,7 +131,15 @@ def with_traceback(error: Exception, traceback: str, source_paths: Mapping[str, 
     """Makes a device's traceback, with the caller's file names, the cause of `error`."""
     for name, file in source_paths.items():
         traceback = traceback.replace(f'  File "{name}", line', f'  File "{file}", line')
+    if ADVICE_FILTERS and _SANDBOX_ADVICE.search(traceback):
+        arguments = vars(BaseException)["args"]
+        arguments.__set__(error, tuple(map(_with_sandbox_advice, arguments.__get__(error))))
+        traceback = _with_sandbox_advice(traceback)
     return _with_cause(error, traceback)
+
+
+def _with_sandbox_advice(text: Any) -> Any:
+    return _SANDBOX_ADVICE.sub(lambda found: advice(found[0]), text) if type(text) is str else text
 
 
 def reported(error: Mapping[str, Any], *, is_python: bool) -> Exception:
@@ -159,7 +168,8 @@ def _is_crash(type_name: str, message: str, stack: str) -> bool:
 
 def out_of_time(message: str) -> Exception:
     """Builds the error for a run that exceeded its job's `timeout_ms`."""
-    return TimeoutError(f"{message or 'The run took too long'}: raise timeout_ms, or give each run less to do")
+    option = advice("timeout_ms=").removesuffix("=")
+    return TimeoutError(f"{message or 'The run took too long'}: raise {option}, or give each run less to do")
 
 
 def _without_controls(text: object) -> str:

@@ -46,7 +46,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "url": ("the server (default: that of ClusterExecutor())", {}),
     "key": ("its API key (default: CLIENT_API_KEY, or that of `cluster login`)", {}),
 }
-_KEYWORD = re.compile(rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|(?![^\s.,:]))""")
+_KEYWORD = re.compile(rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|…|(?![^\s.,:]))""")
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

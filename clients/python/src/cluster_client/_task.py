@@ -51,4 +51,4 @@ class Postponed(ClusterError):
     """The outcome of a call that a device has left out of its chunk, because the one before was slow."""
 
     def __init__(self) -> None:
-        super().__init__("A device skipped a call without being asked to: try again with redundancy")
+        super().__init__("A device skipped a call without being asked to: try again with redundancy='quorum'")

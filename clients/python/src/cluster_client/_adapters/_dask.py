@@ -24,7 +24,7 @@ class _Batch(list[Any]):
         try:
             self.values = [value for _, (_, (value, _), _) in zip(tasks, results, strict=True)]
         except (TypeError, ValueError):
-            raise ClusterError("A device returned a malformed result: try again with redundancy") from None
+            raise ClusterError("A device returned a malformed result: try again with redundancy='quorum'") from None
         number = next(_numbers)
         _batches[number] = self
         for position, (key, _, dumps, _, get_id, _) in enumerate(tasks):

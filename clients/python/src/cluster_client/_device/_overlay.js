@@ -20,7 +20,7 @@
 
 // Emscripten numbers errors as WASI does.
 const [EIO, ENOENT, ENOTEMPTY, EXDEV] = [29, 44, 55, 75];
-const [O_ACCMODE, O_CREAT, O_EXCL, O_TRUNC, O_DIRECTORY] = [3, 64, 128, 512, 65536];
+const [O_ACCMODE, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_DIRECTORY] = [3, 64, 128, 512, 1024, 65536];
 const [PROT_WRITE, MAP_PRIVATE] = [2, 2];
 const MODES = { file: 0o100644, directory: 0o40755, link: 0o120777, private: 0o40700 };
 const DEVICE_HOME = '/home/pyodide';
@@ -65,6 +65,8 @@ class Trace {
   missed = new Map();
   /** @type {Set<string>} Files that an earlier call has left. */
   stale = new Set();
+  /** @type {Set<string>} The paths that the call has opened for appending. */
+  appended = new Set();
   /** @type {Set<string>} The shared files and listings that the result may depend on. */
   seen = new Set();
   /** @type {Set<string>} */
@@ -213,6 +215,7 @@ class Overlay {
         events.push(['left', path]);
       }
     }
+    for (const [, path] of [...events]) if (trace.appended.has(path)) events.push(['append', path]);
     for (const path of trace.removed) if (!this.existing(path)) events.push(['removed', path]);
     for (const path of trace.stale) events.push(['stale', path]);
     return JSON.stringify({
@@ -343,6 +346,7 @@ class Overlay {
     const isReading = (flags & O_ACCMODE) !== 1 && !(flags & (O_TRUNC | O_EXCL));
     // SQLite, for one, takes a database that it does not find for an empty one.
     if (isNew && isReading && !this.isOutput(path)) this.miss('open', path);
+    if (flags & O_APPEND) this.current().appended.add(normalized(path));
     const kind = isCreating ? 'write' : flags & O_DIRECTORY ? 'list' : 'open';
     const stream = this.attempt(kind, path, () => original(path, flags, mode));
     const { node } = stream;

@@ -6,9 +6,10 @@ machine. They are compared with the listings of directories that the caller has 
 
 from __future__ import annotations
 
+import re
 import stat
 from collections import ChainMap
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from .._device._files import DEVICE_HOME
@@ -36,6 +37,7 @@ _TEXTS = {
 _HIDDEN = ". Hidden files have to be named themselves"
 _ALSO_OUTPUTS = ". If calls write files too, name their directory in outputs="
 _ALSO_SHARE = ". If calls read your files too, name them in share="
+_APPENDED = ". Calls cannot append to the same file: use one file for each call, or return the data"
 _OWN_DIRECTORY = (
     "Devices may not write to its directory, which {}. To get it, write it to a directory of its own and name that in "
     "outputs=, or, for a relative path, start in an empty directory with outputs='.' as the option"
@@ -55,15 +57,18 @@ class Explainer:
         self._listings: dict[Path, tuple[Directory, set[str]]] = {}
 
     def sentences(
-        self, events: Iterable[tuple[str, str]], cwd: Path, anchors: Sequence[Path]
+        self, events: Sequence[tuple[str, str]], cwd: Path, anchors: Sequence[Path]
     ) -> Iterator[tuple[str, str]]:
         """One sentence for each kind of event, with its first paths. `anchors` are paths that the caller chose."""
         by_device = ChainMap({on_device(it): it for it in anchors}, self._anchors)
         found: dict[str, list[str]] = {}
         parents: dict[str, Path | None] = {}
+        appended, appending = {path for kind, path in events if kind == "append"}, set()
         for kind, path in events:
             if kind not in _TEXTS or len(found.get(kind, ())) > 3:
                 continue
+            if kind in ("write", "left") and path in appended:
+                appending.add(kind)
             candidates = [path]
             if not self._is_shared and kind != "cwd" and (names := names_below(path, DEVICE_HOME)) is not None:
                 # The device's home stands for both the working directory and the caller's home.
@@ -79,6 +84,10 @@ class Explainer:
             parent = parents[kind] if _OUTPUTS in text else None
             if parent and (risk := next(risks(Root(parent, parent.resolve())), None)):
                 text = text.replace(_OUTPUTS, _OWN_DIRECTORY.format(risk))
+            else:
+                text = _with_example(text, kind, paths[0], cwd)
+            if kind in appending:
+                text += _APPENDED
             # A call ends at its first error, and so hides the accesses that would follow.
             if not self._is_shared and len(found) == 1:
                 text += {"open": _ALSO_OUTPUTS, "list": _ALSO_OUTPUTS, "stat": _ALSO_OUTPUTS, "write": _ALSO_SHARE}.get(
@@ -116,3 +125,14 @@ class Explainer:
             directory = Directory(path, status)
             known = self._listings[path] = directory, {it.lower() for it in directory.names}
         return known[1]
+
+
+def _with_example(text: str, kind: str, path: str, cwd: Path) -> str:
+    """Adds the value for `share` or `outputs` to a message, if the path is an ordinary one in the working directory."""
+    names = names_below(path, on_device(cwd)) if path.startswith("/") else path.split("/")
+    if not names or not all(re.fullmatch(r"\w[\w.-]{0,99}", name) for name in names):
+        return text
+    directory = "/".join(names if kind == "list" else names[:-1])
+    if kind in ("open", "stat", "list"):
+        return text.replace(" in share=", f' in share=, as in share="{directory or names[0]}"', 1)
+    return text.replace(_OUTPUTS, f'{_OUTPUTS}, as in outputs="{directory}"') if directory else text

@@ -35,7 +35,7 @@ class Report(NamedTuple):
 
 def malformed() -> ClusterError:
     """The error for a report that no honest device sends."""
-    return ClusterError("A device returned a malformed report of files: try again with redundancy")
+    return ClusterError("A device returned a malformed report of files: try again with redundancy='quorum'")
 
 
 def read_shortage(section: object) -> Shortage:

@@ -22,7 +22,9 @@ class Requests:
     def __call__(self, section: object) -> None:
         modules = set(section.split()) if isinstance(section, str) else set()
         if not modules or modules & self._provided or not self._finder.provide(self._wanted, modules):
-            raise ClusterError("A device asked for a module that was not offered to it: try again with redundancy")
+            raise ClusterError(
+                "A device asked for a module that was not offered to it: try again with redundancy='quorum'"
+            )
         self._provided |= modules
         raise RunAgain(lambda _: None)
 

@@ -208,7 +208,7 @@ def unreadable(error: Exception) -> ClusterError:
     if isinstance(error, RecursionError):
         return ClusterError("The result is nested too deeply for Python to read: return a flatter value")
     if isinstance(error, json.JSONDecodeError | UnicodeDecodeError):
-        return ClusterError("A device returned a malformed result: try again with redundancy")
+        return ClusterError("A device returned a malformed result: try again with redundancy='quorum'")
     return ClusterError(
         "The result has an integer with more digits than Python reads from text (sys.set_int_max_str_digits): "
         "return it with hex(), or use ClusterExecutor"

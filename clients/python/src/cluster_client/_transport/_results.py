@@ -170,7 +170,9 @@ class Restorer:
         if isinstance(digest, str) and (earlier := self._files.get(digest)):  # Each use is parsed into new objects.
             self._remaining -= len(earlier)
             if not self._is_aggregate or self._remaining < 0:
-                raise ClusterError("A device returned a malformed result (a file is repeated): try with redundancy")
+                raise ClusterError(
+                    "A device returned a malformed result (a file is repeated): try with redundancy='quorum'"
+                )
         text = self._download(digest)
         if text is None:
             raise ClusterError("The server does not have the file of a large result: run it again")
