@@ -41,7 +41,7 @@ fn compile(root: &Path, target: &Path, profile: &str) -> Result<()> {
         ])
         .arg("--target-dir")
         .arg(target)
-        .env("CARGO_ENCODED_RUSTFLAGS", remapped_paths(root));
+        .env("CARGO_ENCODED_RUSTFLAGS", remapped_paths(root, profile));
     let status = cargo.current_dir(root).status();
     let status = status.context("cannot start cargo")?;
     ensure!(
@@ -52,11 +52,12 @@ fn compile(root: &Path, target: &Path, profile: &str) -> Result<()> {
 }
 
 /// Returns rustc flags that keep the build machine's paths out of the served panic messages.
-fn remapped_paths(root: &Path) -> String {
+fn remapped_paths(root: &Path, profile: &str) -> String {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| std::env::home_dir().map(|home| home.join(".cargo")));
     let remap = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
-    let mut flags = vec![remap(root, "cluster")];
+    // The flags of a development build do not name its clone, so that other clones can reuse its dependencies.
+    let mut flags = Vec::from_iter((profile != "dev").then(|| remap(root, "cluster")));
     flags.extend(home.map(|home| remap(&home.join("registry/src"), "crates")));
     flags.join("\u{1f}")
 }
