@@ -37,6 +37,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - name: Let git read the clone, whose commit is in the version text
+        if: matrix.container
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check that the tag is the version, and that the changelog has its date
         if: github.ref_type == 'tag'
         run: |
@@ -100,6 +103,10 @@ jobs:
           echo "XDG_RUNTIME_DIR=/run/user/$UID" >> "$GITHUB_ENV"
           echo "DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/$UID/bus" >> "$GITHUB_ENV"
       - run: python -m pip install --no-index --find-links packages "cluster-client[local]"
+      - name: Check that both programs name their commit
+        run: |
+          cluster --version | grep -F "${GITHUB_SHA::8}"
+          cluster-server --version | grep -F "${GITHUB_SHA::8}"
       - run: python dev/e2e/tests/package/first_result.py
         env:
           PYTHON_PACKAGES_URL: "off"
