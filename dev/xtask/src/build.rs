@@ -72,8 +72,6 @@ pub(crate) fn for_tests() -> Result<()> {
 pub(crate) fn for_demo() -> Result<()> {
     let mut cargo = tools::cargo(["build", "--locked"])?;
     cargo.args(PROGRAMS.map(|name| format!("--package={name}")));
-    // The scheduler is optimised only for its simulations.
-    cargo.arg("--config=profile.dev.package.scheduler.opt-level=0");
     tools::step("programs", || {
         wasm::build_beside(Mode::Quick, || tools::run(&mut cargo))
     })

@@ -44,6 +44,9 @@ const SHORT_MODELS: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SC
 /// The instruction limits of the Valgrind test hold for optimised parsers, which take too long to build for every tier.
 const OPTIMISED_PARSERS: &str = "--config=profile.dev.package.datasets.opt-level=2";
 
+/// The long simulations take many minutes without it. Optimising takes longer than it saves the short ones.
+const OPTIMISED_SCHEDULER: &str = "--config=profile.dev.package.scheduler.opt-level=1";
+
 /// The choice of tests for one run.
 struct Plan<'a> {
     /// Cargo's arguments for the targets to build.
@@ -65,7 +68,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let highest = if args.all { Tier::Full } else { args.tier };
     let is_full = highest == Tier::Full;
     let mut targets = selection::cargo_arguments(&selection::up_to(highest)?);
-    targets.extend(is_full.then(|| OPTIMISED_PARSERS.into()));
+    if is_full {
+        targets.extend([OPTIMISED_PARSERS.into(), OPTIMISED_SCHEDULER.into()]);
+    }
     let plan = Plan {
         targets,
         includes: &|test| args.all || tiers::runs_in(&test.path, args.tier),
@@ -114,6 +119,12 @@ fn matching(filter: &str) -> Result<()> {
     let mut arguments = selection::cargo_arguments(&targets);
     if targets.iter().all(|target| target.package == "fuzz") {
         arguments.push(OPTIMISED_PARSERS.into());
+    }
+    if targets
+        .iter()
+        .all(|target| target.package == "scheduler" && target.is_integration_test())
+    {
+        arguments.push(OPTIMISED_SCHEDULER.into());
     }
     let plan = Plan {
         targets: arguments,

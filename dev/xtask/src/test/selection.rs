@@ -27,7 +27,7 @@ impl Target {
         self.is_integration_test() && ["e2e", "benchmarks"].contains(&&*self.package)
     }
 
-    fn is_integration_test(&self) -> bool {
+    pub(super) fn is_integration_test(&self) -> bool {
         self.flag.starts_with("--test=")
     }
 }
