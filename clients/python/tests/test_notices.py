@@ -141,6 +141,18 @@ def test_hostile_notices_are_bounded_and_harmless():
     assert all(len(it) < 1200 and "\x1b" not in it for it in messages)
 
 
+def test_the_modules_for_locks_and_shared_memory_can_be_imported(real_pool):
+    def import_them():
+        import multiprocessing.resource_tracker
+        import multiprocessing.shared_memory
+        import multiprocessing.synchronize
+
+        # Libraries such as joblib import the extension module to learn whether processes work.
+        return multiprocessing.synchronize.Lock.__name__, "_multiprocessing" in sys.modules
+
+    assert real_pool.submit(import_them).result() == ("Lock", False)
+
+
 def shared_memory():
     from multiprocessing.shared_memory import SharedMemory
 

@@ -15,7 +15,8 @@ from ._import_hooks import while_importing
 _MODULES = ("multiprocessing.resource_tracker", "multiprocessing.shared_memory", "multiprocessing.synchronize")
 #: The functions that those modules take from each extension module.
 _EXTENSIONS = {"_multiprocessing": ("SemLock", "sem_unlink"), "_posixshmem": ("shm_open", "shm_unlink")}
-_IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "multiprocessing", "cluster_client", "contextlib")
+#: The packages whose frames lie between an import statement and this module. `_cluster` is the devices' runtime.
+_IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "multiprocessing", "_cluster", "cluster_client", "contextlib")
 
 
 def install() -> None:

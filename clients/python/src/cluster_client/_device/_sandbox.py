@@ -67,13 +67,14 @@ _LIMITS = (
     _Limit("zone", "time", "tzset", AttributeError),
 )
 # The feature behind any other error, by the package that raised it or failed to import. The first match counts.
-_KINDS_BY_MODULE = {
-    "memory": ("_posixshmem", "multiprocessing.synchronize", "multiprocessing.sharedctypes"),
-    "thread": ("multiprocessing.dummy",),
-    "process": ("_multiprocessing", "multiprocessing"),
-    "network": ("_ssl", "ssl", "socket", "urllib3", "httpcore", "pyodide.http"),
-    "loop": ("pyodide.webloop",),
-}
+_KINDS_BY_MODULE = (
+    ("thread", ("multiprocessing.dummy",)),
+    ("process", ("multiprocessing.pool",)),
+    ("memory", ("_posixshmem", "multiprocessing.synchronize", "multiprocessing.sharedctypes")),
+    ("process", ("_multiprocessing", "multiprocessing")),
+    ("network", ("_ssl", "ssl", "socket", "urllib3", "httpcore", "pyodide.http")),
+    ("loop", ("pyodide.webloop",)),
+)
 
 
 def _chain(error: BaseException | None) -> list[BaseException]:
@@ -100,7 +101,7 @@ def _kind_of(error: BaseException) -> str | None:
         modules = modules[-1:]
     else:
         return None
-    for kind, packages in _KINDS_BY_MODULE.items():
+    for kind, packages in _KINDS_BY_MODULE:
         if any(f"{module}.".startswith(f"{package}.") for module in modules for package in packages):
             return kind
     return None
