@@ -85,7 +85,9 @@ class Secrets:
         """Searches bytes. With `has_base64`, they are JSON in which any string may be encoded in base64."""
         has_base64 = has_base64 or _BYTES_FIELD in content
         for form, mask in self._masks.items():
-            content = content.replace(form, mask)
+            # In an array of zeros, `replace` searches for UTF-32 several times more slowly than a regex.
+            if b"\0" not in form or re.search(re.escape(form), content):
+                content = content.replace(form, mask)
             if has_base64 and (strings := list(_base64_with(form, content))):
                 changed = bytearray(content)
                 for place, decoded in strings:
