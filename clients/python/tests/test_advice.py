@@ -49,12 +49,12 @@ def test_the_failures_of_calls_name_flags_under_run(state, under_run, forged, ex
 @pytest.mark.parametrize(
     ("kinds", "path", "expected", "unexpected"),
     [
-        (["open"], "data/a.csv", 'as in share="data"', "for each call"),
-        (["list"], "data", 'as in share="data"', "for each call"),
-        (["write"], "data/b.csv", 'as in outputs="data"', "for each call"),
+        (["open"], "data/a.csv", 'as with share="data"', "for each call"),
+        (["list"], "data", 'as with share="data"', "for each call"),
+        (["write"], "data/b.csv", 'as with outputs="data"', "for each call"),
         (["write", "append"], "data/b.csv", "use one file for each call", "share=,"),
-        (["left", "append"], "b.csv", "use one file for each call", "as in"),
-        (["write"], "$(reboot)/b.csv", "outputs=", "as in"),
+        (["left", "append"], "b.csv", "use one file for each call", "as with"),
+        (["write"], "$(reboot)/b.csv", "outputs=", "as with"),
     ],
 )
 def test_advice_about_a_file_gives_the_value_of_the_option(tmp_path, kinds, path, expected, unexpected):

@@ -7,6 +7,7 @@ import functools
 import glob
 import json
 import os
+import re
 import shutil
 import sqlite3
 import sys
@@ -287,7 +288,7 @@ def test_missing_file_warnings_suggest_share_or_outputs(sharing, tmp_path):
             pool.submit(call).result()
         assert len(texts) == 1 and path in texts[0] and option in texts[0], (path, texts)
     assert "shop.db" in notes(pool.submit(lambda: sqlite3.connect("shop.db").execute("select * from prices")))
-    assert "outputs=" in notes(pool.submit(append, "data/b.csv"))
+    assert re.search("outputs=.*one file for each call", notes(pool.submit(append, "data/b.csv")))
     assert "a.csv" in (text := notes(pool.submit(read, tmp_path / "data/a.csv"))) and text.count("share=") == 1
     with warned() as texts:
         assert pool.submit(quiet).result() == (False, [])

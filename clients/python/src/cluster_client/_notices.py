@@ -18,7 +18,7 @@ from ._task import Outcome
 Explain = Callable[[str], str | None]
 
 #: Packages that submit calls for the program, whose line is more useful in a warning.
-_SUBMITTERS = ("cluster_client", "joblib", "tqdm")
+_SUBMITTERS = ("cluster_client", "joblib", "multiprocessing", "tqdm")
 
 
 def _explain_version(text: str) -> str | None:

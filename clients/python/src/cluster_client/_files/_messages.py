@@ -134,5 +134,5 @@ def _with_example(text: str, kind: str, path: str, cwd: Path) -> str:
         return text
     directory = "/".join(names if kind == "list" else names[:-1])
     if kind in ("open", "stat", "list"):
-        return text.replace(" in share=", f' in share=, as in share="{directory or names[0]}"', 1)
-    return text.replace(_OUTPUTS, f'{_OUTPUTS}, as in outputs="{directory}"') if directory else text
+        return text.replace(" in share=", f', as with share="{directory or names[0]}"', 1)
+    return text.replace(" in outputs=", f', as with outputs="{directory}"', 1) if directory else text
