@@ -36,13 +36,15 @@ impl Feature {
     ];
 }
 
-/// A set of WebAssembly features and the GPU, as bits.
+/// A set of WebAssembly features, the GPU and a device's location, as bits.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FeatureSet(pub u16);
 
 impl FeatureSet {
     pub const NONE: Self = Self(0);
     pub const GPU: Self = Self(1);
+    /// The device is not the server's own machine. The server sets this bit, whatever a worker reports.
+    const OTHER_MACHINE: Self = Self(1 << 15);
 
     pub fn new(has_gpu: bool, features: impl IntoIterator<Item = Feature>) -> Self {
         let bits = features.into_iter().map(|it| 2 << it as u16);
@@ -55,6 +57,18 @@ impl FeatureSet {
 
     pub const fn has_gpu(self) -> bool {
         self.contains(Self::GPU)
+    }
+
+    pub const fn is_other_machine(self) -> bool {
+        self.contains(Self::OTHER_MACHINE)
+    }
+
+    #[must_use]
+    pub const fn with_other_machine(self, is_other_machine: bool) -> Self {
+        match is_other_machine {
+            true => Self(self.0 | Self::OTHER_MACHINE.0),
+            false => Self(self.0 & !Self::OTHER_MACHINE.0),
+        }
     }
 
     /// Returns the WebAssembly features in the set.

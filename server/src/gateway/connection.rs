@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::extract::ws::Message;
 use scheduler::Network;
 use shared::envelope::{Leaf, TimeLeaf};
+use shared::group::LOCAL_GROUP;
 use shared::ids::{Nonce, SessionId};
 use shared::limits::MAX_TICKETS_PER_FRAME;
 use shared::wire::{
@@ -294,7 +295,12 @@ impl Connection {
             }
             ToServer::Device(device) => Report::Device(device::tidy(*device).into()),
             ToServer::Arithmetic(class) => Report::Arithmetic(class),
-            ToServer::Status(status) => Report::Status(status),
+            ToServer::Status(mut status) => {
+                let group = me.claims.group.as_ref();
+                let is_other_machine = group.is_none_or(|name| name.as_str() != LOCAL_GROUP);
+                status.features = status.features.with_other_machine(is_other_machine);
+                Report::Status(status)
+            }
             ToServer::Update(update) => {
                 bytes += update.lines.len() * size_of::<String>();
                 Report::Update(update)

@@ -92,6 +92,9 @@ pub struct Requires {
     /// WebAssembly features.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<Feature>,
+    /// Leaves out the group `local`, which is the browser that `cluster up` starts on the server's machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_machine: bool,
     /// The only group whose devices run the job, which is then private.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,

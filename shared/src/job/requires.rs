@@ -13,7 +13,7 @@ pub const MAX_MEMORY_MB: u32 = 16_384;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequiresError {
     #[error(
-        "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"], \"group\": \"lab\"}}, with no other field."
+        "requires must be an object such as {{\"memoryMb\": 600, \"gpu\": true, \"features\": [\"simd\"], \"otherMachine\": true, \"group\": \"lab\"}}, with no other field."
     )]
     Shape,
     #[error(
@@ -32,17 +32,19 @@ pub(super) fn read(
     language: Language,
 ) -> Result<(Option<u32>, FeatureSet), RequiresError> {
     let (mut memory_mb, mut has_gpu, mut features) = (None, false, Vec::new());
+    let mut is_other_machine = false;
     let fields = requires.map(|it| it.as_object().ok_or(RequiresError::Shape));
     for (name, value) in fields.transpose()?.into_iter().flatten() {
         match (name.as_str(), value) {
             // `access` reads the group.
-            ("group", _) | ("memoryMb" | "gpu" | "features", Value::Null) => {}
+            ("group", _) | ("memoryMb" | "gpu" | "features" | "otherMachine", Value::Null) => {}
             ("memoryMb", value) => {
                 let megabytes = value.as_u64().and_then(|it| u32::try_from(it).ok());
                 let megabytes = megabytes.filter(|it| (1..=MAX_MEMORY_MB).contains(it));
                 memory_mb = Some(megabytes.ok_or(RequiresError::Memory)?);
             }
             ("gpu", Value::Bool(value)) => has_gpu = *value,
+            ("otherMachine", Value::Bool(value)) => is_other_machine = *value,
             ("features", Value::Array(names)) => {
                 let names = names.iter().map(|it| it.as_str().unwrap_or_default());
                 let parsed: Result<Vec<Feature>, _> = names.map(str::parse).collect();
@@ -54,7 +56,8 @@ pub(super) fn read(
     if has_gpu && language != Language::Javascript {
         return Err(RequiresError::Language);
     }
-    Ok((memory_mb, FeatureSet::new(has_gpu, features)))
+    let features = FeatureSet::new(has_gpu, features).with_other_machine(is_other_machine);
+    Ok((memory_mb, features))
 }
 
 #[cfg(test)]

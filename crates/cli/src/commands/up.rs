@@ -9,6 +9,7 @@ use std::time::Duration;
 use sdk::Client;
 use serde_json::json;
 use shared::api::{InviteCreated, InviteRequest};
+use shared::group::LOCAL_GROUP;
 use shared::ids::Digest32;
 use shared::qr;
 
@@ -25,8 +26,6 @@ use crate::terminal::{interrupt, output};
 
 /// The longest lifetime that the server allows.
 const INVITE_TTL_SEC: u64 = 86_400;
-/// The group of this machine's worker.
-const LOCAL_GROUP: &str = "local";
 const SERVER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]

@@ -76,6 +76,7 @@ impl JobOptions {
             memory_mb: self.memory_mb,
             gpu: self.gpu,
             features: self.feature.clone(),
+            other_machine: false,
             group: self.group.clone(),
         };
         request.requires = (requires != Requires::default()).then_some(requires);

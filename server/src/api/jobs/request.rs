@@ -87,6 +87,7 @@ fn of_program(program: &Program) -> RunRequest {
             memory_mb: program.memory_mb,
             gpu: program.features.has_gpu(),
             features: program.features.wasm().collect(),
+            other_machine: program.features.is_other_machine(),
             group: program.run.access.group.clone(),
         })
         .filter(|it| *it != Requires::default()),
