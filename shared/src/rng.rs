@@ -13,8 +13,19 @@ pub fn shard_state(seed: u64, shard: u64) -> [u32; 4] {
 }
 
 /// Like [`shard_state`], from SHA-256(`cluster-item-rng-v1` ‖ seed ‖ the item's JSON text).
+///
+/// An item that starts with `{"$stream":"N"` gets the state of shard `N` instead. Clients number their calls in this
+/// way, so that a call's random numbers do not depend on the job that it is sent in.
 pub fn item_state(seed: u64, item: &str) -> [u32; 4] {
-    state(b"cluster-item-rng-v1", seed, item.as_bytes())
+    match stream_of(item) {
+        Some(stream) => shard_state(seed, stream),
+        None => state(b"cluster-item-rng-v1", seed, item.as_bytes()),
+    }
+}
+
+fn stream_of(item: &str) -> Option<u64> {
+    let (number, _) = item.strip_prefix(r#"{"$stream":""#)?.split_once('"')?;
+    number.parse().ok()
 }
 
 fn state(domain: &[u8], seed: u64, subject: &[u8]) -> [u32; 4] {
@@ -71,6 +82,15 @@ mod tests {
     use super::*;
 
     const VECTORS: &str = include_str!("../testdata/rng.json");
+
+    #[test]
+    fn item_with_a_stream_number_gets_the_state_of_that_shard() {
+        let state = |item| item_state(7, item);
+        assert_eq!(state(r#"{"$stream":"5","item":1}"#), shard_state(7, 5));
+        for other in [r#"{"$stream":5}"#, r#"{"a":{"$stream":"5"}}"#, "5"] {
+            assert_ne!(state(other), shard_state(7, 5), "{other}");
+        }
+    }
 
     fn vector(seed: u64, shard: u64) -> Value {
         let state = shard_state(seed, shard);

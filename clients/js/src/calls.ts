@@ -5,6 +5,7 @@ import type { Http } from './http.js';
 import { type Item, type Part, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
 import { type Row, outcomeOf } from './results.js';
+import type { NextStream } from './seeds.js';
 import type { CallJob, Session } from './session.js';
 import { LinkedAbort, reasonOf } from './waiting.js';
 
@@ -46,11 +47,11 @@ export class Batch {
     this.sent = sendAfter.then(() => this.#send(draft));
   }
 
-  add<Result>(args: readonly unknown[]): Call<Result> {
+  add<Result>(args: readonly unknown[], nextStream: NextStream | undefined): Call<Result> {
     let call: Pending | undefined;
     const promise = new Promise<unknown>((resolve, reject) => {
       // Copied now, because the caller may change the arguments afterwards.
-      const item = itemOf(args.slice(0, args.findLastIndex((it) => it !== undefined) + 1), 'arguments');
+      const item = itemOf(args.slice(0, args.findLastIndex((it) => it !== undefined) + 1), 'arguments', nextStream);
       // A Blob that cannot be read is reported when the batch is sent.
       if (item instanceof Promise) item.catch(() => undefined);
       call = { item, resolve, reject, isSettled: false };

@@ -9,14 +9,11 @@ import { type Items, mapped } from './mapping.js';
 import { openFile } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
 import { bundled, isProject } from './projects.js';
+import { RandomStreams, isSeeded } from './seeds.js';
 import { Session } from './session.js';
 import { account } from './settings.js';
 import { type Dataset, type Reading, createDataset } from './storage.js';
 import { encode } from './values.js';
-import { sleep } from './waiting.js';
-
-/** Random numbers depend on a call's position in its job, so calls with a `seed` wait this long for others. */
-const SEEDED_BATCH_MS = 50;
 
 /** The options of `map` and `submit`. */
 export interface CallOptions extends JobOptions, Abortable {
@@ -75,6 +72,7 @@ export class Cluster {
   readonly #options: CallOptions;
   readonly #session: Session;
   readonly #batches: Set<UnsentBatch>;
+  readonly #streams: RandomStreams;
 
   /**
    * `address` defaults to `CLUSTER_HOST`, then to the server of `cluster login` or of a running `cluster up`; in
@@ -90,6 +88,7 @@ export class Cluster {
       this.#options = from.#with(options);
       this.#session = from.#session;
       this.#batches = from.#batches;
+      this.#streams = from.#streams;
       return;
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
@@ -100,6 +99,7 @@ export class Cluster {
     this.#session = new Session(this.#http, session);
     this.#options = { signal, session: this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();
+    this.#streams = new RandomStreams();
   }
 
   /**
@@ -131,7 +131,7 @@ export class Cluster {
     return mapped(this.#http, this.#session, items, {
       draft: () => this.#draftOf(fn, all, fn.length > 2 ? 'itemWithJob' : 'item'),
       source: `${all.name ?? ''} ${textOf(fn)}`,
-      isSeeded: all.seed !== undefined,
+      nextStream: this.#streams.of(all)?.forMap(),
       signal: all.signal,
     });
   }
@@ -143,13 +143,14 @@ export class Cluster {
     const options = this.#options;
     const text = textOf(fn);
     const previous = Array.from(this.#batches).findLast((it) => it.text === text && isSame(it.options, options))?.batch;
-    if (previous?.isOpen === true) return previous.add(args);
-    const sendAfter = options.seed === undefined ? (previous?.sent ?? Promise.resolve()) : sleep(SEEDED_BATCH_MS);
+    const nextStream = this.#streams.of(options)?.forSubmit();
+    if (previous?.isOpen === true) return previous.add(args, nextStream);
+    const sendAfter = previous?.sent ?? Promise.resolve();
     const batch = new Batch(this.#http, this.#session, () => this.#draftOf(fn, options, 'arguments'), sendAfter, options.signal);
     const unsent = { text, options, batch };
     this.#batches.add(unsent);
     void batch.sent.then(() => this.#batches.delete(unsent));
-    return batch.add(args);
+    return batch.add(args, nextStream);
   }
 
   /**
@@ -230,8 +231,9 @@ export class Cluster {
   async #draftOf(fn: AnyFunction, options: CallOptions, call: 'arguments' | 'item' | 'itemWithJob'): Promise<Draft> {
     const { files = {}, signal, uses = {}, ...fields } = options;
     await confirmGroups(this.#http, fields, signal);
-    const source = await sourceOf(fn, uses, call);
-    const draft = new Draft(this.#http, { name: nameOf(fn), ...withRequiredGroup(fields) }, signal);
+    const source = await sourceOf(fn, uses, call, isSeeded(options));
+    const seeding = isSeeded(options) ? { seedByItem: true } : {};
+    const draft = new Draft(this.#http, { name: nameOf(fn), ...withRequiredGroup(fields), ...seeding }, signal);
     await draft.setSource(source);
     await draft.addFiles(files);
     return draft;

@@ -62,8 +62,11 @@ const $item = (item) => item?.$large === undefined ? item : $value(item.$large.t
 const __name = (it) => it;
 `;
 
-/** Builds the program for a function. The function comes first, so that errors have the line numbers of its source. */
-export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS): Promise<Source> {
+/**
+ * Builds the program for a function. The function comes first, so that errors have the line numbers of its source.
+ * With `hasStreams`, each item is wrapped in an object with the number of its random stream.
+ */
+export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS, hasStreams = false): Promise<Source> {
   const expression = callableOf(fn);
   const own = (fn as { name: string }).name;
   const name = isName(own) && !(own in uses) ? own : '$function';
@@ -73,7 +76,8 @@ export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS
     if (!isName(used)) throw new TypeError(`uses has the name '${used}', which is not a valid identifier`);
     constants.push(`const ${used} = ${await constantOf(value, used, files)};\n`);
   }
-  const exported = CALLS[call].replace('NAME', () => name);
+  const caller = CALLS[call].replace('NAME', () => name);
+  const exported = hasStreams ? `($wrapped, $job) => (${caller})($wrapped.item, $job)` : caller;
   const code = `const ${name} = ${expression};${PRELUDE}${constants.join('')}export default ${exported};\n`;
   return { code, files };
 }

@@ -5,6 +5,7 @@
 
 import { type Http, randomId } from './http.js';
 import type { Submission } from './jobs.js';
+import type { NextStream } from './seeds.js';
 import { storeAll } from './storage.js';
 import { encode } from './values.js';
 
@@ -21,6 +22,8 @@ const MIN_FILE_BYTES = 16 << 10;
 export interface Item {
   readonly json: string;
   readonly buffers: readonly Bytes[];
+  /** The number of the call's random stream, if it has a seed (`seeds.ts`). */
+  readonly stream: bigint | undefined;
 }
 
 let placeholder: string | undefined;
@@ -28,7 +31,7 @@ const prefix = (): string => (placeholder ??= `${randomId()}:`);
 const fileAt = (index: number): object => ({ $file: prefix() + String(index) });
 
 /** Copies a value at once; only Blobs are read later. The second argument names it in errors. */
-export function itemOf(value: unknown, label: string): Item | Promise<Item> {
+export function itemOf(value: unknown, label: string, nextStream?: NextStream): Item | Promise<Item> {
   const buffers: Bytes[] = [];
   const indices = new Map<object, number>();
   const json = encode(value, label, (bytes, source) => {
@@ -37,7 +40,8 @@ export function itemOf(value: unknown, label: string): Item | Promise<Item> {
     indices.set(source, index);
     return fileAt(index);
   });
-  return typeof json === 'string' ? { json, buffers } : json.then((text) => ({ json: text, buffers }));
+  const stream = nextStream?.();
+  return typeof json === 'string' ? { json, buffers, stream } : json.then((text) => ({ json: text, buffers, stream }));
 }
 
 /** Items that fit into one request, and the submission that runs them. */
@@ -64,7 +68,7 @@ export async function partsOf(
   const parts: Part[] = [];
   let part = { items: [] as string[], bytes: Infinity, files: 0 };
   let used = 0;
-  for (const { json, buffers } of items) {
+  for (const { json, buffers, stream } of items) {
     const own = hashes.slice(used, (used += buffers.length));
     let text = own.length === 0 ? json : json.replace(pattern, (_, index) => String(own[Number(index)]));
     let size = text.length;
@@ -73,6 +77,11 @@ export async function partsOf(
       const [hash] = await store([new TextEncoder().encode(text)]);
       text = JSON.stringify({ $large: { $file: hash }, files: Object.fromEntries(own.map((it) => [it, { $file: it }])) });
       size = text.length;
+    }
+    if (stream !== undefined) {
+      const head = `{"$stream":"${String(stream)}","item":`;
+      text = `${head}${text}}`;
+      size += head.length + 1;
     }
     if (part.bytes + size > MAX_JOB_BYTES || part.items.length === MAX_JOB_ITEMS || part.files >= MAX_JOB_FILES) {
       part = { items: [], bytes: 0, files: 0 };

@@ -9,6 +9,7 @@ import { ChunkResults } from './chunk-results.js';
 import type { Http } from './http.js';
 import { type Item, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
+import type { NextStream } from './seeds.js';
 import type { Session } from './session.js';
 import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 
@@ -38,6 +39,7 @@ interface Chunk {
 class Chunker {
   readonly #iterator: Iterator<unknown> | AsyncIterator<unknown>;
   readonly #isAsync: boolean;
+  readonly #nextStream: NextStream | undefined;
   #next: Promise<IteratorResult<unknown>> | null = null;
   #isOver = false;
   /** The source's error, which is thrown after the results of the items before it. */
@@ -46,7 +48,8 @@ class Chunker {
   #maxItems = FIRST_ITEMS;
   #waitMs = FIRST_WAIT_MS;
 
-  constructor(items: Items<unknown>) {
+  constructor(items: Items<unknown>, nextStream: NextStream | undefined) {
+    this.#nextStream = nextStream;
     this.#isAsync = Symbol.asyncIterator in items;
     this.#iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   }
@@ -69,7 +72,7 @@ class Chunker {
           this.#isOver = true;
           break;
         }
-        const item = await itemOf(step.value, `items[${String(this.#index)}]`);
+        const item = await itemOf(step.value, `items[${String(this.#index)}]`, this.#nextStream);
         this.#index += 1;
         items.push(item);
         chars += item.json.length;
@@ -137,8 +140,8 @@ export interface Mapping {
   readonly draft: () => Promise<Draft>;
   /** Identifies the function: its first job stays in the job list. */
   readonly source: string;
-  /** Random numbers depend on an item's position in its job, so a seeded map always waits for further items. */
-  readonly isSeeded: boolean;
+  /** Numbers the random streams of a map with a seed. */
+  readonly nextStream: NextStream | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -147,10 +150,10 @@ export async function* mapped<Result>(
   http: Http,
   session: Session,
   items: Items<unknown>,
-  { draft, source, isSeeded, signal }: Mapping,
+  { draft, source, nextStream, signal }: Mapping,
 ): AsyncGenerator<Result, void, undefined> {
   const stop = new LinkedAbort(signal);
-  const chunker = new Chunker(items);
+  const chunker = new Chunker(items, nextStream);
   /** Submitted jobs that were not read to their end, oldest first. */
   const open: ChunkResults[] = [];
   /** For each chunk, the number of its jobs. */
@@ -158,7 +161,7 @@ export async function* mapped<Result>(
   let program: Promise<Draft> | undefined;
   let last: Promise<unknown> = Promise.resolve();
   const start = async (hasWaited: boolean): Promise<number> => {
-    const idle = isSeeded ? new Promise<void>(() => undefined) : (open.at(-1)?.ended ?? Promise.resolve());
+    const idle = open.at(-1)?.ended ?? Promise.resolve();
     const chunk = await chunker.cut(hasWaited, idle, stop.signal);
     if (chunk === null) return 0;
     const parts = await partsOf(http, chunk.items, (await (program ??= draft())).with({}), stop.signal);
