@@ -13,10 +13,8 @@ mod freshness;
 mod jws;
 mod keys;
 mod leaf;
-mod public_key;
 mod rotation;
 mod seal;
-mod spki;
 #[cfg(any(test, feature = "vectors"))]
 pub mod vectors;
 

@@ -2,9 +2,12 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use rsa::pkcs1::ALGORITHM_ID;
+use rsa::pkcs8::SubjectPublicKeyInfoRef;
+use rsa::traits::PublicKeyParts;
+use rsa::{Pkcs1v15Sign, PublicKey};
+use sha2::Sha256;
 
-use super::public_key::PublicKey;
-use super::spki;
 use crate::ids::Digest32;
 use crate::limits::{MAX_RSA_BITS, MIN_RSA_BITS};
 
@@ -44,12 +47,13 @@ impl VerifyingKey {
 
     /// Reads SPKI DER.
     pub fn from_spki_der(spki: &[u8]) -> Result<Self, KeyError> {
-        // Check the length first: building a key takes quadratic time.
-        if spki.len() > MAX_RSA_BITS / 4 {
-            return Err(KeyError::Spki);
-        }
-        let key = spki::read(spki).ok_or(KeyError::Spki)?;
-        let bits = key.bits();
+        // The `rsa` crate would also accept a key that is meant for PSS signatures only.
+        let key = SubjectPublicKeyInfoRef::try_from(spki)
+            .ok()
+            .filter(|info| info.algorithm == ALGORITHM_ID)
+            .and_then(|info| PublicKey::try_from(info).ok())
+            .ok_or(KeyError::Spki)?;
+        let bits = key.n().bit_width_vartime() as usize;
         if !(MIN_RSA_BITS..=MAX_RSA_BITS).contains(&bits) {
             return Err(KeyError::Bits(bits));
         }
@@ -73,7 +77,11 @@ impl VerifyingKey {
     /// Verifies an RSASSA-PKCS1-v1_5 signature with SHA-256.
     pub(super) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         match &self.key {
-            Key::Rsa(key) => key.verifies(&Digest32::of(message), signature),
+            Key::Rsa(key) => {
+                let scheme = Pkcs1v15Sign::new::<Sha256>();
+                key.verify(scheme, Digest32::of(message).as_bytes(), signature)
+                    .is_ok()
+            }
             #[cfg(feature = "insecure-test-keys")]
             Key::InsecureForTests => signature == insecure_test_signature(message),
         }
