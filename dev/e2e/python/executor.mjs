@@ -50,8 +50,11 @@ export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems 
   return { code, args: JSON.stringify(args), seed, hasItems, isRepeatable, files, filesKey };
 }
 
-/** @param {Record<string, Uint8Array>} cache the device's bytecode */
-export async function startExecutor(cache = {}) {
+/**
+ * @param {Record<string, Uint8Array>} cache the device's bytecode
+ * @param {boolean} hasUnsafeWasmGc whether the device is like iOS 18
+ */
+export async function startExecutor(cache = {}, hasUnsafeWasmGc = false) {
   /** @type {string[]} */
   const lines = [];
   /** @type {Uint8Array[]} */
@@ -62,6 +65,7 @@ export async function startExecutor(cache = {}) {
       log: (/** @type {string} */ line) => lines.push(line),
       warn: (/** @type {string} */ line) => lines.push(`warn: ${line}`),
     },
+    hasUnsafeWasmGc,
     hold() {},
     restartClock() {},
     itemFiles: () => itemFiles,

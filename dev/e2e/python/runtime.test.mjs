@@ -163,3 +163,21 @@ test('NumPy draws the same numbers from source, from cached bytecode and when wa
   assert.deepEqual(await second.call(job(`# environ\n${compiled}`, { files })), []);
   assert.equal(await second.call(job(code, { files, seed: 1 })), 0.417022004702574);
 });
+
+test('the call trampoline with WebAssembly GC is never compiled where it would crash', async (t) => {
+  const { Module, promising } = WebAssembly;
+  t.after(() => Object.assign(WebAssembly, { Module }, promising && { promising }));
+  delete WebAssembly.promising;
+  let compiled = 0;
+  WebAssembly.Module = new Proxy(Module, {
+    construct(_, [source]) {
+      if (source.length < 1000 && Buffer.from(source).includes('trampoline_call')) compiled += 1;
+      return new Module(source);
+    },
+  });
+  for (const [hasUnsafeWasmGc, expected] of [[true, 0], [false, 1]]) {
+    const executor = await startExecutor({}, hasUnsafeWasmGc);
+    assert.equal(await executor.call(job('len(sorted("abc"))')), 3);
+    assert.equal(compiled, expected);
+  }
+});

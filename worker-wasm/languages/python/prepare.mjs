@@ -61,21 +61,14 @@ with zipfile.ZipFile('/tmp/stored.zip', 'w') as stored:
         stored.writestr(zipfile.ZipInfo(name), data)
 `;
 
-// An engine with WebAssembly GC gets a faster call trampoline, and its table index would be in the snapshot, where it
-// crashes engines without GC. So the snapshot is made without it, whichever Node this is; `stack.js` adds it on devices.
-function startPortablePython(options) {
-  const script = replaceOnce(files['pyodide.asm.js'].toString(), 'const ptr=getPyEMTrampolinePtr();', 'const ptr=0;');
-  return startPython({ ...files, 'pyodide.asm.js': Buffer.from(script) }, options);
-}
-
 async function repackedLibrary() {
-  const pyodide = await startPortablePython({});
+  const pyodide = await startPython(files, {});
   pyodide.runPython(REPACK);
   return Buffer.from(pyodide.FS.readFile('/tmp/stored.zip'));
 }
 
 async function snapshot() {
-  const pyodide = await startPortablePython({ _makeSnapshot: true });
+  const pyodide = await startPython(files, { _makeSnapshot: true });
   return Buffer.from(pyodide.makeMemorySnapshot());
 }
 

@@ -37,7 +37,7 @@ async function boot(randomByte) {
       read += to - from;
     }
     const python = await startPython(parts, { _loadSnapshot: memory }, randomByte);
-    guardStack(python, interpreter);
+    guardStack(python, interpreter, host.hasUnsafeWasmGc);
     return python;
   } finally {
     Math.random = random;

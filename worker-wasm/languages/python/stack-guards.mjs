@@ -27,8 +27,8 @@ const [RUNNING, RETURNED] = [1, 2];
 /** In each frame of the probe, this many 64-bit values are live across its call, whatever the engine optimises. */
 const PROBE_VALUES = 16;
 
-/** A text of `pyodide.asm.mjs` and its replacement, which lets `stack.js` choose the trampoline again. */
-export const EXPOSED_TRAMPOLINE = ['addOnPreRun(function setEmscriptenTrampoline(){', 'addOnPreRun(Module.setTrampoline=function(){'];
+/** A text of `pyodide.asm.mjs` and its replacement, which leaves it to `stack.js` to install the call trampoline. */
+export const EXPOSED_TRAMPOLINE = ['addOnPreRun(function setEmscriptenTrampoline(){', 'void(Module.setTrampoline=function(){'];
 
 /** LEB128 of a number that is not negative, valid as signed and as unsigned. @returns {number[]} */
 const leb = (/** @type {number} */ value) => (value < 64 ? [value] : [(value & 127) | 128, ...leb(value >>> 7)]);

@@ -36,8 +36,9 @@ const [NOT_STARTED, RUNNING, RETURNED] = [0, 1, 2];
 /**
  * @param {Pyodide} python
  * @param {StackExports} wasm
+ * @param {boolean} hasUnsafeWasmGc
  */
-function guardStack({ _module: module }, wasm) {
+function guardStack({ _module: module }, wasm, hasUnsafeWasmGc) {
   const { __stack_pointer: pointer, stack_boundary: boundary, stack_evalBoundary: evalBoundary, stack_status: status } = wasm;
   /** @type {((...call: number[]) => Promise<void>) | undefined} It runs synchronously, since nothing suspends it. */
   const resumeOnNewStack = Reflect.get(WebAssembly, 'promising')?.(wasm.stack_resume);
@@ -99,9 +100,9 @@ function guardStack({ _module: module }, wasm) {
     return wasm.stack_result.value;
   }
 
-  // The snapshot has restored the trampoline that was chosen under the Node that built it. An old Node's sends
-  // CPython's calls of C functions through JavaScript, which is slow, and returns to the engine's first stack.
-  module.setTrampoline();
+  // The snapshot must work on every engine, so its trampoline sends CPython's calls of C functions through JavaScript.
+  // That is slow, and returns to the engine's first stack. The faster trampoline needs WebAssembly GC.
+  if (resumeOnNewStack !== undefined || !hasUnsafeWasmGc) module.setTrampoline();
   wasm.stack_handler.value = module.addFunction(handle, 'i'.repeat(10));
   startSegment(FIRST_SEGMENT_BYTES);
 }

@@ -8,6 +8,16 @@ let runtime = null;
 // `null` before it has started, and where it has ended with a shard.
 let foreign = null;
 
+// WebAssembly GC validates on iOS and iPadOS 18, but Python's use of it crashes the tab (WebKit fixed that for Safari 26).
+// An iPad calls itself a Mac, and other iOS browsers give no `Version`, so all WebKit counts unless it is known to be newer.
+function isOldWebKit(userAgent) {
+  const version = Number(/ Version\/(\d+)/.exec(userAgent)?.[1] ?? 0);
+  return userAgent.includes('AppleWebKit') && !userAgent.includes('Chrome/') && version < 26;
+}
+
+// Read before `harden` hides the user agent.
+const hasUnsafeWasmGc = isOldWebKit(G.navigator.userAgent);
+
 async function startRuntime(shared, mayCache) {
   const pack = job.files[1];
   const begin = 8 + +textIn(pack, 0, 8);
@@ -17,6 +27,7 @@ async function startRuntime(shared, mayCache) {
     console: freshConsole(),
     hold: tellFrame,
     timeZone: jobTimeZone,
+    hasUnsafeWasmGc,
     restartClock() {
       reads = 0;
     },
