@@ -90,6 +90,8 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// The duration of the latest interpreter start.
     start_ms: u64,
+    /// When executors were last evicted for their address space.
+    evicted_at: Option<Millis>,
     batch_sizers: IndexMap<JobId, BatchSizer>,
     crashes: IndexMap<JobId, Crashes>,
     commands: VecDeque<Command>,
@@ -111,6 +113,7 @@ impl Pool {
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
+            evicted_at: None,
             batch_sizers: IndexMap::default(),
             crashes: IndexMap::default(),
             commands: VecDeque::new(),
@@ -222,13 +225,7 @@ impl Pool {
     /// Assigns work to an executor. [`Pool::capacity_for`] and [`Pool::has_memory_for`] must have allowed it.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
         let purpose = work.purpose();
-        let used_mb = self
-            .executors
-            .values()
-            .filter(|it| it.is_busy())
-            .map(|it| u64::from(it.memory_mb()));
-        let is_memory_full =
-            used_mb.sum::<u64>() + u64::from(work.payload.memory_mb) > self.memory_mb.into();
+        let is_memory_full = !self.fits_another(work.payload.memory_mb);
         let top_up = self.top_up_for(purpose).filter(|_| is_memory_full);
         let id = match top_up
             .map(Placement::Existing)
@@ -314,7 +311,11 @@ impl Pool {
             Report::Outcomes(outcomes) => {
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let is_spent = executor.is_spent();
-                let reported = executor.take_outcomes(now, outcomes);
+                let purpose = executor.purpose();
+                let mut reported = executor.take_outcomes(now, outcomes);
+                if let Some(purpose) = purpose {
+                    self.give_back_refused(now, purpose, &mut reported.results);
+                }
                 if let Some((job, per_shard_us)) = reported.shard_time {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
@@ -335,6 +336,24 @@ impl Pool {
                     self.note_if_idle(now, id);
                 }
             }
+        }
+    }
+
+    /// Removes the results that failed only for lack of address space, and returns their attempts without blame.
+    fn give_back_refused(
+        &mut self,
+        now: Millis,
+        purpose: Purpose,
+        results: &mut Vec<(AttemptId, ShardResult)>,
+    ) {
+        let refused = results.extract_if(.., |(_, result)| {
+            result
+                .error_message()
+                .is_some_and(|error| self.recover_address_space(now, purpose, error))
+        });
+        let attempts: Vec<AttemptId> = refused.map(|(attempt, _)| attempt).collect();
+        if !attempts.is_empty() {
+            self.commands.push_back(Command::Interrupted(attempts));
         }
     }
 
@@ -493,6 +512,10 @@ impl Pool {
             return;
         };
         if let Some(left) = report.left.first() {
+            let purpose = executor.purpose();
+            if purpose.is_some_and(|purpose| self.recover_address_space(now, purpose, left)) {
+                return self.retire(now, id);
+            }
             let reason = format!("it could not be prepared: {left}");
             return self.died(now, id, &reason);
         }

@@ -11,6 +11,15 @@ use crate::runtime::work::Purpose;
 
 /// Executors that are kept for each slot, memory permitting.
 pub(super) const WARM_PER_SLOT: usize = 4;
+/// The most executors with a job. V8 reserves gigabytes of address space for each WebAssembly memory, however small, and
+/// Chromium refuses the 126th in a process. The margin is for terminated executors, whose memories are freed late.
+pub(super) const MAX_EXECUTORS: usize = 100;
+/// The part of V8's errors that says that a WebAssembly memory was refused: by its constructor, and by an instance's.
+const MEMORY_REFUSALS: [&str; 2] = ["could not allocate memory", "Cannot allocate Wasm memory"];
+/// The time within which evicted executors have returned their address space.
+pub(super) const RELEASE_MS: u64 = 3_000;
+/// The least time between two such evictions. Job code can fake the error, and must not be retried for ever.
+const EVICTION_PAUSE_MS: u64 = 60_000;
 
 impl Pool {
     /// Sets the memory for all executors together, in MB. One executor runs even if it needs more.
@@ -20,10 +29,47 @@ impl Pool {
 
     /// Whether work for `purpose` fits into memory now, if a new executor for it takes `needed_mb`.
     pub(crate) fn has_memory_for(&self, purpose: Purpose, needed_mb: u32) -> bool {
-        let used_mb = self.memory_of(Executor::is_busy);
-        used_mb == 0
-            || used_mb + u64::from(needed_mb) <= self.memory_mb.into()
+        self.memory_of(Executor::is_busy) == 0
+            || self.fits_another(needed_mb)
             || self.top_up_for(purpose).is_some()
+    }
+
+    /// Whether one more busy executor of `needed_mb` fits into memory and address space.
+    pub(super) fn fits_another(&self, needed_mb: u32) -> bool {
+        self.busy() < MAX_EXECUTORS
+            && self.memory_of(Executor::is_busy) + u64::from(needed_mb) <= self.memory_mb.into()
+    }
+
+    /// Handles an error of an executor for `purpose`. If the browser refused a WebAssembly memory, evicts the idle
+    /// executors of other programs, which may hold the address space. Returns whether the work deserves another try.
+    pub(super) fn recover_address_space(
+        &mut self,
+        now: Millis,
+        purpose: Purpose,
+        error: &str,
+    ) -> bool {
+        if !MEMORY_REFUSALS.iter().any(|text| error.contains(text)) {
+            return false;
+        }
+        let is_other = |other: Purpose| {
+            other.job.script() != purpose.job.script() && !other.shares_with(purpose)
+        };
+        let others: Vec<ExecutorId> = self
+            .executors
+            .iter()
+            .filter(|(_, executor)| !executor.is_busy() && executor.purpose().is_some_and(is_other))
+            .map(|(id, _)| *id)
+            .collect();
+        if self
+            .evicted_at
+            .is_none_or(|at| now.since(at) >= EVICTION_PAUSE_MS)
+        {
+            for id in others {
+                self.remove(id);
+                self.evicted_at = Some(now);
+            }
+        }
+        self.evicted_at.is_some_and(|at| now.since(at) < RELEASE_MS)
     }
 
     pub(crate) fn used_memory_mb(&self) -> u32 {
@@ -34,6 +80,7 @@ impl Pool {
     pub(crate) fn fitting_executors(&self) -> Option<u16> {
         let fitting = (u64::from(self.memory_mb) * self.busy() as u64)
             .checked_div(self.memory_of(Executor::is_busy))?;
+        let fitting = fitting.min(MAX_EXECUTORS as u64);
         Some(u16::try_from(fitting.max(self.busy() as u64)).unwrap_or(u16::MAX))
     }
 
@@ -69,6 +116,7 @@ impl Pool {
 
     /// Removes the longest-idle executors until count and memory are within their limits.
     pub(super) fn evict(&mut self) {
+        let max_count = MAX_EXECUTORS.min(WARM_PER_SLOT * self.slots);
         loop {
             let count = self
                 .executors
@@ -81,9 +129,7 @@ impl Pool {
                 .iter()
                 .filter_map(|(id, it)| Some((it.idle_since()?, *id)));
             match idle.min() {
-                Some((_, id)) if is_over_memory || count > WARM_PER_SLOT * self.slots => {
-                    self.remove(id)
-                }
+                Some((_, id)) if is_over_memory || count > max_count => self.remove(id),
                 Some(_) | None => return,
             };
         }

@@ -6,7 +6,7 @@ use shared::limits::REVOKED_GRACE_MS;
 
 use super::super::executor::KEEP_SESSION_MS;
 use super::super::idle_watch::PING_MS;
-use super::super::warm::WARM_PER_SLOT;
+use super::super::warm::{MAX_EXECUTORS, RELEASE_MS, WARM_PER_SLOT};
 use super::*;
 
 impl Tab {
@@ -35,6 +35,17 @@ impl Tab {
         self.collect();
     }
 
+    /// Lets the row of the latest message fail with `error`.
+    fn throw(&mut self, error: &str) {
+        let (id, rows) = self.posts.last().unwrap().clone();
+        let outcome = Outcome {
+            id: rows[0],
+            buffers: None,
+            result: ShardResult::failed(ResultStatus::Threw, 10, error.into()),
+        };
+        self.report(id, Report::Outcomes(vec![outcome]));
+    }
+
     fn revoke_last(&mut self) {
         self.pool
             .stop(Millis(self.now), &[attempt(self.next_attempt - 1)]);
@@ -58,6 +69,62 @@ fn the_longest_idle_executor_is_evicted() {
         .map(|it| tab.run_in_session(it, it))
         .collect();
     assert_eq!(tab.killed, ids[..1]);
+}
+
+#[test]
+fn many_slots_keep_no_more_executors_than_the_address_space_allows() {
+    let mut tab = Tab::new(32);
+    let ids: Vec<_> = (0..=MAX_EXECUTORS as u8)
+        .map(|session| tab.run_in_session(session, session))
+        .collect();
+    assert_eq!(tab.killed, ids[..1]);
+
+    let mut tab = Tab::new(256);
+    for _ in 0..MAX_EXECUTORS {
+        assert!(tab.pool.has_memory_for(first_attempts_of(ONE), 150));
+        tab.give_python(ONE, 0);
+    }
+    assert!(!tab.pool.has_memory_for(first_attempts_of(ONE), 150));
+    assert_eq!(tab.pool.fitting_executors(), Some(MAX_EXECUTORS as u16));
+}
+
+const MEMORY_REFUSED: &str = "RangeError: WebAssembly.Memory(): could not allocate memory";
+
+#[test]
+fn refused_memory_evicts_other_programs_and_is_blamed_only_if_that_does_not_help() {
+    let mut tab = Tab::new(1);
+    let idle = tab.run_in_session(9, 9);
+    tab.finished.clear();
+    tab.give(ONE, 1, 0);
+    tab.throw("RangeError: invalid array length");
+    assert_eq!((tab.finished.len(), tab.killed.len()), (1, 0));
+    for _ in 0..2 {
+        tab.give(ONE, 1, 0);
+        tab.throw(MEMORY_REFUSED);
+    }
+    assert_eq!(tab.killed, [idle]);
+    assert_eq!(tab.interrupted, [2, 3]);
+    tab.now += RELEASE_MS;
+    tab.run_in_session(8, 8);
+    tab.finished.pop();
+    tab.give(ONE, 1, 0);
+    tab.throw(MEMORY_REFUSED);
+    assert_eq!(
+        tab.finished,
+        [(1, ResultStatus::Threw), (5, ResultStatus::Threw)]
+    );
+}
+
+#[test]
+fn interpreter_that_is_refused_its_memory_does_not_count_as_a_crash() {
+    let mut tab = Tab::new(1);
+    let idle = tab.run_in_session(9, 9);
+    for _ in 0..5 {
+        let id = tab.give_in_session(1, 1, 1);
+        tab.ready(id, &[MEMORY_REFUSED]);
+    }
+    assert_eq!((tab.killed[0], tab.interrupted.len()), (idle, 5));
+    assert!(tab.refused.is_empty());
 }
 
 #[test]
